@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fencepost.harness.checked_run.run import SpecRun
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.kafka_code.choice import Part
 from fencepost.harness.kafka_code.measurement import Measurement
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -45,7 +45,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         for name, spec in variants.items():
             began_s = time.process_time()
             with infrequent_gc():
-                run = SpecRun(replace(spec, seed=seed), None, is_one_of_many=True)
+                run = CheckedExecution(replace(spec, seed=seed), None, is_one_of_many=True)
                 run.advance()
                 if (crash := run.concluded().crash) is not None:
                     parser.exit(1, f"seed {seed} with {name}: {crash.details}\n")

@@ -13,13 +13,13 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from fencepost.harness.engines.kafka.jvms import close_kept_jvm
-from fencepost.harness.engines.kafka.stored import StoredVirtualRun, stored_run
-from fencepost.harness.engines.kafka.target import VirtualTarget
-from fencepost.harness.java.distributions import kafka_class_path
-from fencepost.harness.real.run.lifecycle import RunRequest, real_run
+from fencepost.harness.engines.kafka.run import KafkaRun
+from fencepost.harness.results.runs.replay import stored_spec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.vocabulary import FinalOffsets
 
 #: None waits for a point, which only an observed run has.
@@ -31,24 +31,21 @@ _FAULTS = (
 )
 
 
-def _first_run(mode: str, release: str, store: Path) -> StoredVirtualRun:
+def _first_run(mode: str, release: str, store: Path) -> RunSpec:
     options = ["--virtual-time", "--json", "--mode", mode, "--kafka-version", release, "--duration", "30s"]
     command = [sys.executable, "-m", "fencepost", "real", "kafka", *options, "--store", str(store)]
     done = subprocess.run([*command, *(f"--fault={fault}" for fault in _FAULTS)], stdout=subprocess.PIPE, check=True)
-    stored = stored_run(Path(json.loads(done.stdout)["run_directory"]))
-    assert stored is not None
-    return stored
+    return stored_spec(Path(json.loads(done.stdout)["run_directory"]))
 
 
-def _cpu_s(first: StoredVirtualRun, seeds: int, has_evidence: bool, store: Path) -> float:
+def _cpu_s(first: RunSpec, seeds: int, has_evidence: bool) -> float:
     """Return the CPU time of one seed."""
-    before_s, spec = sum(os.times()[:4]), first.spec
-    target = VirtualTarget(first.setup, kafka_class_path(version=first.setup.release), spec.setup, has_evidence)
+    before_s = sum(os.times()[:4])
     for seed in range(1, seeds + 1):
-        request = RunRequest(seed, spec.duration_us, list(spec.schedule), is_one_of_many=True, repeats_passes=False)
-        with real_run(target, request, store, stored_name=lambda _: None) as (result, _):
-            if not any(isinstance(event, FinalOffsets) for event in result.events):
-                sys.exit(f"seed {seed} has ended early, so its cost cannot be compared")
+        spec = replace(first, seed=seed)
+        result = KafkaRun(spec, spec, is_one_of_many=True, has_evidence=has_evidence).concluded()
+        if not any(isinstance(event, FinalOffsets) for event in result.events):
+            sys.exit(f"seed {seed} has ended early, so its cost cannot be compared")
     close_kept_jvm()
     return (sum(os.times()[:4]) - before_s) / seeds
 
@@ -62,7 +59,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     options = parser.parse_args(arguments)
     with tempfile.TemporaryDirectory(prefix="fencepost-benchmark-") as store:
         first = _first_run(options.mode, options.release, Path(store))
-        without_s, with_s = (_cpu_s(first, options.seeds, observed, Path(store)) for observed in (False, True))
+        without_s, with_s = (_cpu_s(first, options.seeds, observed) for observed in (False, True))
     print(f"CPU for each seed: {with_s:.1f} s with evidence, {without_s:.1f} s without, ratio {with_s / without_s:.2f}")
 
 

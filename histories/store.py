@@ -28,7 +28,7 @@ import shlex
 import shutil
 import sys
 import zlib
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Any
@@ -43,6 +43,8 @@ from fencepost.histories.text.decoding import decoded
 
 SPEC, HISTORY, RESULTS, REPLAY, REPORT = "spec.json", "history.jsonl", "results.json", "replay.txt", "report.html"
 RECORDING, OUTPUT, COMMAND, LOGS = "recording.gz", "output.json", "command.json", "logs"
+#: Ends the name of the file in `logs` that has the stacks of a server's threads.
+THREADS = ".threads"
 UNFINISHED = ".unfinished-"
 #: How much of a file is read to recognise it.
 HEAD_BYTES = 65_536
@@ -155,6 +157,14 @@ def add_to_results(run_directory: Path, fields: dict[str, Any]) -> None:
             temporary.unlink(missing_ok=True)
 
 
+def store_logs(run_directory: Path, logs: Mapping[str, str]) -> None:
+    """Add the logs of real servers, by the names of their files, to a stored run. Raises StoreError."""
+    with _as_store_error(run_directory.parent, "the servers' logs"):
+        for name, text in logs.items():
+            (run_directory / LOGS).mkdir(exist_ok=True)
+            (run_directory / LOGS / name).write_text(text, encoding="utf-8")
+
+
 def store_summary(store: Path, name: str, summary: dict[str, Any], is_earlier: Callable[[Path], bool]) -> Path:
     """Write a campaign's summary to `name.json`, or to `name-2.json` and so on if that is taken.
 
@@ -232,7 +242,7 @@ def _has_server_logs(directory: Path) -> bool:
     """Return whether the run is of real servers that Fencepost started. Logs in any other run are the user's."""
     try:
         spec = read_json(directory / SPEC)
-        return "target" in spec and not spec["setup"].get("bootstrap_server")
+        return "whole_kafka" in spec or ("target" in spec and not spec["setup"].get("bootstrap_server"))
     except (InputError, AttributeError, KeyError, TypeError):
         return False
 

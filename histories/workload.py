@@ -145,7 +145,7 @@ class Op(_GivenFields):
     retry: bool = False
     repeat_until_us: int = 0
 
-    # Only real clients use these, so no file has them.
+    # Only real clients use these, so only the specs of whole Kafka have some of them.
     #: It is skipped if it cannot begin by this time.
     latest_us: int | None = None
     #: It is repeated until it succeeds, or is refused for good.

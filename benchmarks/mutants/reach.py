@@ -19,7 +19,8 @@ from benchmarks.mutants.processes import run_forked
 from benchmarks.mutants.settings import Setting, modelled_settings, varied_settings
 from benchmarks.mutants.timers import TimerSite, TimerTracer, report_timers, timers_in
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
-from fencepost.harness.checked_run.run import SpecRun
+from fencepost.harness.checked_run.run import examined
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -164,10 +165,10 @@ def measure(code: LoadedCode, first: int, limit_s: float, jobs: int, progress: C
             tracer = TimerTracer()
             entered.clear()
             with infrequent_gc():
-                spec_run = SpecRun(RunSpec(seed, mode, draws_cluster=True), is_search=True)
+                spec_run = CheckedExecution(RunSpec(seed, mode, draws_cluster=True), is_search=True)
                 execution = spec_run.execution
                 execution.cluster.simulation.scheduler.tracer = tracer
-                result = spec_run.result()
+                result = examined(spec_run)
             reached = {reach.guards[index] for index in entered} | tracer.fired
             reached |= varied_settings(result.spec, result.events)
             used_s = time.process_time() - began_s

@@ -8,8 +8,9 @@ on every machine.
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.trials import attempt
+from fencepost.harness.engines.engine import EngineRun
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.results.analysis.history_index import HistoryIndex, fault_nodes
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.explanation import ExperimentResult
@@ -120,7 +121,8 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
     faults: the indexes of the faults that were injected before the violation.
     """
 
-    def perform(run: CheckedExecution) -> RunResult:
+    def perform(run: EngineRun) -> RunResult:
+        assert isinstance(run, CheckedExecution)
         if variation.without is not None:
             run.execution.leave_out(variation.without)
         if not budget.run(run.execution, run.execution.phases.latest_us + 1):

@@ -17,7 +17,7 @@ from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import add_known_causes
 from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.results.violations.explanation import ChangeBlame, Explanation
-from fencepost.harness.results.violations.order import lowest_first
+from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -27,6 +27,8 @@ from fencepost.harness.simulation.execution.execution import Execution
 WORK = 200_000
 #: A run with more faults before its violation is not varied, because few of them would be needed. Shrink it first.
 MAX_FAULTS = 8
+#: A known flaw may turn out to explain the lowest rule, and another one then leads.
+_TRACED_RULES = 3
 
 
 def explain(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
@@ -37,7 +39,7 @@ def explain(result: RunResult, rule: str | None = None, watch: ProgressListener 
     violations = violations_of(result.results)
     add_known_causes(violations, result)
     violation = next((violation for violation in lowest_first(violations) if rule in (None, violation.rule)), None)
-    if violation is None or not WORK:
+    if violation is None or not WORK or result.spec.whole_kafka:
         return
     watch.begin("explaining")
     with infrequent_gc():
@@ -50,9 +52,11 @@ def explain(result: RunResult, rule: str | None = None, watch: ProgressListener 
 
 
 def explain_by_messages(result: RunResult, trace_for: Callable[[ReportedViolation], Trace | None]) -> None:
-    """Add the explanation of the leading violation to the result of a run that cannot be varied."""
+    """Explain the first violations of the lowest rules in the result of a run that takes too long to be varied."""
     violations = violations_of(result.results)
-    for violation in lowest_first(violations)[:1]:
+    ordered = lowest_first(violations)
+    for rule in rules(ordered)[:_TRACED_RULES]:
+        violation = next(one for one in ordered if one.rule == rule)
         causes = Causes(result.header, result.events, trace_for(violation))
         result.explained[violations.index(violation)] = explanation(causes, violation, [], 0)
 

@@ -1,19 +1,21 @@
 """One run: spec -> cluster -> history -> checkers -> verdict. The result is a pure function of the spec.
 
-The spec describes the cluster, its faults and its workload. `SpecRun` simulates and checks it, for a single run, a
-campaign and a test alike. `run` is the public function around it.
+The spec describes the cluster, its faults and its workload, and names its engine. `examined` completes that engine's
+run, for a single run, a campaign and a test alike. `run` is the public function around it.
 """
 
 from typing import TYPE_CHECKING
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.checked_run.checking import CheckedExecution
+from fencepost.harness.checked_run.explanation import explain_by_messages
 from fencepost.harness.checked_run.questions.baseline import add_baseline, ask_for_baseline
 from fencepost.harness.checked_run.questions.determinism import ask_about_determinism, check_shared_state
 from fencepost.harness.checked_run.questions.kafka_code import ask_about_kafka_code, note_code_activity
 from fencepost.harness.checked_run.questions.known_flaws import ask_about_doubted_flaws, ask_about_late_end
 from fencepost.harness.checked_run.questions.repairs import ask_about_repairs
 from fencepost.harness.checked_run.trials import Trials
+from fencepost.harness.engines.choice import engine_of
+from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -43,36 +45,37 @@ def run(
     until_rules: stop only at a violation of one of these rules.
     watch: receives progress reports.
     is_one_of_many: the run need not inject each kind of fault that `draw_from` names, because other runs may.
-    Raises InputError if the spec cannot be run. An exception in the model is returned in `crash`, not raised.
+    Raises InputError if the spec cannot be run, and FencepostError if whole Kafka does not start.
+    An exception in the model is returned in `crash`, not raised.
     """
     with infrequent_gc():
         stops_at = until_rules if until_failure or until_rules else None
-        return SpecRun(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch).result()
+        return examined(engine_of(spec).begin(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch), watch=watch)
 
 
-class SpecRun(CheckedExecution):
-    """The simulation of one spec, with its checkers and with the extra runs that its verdict needs."""
+def examined(run: EngineRun, position: int = 0, watch: ProgressListener = NO_PROGRESS) -> RunResult:
+    """Run to the end, ask each question that applies, and return the result. Call it once.
 
-    def result(self, position: int = 0) -> RunResult:
-        """Run to the end, ask each question that applies, and return the result. Call it once.
-
-        position: the run's number in its campaign, from 0. A campaign checks determinism only in a sample.
-        """
-        self.advance()
-        trials = Trials(self.execution.recorder.events)
-        note_code_activity(self)
-        check_shared_state(self)
-        acts = ask_about_determinism(self, trials, position)
-        baseline = ask_for_baseline(self, trials)
-        controller_flaws = ask_about_kafka_code(self, trials, acts)
-        ask_about_repairs(self, trials)
-        ask_about_late_end(self, trials)
-        ask_about_doubted_flaws(self, trials)
-        result = self.concluded()
-        result.controller_flaws = controller_flaws
-        add_baseline(result, baseline)
-        trials.hand_over(self, result)
-        return result
+    position: the run's number in its campaign, from 0. A campaign checks determinism only in a sample.
+    """
+    run.advance()
+    trials = Trials(run.events, watch=watch)
+    note_code_activity(run)
+    check_shared_state(run)
+    again = ask_about_determinism(run, trials, position)
+    baseline = ask_for_baseline(run, trials)
+    controller_flaws = ask_about_kafka_code(run, trials, again.acts)
+    if run.spec.whole_kafka is None:  # nothing can repair Kafka itself
+        ask_about_repairs(run, trials)
+        ask_about_late_end(run, trials)
+        ask_about_doubted_flaws(run, trials)
+    result = run.concluded()
+    result.controller_flaws = controller_flaws
+    add_baseline(result, baseline)
+    trials.hand_over(run, result)
+    if again.trace_for is not None:
+        explain_by_messages(result, again.trace_for)
+    return result
 
 
 def injects_no_fault(spec: "RunSpec") -> bool:

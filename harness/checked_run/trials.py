@@ -1,4 +1,4 @@
-"""The executor of all extra runs of a simulation. A question gives it a variant of the spec, and gets a `Trial`.
+"""The executor of all extra runs, on either engine. A question gives it a variant of the spec, and gets a `Trial`.
 
 Whatever goes wrong in such a run makes its answers open. It never ends the examined run, and never counts as a pass.
 """
@@ -7,61 +7,63 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, redirect_stderr
 from dataclasses import replace
 from io import StringIO
-from typing import NamedTuple, Self
+from typing import Self
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.triggers import triggered_flaws
 from fencepost.harness.checked_run.variants import as_extra_run, timings_of
-from fencepost.harness.kafka_code.part import Act
+from fencepost.harness.engines.choice import engine_of
+from fencepost.harness.engines.engine import EngineRun, Repetition
 from fencepost.harness.results.analysis.baseline.measures import measured
 from fencepost.harness.results.runs.result import RunResult, trials_of
 from fencepost.harness.results.runs.trial import Answer, Trial
 from fencepost.harness.results.violations.reported import Subject, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
-from fencepost.harness.simulation.execution.crash import crash_of, drive
-from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.execution.crash import crash_of
 from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
 from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import Event
-from fencepost.model.bugs.catalogue import all_entries
-
-
-class Repetition(NamedTuple):
-    """A second simulation of the examined run.
-
-    missing: the first event that it lacks.
-    acts: those of the known flaws in Kafka's code, if they were traced.
-    """
-
-    missing: Event | None
-    crash: str | None = None
-    acts: Sequence[Act] = ()
 
 
 class Trials:
     """The extra runs that examine the run with these events. made: those so far, to which it adds."""
 
-    def __init__(self, events: Sequence[Event], made: list[Trial] | None = None) -> None:
-        self._events, self._made = events, [] if made is None else made
+    def __init__(
+        self, events: Sequence[Event], made: list[Trial] | None = None, watch: ProgressListener = NO_PROGRESS
+    ) -> None:
+        self._events, self._made, self._watch = events, [] if made is None else made, watch
 
     @classmethod
     def after(cls, result: RunResult) -> Self:
         """Return the executor for later questions about a result. It knows the runs that the verdict has needed."""
         return cls(result.events, trials_of(result))
 
-    def hand_over(self, run: CheckedExecution, result: RunResult) -> None:
+    def hand_over(self, run: EngineRun, result: RunResult) -> None:
         """Leave the trials with the examined run's result. That run is a trial too."""
         trials_of(result).extend([_trial(run, result), *self._made])
 
-    def of(self, spec: RunSpec, is_measured: bool = False) -> Trial:
-        """Run and check a spec to its end, unless that was done. is_measured: applies only to its first use."""
+    def of(self, spec: RunSpec, baseline_of: EngineRun | None = None) -> Trial:
+        """Run and check a spec to its end, unless that was done.
+
+        baseline_of: the run that is compared with it. That applies only to its first use.
+        """
+
+        def perform(run: EngineRun) -> RunResult:
+            run.advance()
+            if baseline_of is not None:
+                baseline_of.compare_with(run)
+            return run.concluded()
+
         spec = as_extra_run(spec)
         if (trial := next((one for one in self._made if one.spec == spec), None)) is None:
-            trial, result = attempt(spec, CheckedExecution.concluded)
+            if spec.whole_kafka is not None:
+                self._watch.begin(f"running the baseline with seed {spec.seed}")
+            trial, result = attempt(spec, perform)
             if result is not None:
                 measures = (
-                    measured(result.header, result.events, result.claims) if is_measured and not trial.crash else {}
+                    measured(result.header, result.events, result.claims) if baseline_of and not trial.crash else {}
                 )
                 trial = replace(trial, differs=self._first_missing(result.events) is not None, measures=measures)
             self._made.append(trial)
@@ -80,24 +82,23 @@ class Trials:
                 return Answer.BROKE
         return Answer.OPEN if Answer.OPEN in answers else Answer.HELD
 
-    def repeat(self, spec: RunSpec) -> Repetition:
-        """Simulate the examined run once more, without the checkers."""
+    def repeat(self, spec: RunSpec) -> tuple[Event | None, Repetition]:
+        """Perform the examined run once more, without the checkers. Return the first event that it lacks, and it."""
+        if spec.whole_kafka is not None:
+            self._watch.begin("repeating the run in a fresh JVM")
         try:
             with _quietly(spec):
-                again = Execution(as_extra_run(spec))
-                crash = drive(again, self._events[-1].time_us + 1)
+                again = engine_of(spec).repeat(as_extra_run(spec), self._events[-1].time_us + 1)
         except Exception as error:
-            return Repetition(self._events[0], crash_of(error).words())
-        events, again.recorder.events = again.recorder.events, []
-        acts = again.code_activity.acts if again.code_activity else ()
-        return Repetition(self._first_missing(events), crash.words() if crash else None, acts)
+            again = Repetition((), _words_of(error, spec))
+        return self._first_missing(again.events), again
 
     def _first_missing(self, other: Sequence[Event]) -> Event | None:
         return next((one for index, one in enumerate(self._events) if index == len(other) or one != other[index]), None)
 
 
 def attempt(
-    spec: RunSpec, perform: Callable[[CheckedExecution], RunResult], stops_at: str | None = None
+    spec: RunSpec, perform: Callable[[EngineRun], RunResult], stops_at: str | None = None
 ) -> tuple[Trial, RunResult | None]:
     """Make one extra run. Return it with its result, unless it has raised an exception outside the simulation.
 
@@ -106,12 +107,12 @@ def attempt(
     try:
         with _quietly(spec):
             # Only a run that may stop gains from the batches of a search.
-            run = CheckedExecution(
+            run = engine_of(spec).begin(
                 as_extra_run(spec), stops_at and [stops_at], is_one_of_many=True, is_search=bool(stops_at)
             )
             result = perform(run)
     except Exception as error:  # A change may not even start without one of its methods.
-        return Trial(spec, crash=crash_of(error).words()), None
+        return Trial(spec, crash=_words_of(error, spec)), None
     return replace(_trial(run, result), spec=spec), result
 
 
@@ -127,23 +128,27 @@ def fewest(flaws: Sequence[str], breaks: Callable[[tuple[str, ...]], bool]) -> t
     return needed
 
 
-def _trial(run: CheckedExecution, result: RunResult) -> Trial:
+def _trial(run: EngineRun, result: RunResult) -> Trial:
     """Summarise a run. What other extra runs have put into its header is no crash of its own."""
-    gaps, acts = [gap for gap in result.gaps if list(gap) not in run.header.plugin_gaps], run.execution.acts
+    gaps = [gap for gap in result.gaps if list(gap) not in run.header.plugin_gaps]
     crashes = (gap.message for gap in gaps if gap.kind.reported in (GapKind.CRASH, GapKind.COMMAND_FAILED))
     violations = violations_of(result.results)
     return Trial(
         as_extra_run(result.spec),
         result.verdict,
-        crash=next(crashes, None),
-        is_whole=run.execution.finished and not any(gap.kind.reported == GapKind.UNFINISHED for gap in gaps),
+        crash=next(iter([*run.header.doubts, *crashes]), None),
+        is_whole=run.is_finished and not any(gap.kind.reported == GapKind.UNFINISHED for gap in gaps),
         violations=violations,
         counts={rule: number for one in result.results for rule, number in one.counts.items()},
         compared=frozenset(rule for one in result.results for rule in one.compared),
-        acted=tuple(flaw for flaw in run.spec.flaws or () if acts and any(map(acts.get, all_entries()[flaw].patches))),
+        acted=run.acted_flaws,
         triggered=triggered_flaws(run.spec.kafka_code, violations, result.events),
         differs=False,
     )
+
+
+def _words_of(error: Exception, spec: RunSpec) -> str:
+    return str(error) if spec.whole_kafka and isinstance(error, FencepostError) else crash_of(error).words()
 
 
 @contextmanager

@@ -57,5 +57,5 @@ def without_override(spec: RunSpec, method: str) -> RunSpec:
 
 
 def baseline_of(spec: RunSpec, header: Header) -> RunSpec:
-    """Return a run's spec without its plugins' changes, and without its patch if that has decided differently."""
-    return without_any_change(without_patch(spec) if header.different_decisions else spec)
+    """Return a run's spec without its plugins' changes, and without its patch if that may have decided differently."""
+    return without_any_change(without_patch(spec) if header.different_decisions or spec.whole_kafka else spec)

@@ -76,7 +76,7 @@ BROKERS = Option("--brokers", IntRange(1, 3), "Number of brokers.", "from your f
 KAFKA_VERSION = Option(
     "--kafka-version",
     Text("VERSION"),
-    "The Kafka release to simulate: 3.9, 4.0, 4.1, 4.2, 4.3 or 4.4.",
+    "The release of Kafka: 3.9, 4.0, 4.1, 4.2, 4.3 or 4.4.",
     "4.0 or 4.4; on ZooKeeper 3.9",
 )
 QUORUM = (
@@ -113,6 +113,17 @@ BUG = Option(
     Name("id", completion.bug_ids, "KAFKA-1211"),
     "Switch on a known bug of the cluster (see `fencepost bugs`). `none` removes a stored run's bug or change.",
     multiple=True,
+)
+REAL_KAFKA = (
+    Option(
+        "--real-kafka",
+        FLAG,
+        "Run whole, unmodified Kafka in virtual time in place of the model. It needs JDK 25, and seconds for a run.",
+    ),
+    Option(
+        "--rate", IntRange(0, 10), "With --real-kafka: writes and reads per second, beside the other operations.", "10"
+    ),
+    Option("--kafka-home", PATH, "With --real-kafka: use this distribution or built source tree.", "KAFKA_HOME"),
 )
 MODEL = (
     Option(
@@ -246,7 +257,8 @@ SHRINK = Option(
     "Reduce the first failure of each rule to the faults that cause it.",
     default=True,
 )
-BUDGET = Option("--budget", TIME, "Wall-clock limit for shrinking one failure.", default="1m")
+BUDGET = Option("--budget", TIME, "Wall-clock limit for shrinking one failure. Whole Kafka gets 10m.", default="1m")
+REAL_BUDGET_US = 600_000_000
 RESUME = Option("--resume", FLAG, "Continue an interrupted test. Give the same options and store as before.")
 
 
@@ -467,9 +479,10 @@ SIMULATED_RUN = (
         metavar="all|general|core|beyond|KIND,...",
     ),
     FAULT,
-    SCHEDULE.here("A stored run is repeated."),
+    SCHEDULE.here("It may be a bug's id."),
     Option("--assume", Choice(["all-input-read"]), "Let a procedure pass with untested input.", multiple=True),
     BUG,
+    *REAL_KAFKA,
     *MODEL,
     SIMULATED_WORKLOAD,
     Option(

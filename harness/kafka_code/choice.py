@@ -121,6 +121,11 @@ class KafkaCode:
             builds["--kafka-baseline"] = self.baseline
         return "".join(f" {flag} {shlex.quote(build.name)}" for flag, build in builds.items())
 
+    @property
+    def running_build(self) -> Build:
+        """The build that a run begins with. In the extra run without a patch, that is the baseline."""
+        return self.baseline if self.baseline and self.experiment.baseline_from_us == 0 else self.build
+
     def require_paths(self) -> None:
         """Raise InputError if only a stored run names one of the paths."""
         if any(build and not build.entries and not build.release for build in (self.build, self.baseline)):
@@ -169,8 +174,11 @@ def other_build(stored: KafkaCode | None, given: KafkaCode | None) -> list[str]:
     if given is None:
         return []
     if stored is not None and stored.build.digest == given.build.digest:
+        if given.is_refactoring and not stored.is_refactoring:
+            return ["the run was stored without --refactoring"]
         return [] if stored.parts == given.parts else [f"the run was stored with Kafka's {part_words(stored.parts)}"]
     if stored is not None and stored.build.name == given.build.name:
         return [f"{given.build.words} has changed since this run was stored"]
-    earlier = stored.build.words if stored else f"the simulated {part_words(given.parts)}"
+    replaced = f"the simulated {part_words(given.parts)}" if given.parts else f"Kafka {given.release}"
+    earlier = stored.build.words if stored else replaced
     return [f"{given.build.words} takes the place of {earlier}"]

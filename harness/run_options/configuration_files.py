@@ -36,6 +36,7 @@ from fencepost.model.configuration.checked_zookeeper import GivenZooKeeper, read
 from fencepost.model.configuration.client import read_client_file
 from fencepost.model.configuration.cluster.reading import GivenCluster
 from fencepost.model.configuration.known import (
+    LOG_DIRECTORIES,
     OLD_CONSUMER,
     RELEASE_OF_MODE,
     client_fields,
@@ -306,6 +307,10 @@ def _read_brokers(options: ClusterOptions, description: "Description | None", mo
     given.modelled |= typed.modelled
     given.items |= typed.items
     given.not_modelled[:] = [name for name in given.not_modelled if name not in typed.items] + typed.not_modelled
+    if "log.dirs" in typed.items and LOG_DIRECTORIES not in typed.items:
+        directories = str(len(typed.items["log.dirs"].value.split(",")))
+        given.modelled[LOG_DIRECTORIES] = directories
+        given.items[LOG_DIRECTORIES] = Property(LOG_DIRECTORIES, directories, "--broker-property")
     return cluster
 
 

@@ -131,7 +131,7 @@ class CodeOptions(Options):
 
 
 class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptions):
-    """The options of a simulated run, which `build_spec` reads."""
+    """The options of a run on either engine, which `build_spec` reads."""
 
     kafka_coverage: Path | None = None
     fault: tuple[str, ...] = ()
@@ -139,6 +139,10 @@ class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptio
     stays_writable: bool = False
     profile: str | None = None
     transaction_version: str | None = None
+    real_kafka: bool = False
+    rate: int | None = None
+    #: The command is `real kafka --virtual-time`, whose defaults are Kafka's own timeouts and its newest release.
+    has_real_defaults: bool = False
     #: The command has set `workload_kind`, and not the user.
     has_own_workload: bool = False
     #: `clients` was given, perhaps with its default value.
@@ -147,6 +151,11 @@ class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptio
     @classmethod
     def of(cls, parameters: dict[str, Any]) -> Self:
         return super().of({**parameters, "has_clients": parameters.get("clients") is not None})
+
+    @property
+    def chosen_profile(self) -> str | None:
+        """The value of --profile, or the command's default."""
+        return self.profile or ("kafka-timeouts" if self.has_real_defaults and self.schedule is None else None)
 
 
 class SearchOptions(VerdictOptions):

@@ -1,28 +1,37 @@
 """Applies `--plugin` to a spec and to the schedule, and says what of a plugin would have no effect."""
 
 from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
 
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.simulation.execution.plugin_use import check_plugins, is_unused, unused_parts
 from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in, other_code
+from fencepost.harness.simulation.schedules.bug_reproductions import scenario_named
 from fencepost.harness.simulation.schedules.schedule_file import (
     GivenSchedule,
     given_schedule,
     own_duration_us,
     schedule_of,
 )
-from fencepost.harness.simulation.spec.fault_times import ready_at, ready_with_files
+from fencepost.harness.simulation.spec.fault_times import fit, ready_at, ready_with_files
 from fencepost.harness.simulation.spec.spec import DEFAULT_DURATION_US, RunSpec
 from fencepost.harness.simulation.workload.own_workload import with_workload_file
 from fencepost.histories.errors import InputError
+from fencepost.histories.store import SPEC, read_json
 from fencepost.histories.user_rule import require_code
 from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.schedule.line_fields import SLOW_START
 
 
 def read_schedule_option(options: SimulationOptions) -> GivenSchedule | None:
     """Read `--schedule` and `--fault`, which may name the plugins' faults and targets. Raises InputError."""
     if options.schedule is None and not options.fault:
         return None
+    if options.schedule is not None and (stored := _other_spec(options.schedule)) is not None:
+        if options.fault:
+            raise InputError(f"--fault: {options.schedule} has its own faults; leave one of them out")
+        return schedule_of(*stored)
     # The cluster depends on the schedule, so a plugin's fault learns only what the options say. A written schedule is
     # the same for all seeds.
     shape = Shape(brokers=options.brokers or Shape().brokers, clients=options.clients)
@@ -35,12 +44,29 @@ def read_schedule_option(options: SimulationOptions) -> GivenSchedule | None:
             return schedule_of(list(options.fault), "--fault", of_plugins, ready)
         return given_schedule(options.schedule, takes_steps=True, spec=of_plugins, lines=options.fault, ready=ready)
 
-    schedule = read(ready_at(options.profile))
-    if options.has_own_cluster and options.profile is None and schedule.has_lines:
-        # The file's duration, which decides when a line begins, is known only now.
-        own_us = None if schedule.is_example else own_duration_us(schedule.data, schedule.source)
-        return read(ready_with_files(spec, options.duration or own_us, lambda ready: read(ready).of_lines))
-    return schedule
+    schedule = read(ready_at(options.chosen_profile))
+    if not schedule.has_lines:
+        return schedule
+    # The file's duration, which decides when a line begins, is known only now.
+    given_us = options.duration or (None if schedule.is_example else own_duration_us(schedule.data, schedule.source))
+    has_files = options.has_own_cluster and options.profile is None
+    is_late = given_us and ready_at(options.chosen_profile) == SLOW_START and not fit(schedule.of_lines, spec, given_us)
+    return (
+        read(ready_with_files(spec, given_us, lambda ready: read(ready).of_lines)) if has_files or is_late else schedule
+    )
+
+
+def _other_spec(given: Path) -> tuple[dict[str, Any], str] | None:
+    """Return the spec of a known bug, or that which a run in real time has followed, with its name."""
+    path = given / SPEC if given.is_dir() else given
+    if (scenario := scenario_named(path)) is not None:
+        return scenario.to_data(), str(given)
+    data = read_json(path) if path.is_file() else None
+    if not isinstance(data, dict) or "target" not in data or data.get("workload") is None:
+        return None
+    from fencepost.harness.real.run.spec import written_data
+
+    return written_data(data), str(path)
 
 
 def with_plugins(spec: RunSpec, plugins: Sequence[Plugin], is_stored_run: bool = False) -> tuple[RunSpec, list[str]]:

@@ -1,4 +1,4 @@
-"""Build the spec of a simulated run from the options of `run`, `campaign` and `advise`.
+"""Build the spec of a run on either engine from the options of `run`, `campaign` and `advise`.
 
 A spec is the complete description of a run: cluster, settings, faults and workload. It comes from three sources: the
 options, the user's configuration files or running cluster, and a schedule, which may be a stored run. If none of them
@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.run_options.chosen_engine import chosen_kafka, has_failed, on_model, on_whole_kafka
 from fencepost.harness.run_options.chosen_model import is_written, with_chosen_code, with_model
 from fencepost.harness.run_options.configuration_files import (
     Configuration,
@@ -19,6 +20,7 @@ from fencepost.harness.run_options.configuration_files import (
     shape_of,
     simulated_release,
 )
+from fencepost.harness.run_options.further_settings import further_settings
 from fencepost.harness.run_options.given import BESIDE_SCHEDULE, DEFAULT_CLIENTS, NO_BUG, SimulationOptions
 from fencepost.harness.run_options.option_effects import bug_notes, check_effects
 from fencepost.harness.run_options.plugin_option import read_schedule_option, with_plugins
@@ -35,6 +37,7 @@ from fencepost.harness.simulation.schedules.schedule_file import (
 )
 from fencepost.harness.simulation.schedules.stored_schedule import with_generated_faults
 from fencepost.harness.simulation.spec.fault_times import long_enough
+from fencepost.harness.simulation.spec.further_settings import FurtherSettings
 from fencepost.harness.simulation.spec.procedures.reading import is_procedure
 from fencepost.harness.simulation.spec.release_defaults import with_release_timeouts
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
@@ -71,7 +74,7 @@ class RunOptions(NamedTuple):
 
     not_modelled: the given properties that have no effect.
     may_decide: those of them that could change the verdict if they were modelled -> their effect in Kafka.
-    plugins: those of them that Kafka itself does not know.
+    further: the user's settings beside those of the model. The spec has them too, unless the caller accounts for them.
     topics: the user's topics, without Kafka's internal ones.
     weak_partitions: the partitions that are less safe than their topic's settings suggest.
     release: the user's Kafka release, such as "3.7" or "3.7.1", if the input shows it.
@@ -81,12 +84,13 @@ class RunOptions(NamedTuple):
     is_ephemeral: some nodes have no persistent volume.
     configuration: all that was read, for `advise`.
     has_written_faults: the user has written the schedule.
+    search_notes: how the seed was chosen with which whole Kafka follows a simulated failure.
     """
 
     spec: RunSpec
     not_modelled: list[str]
     may_decide: dict[str, str]
-    plugins: list[str]
+    further: FurtherSettings
     topics: tuple["DescribedTopic", ...] = ()
     weak_partitions: tuple["WeakPartitions", ...] = ()
     release: str | None = None
@@ -96,6 +100,7 @@ class RunOptions(NamedTuple):
     is_ephemeral: bool = False
     configuration: Configuration | None = None
     has_written_faults: bool = False
+    search_notes: tuple[str, ...] = ()
 
     @property
     def warnings(self) -> list[str]:
@@ -108,17 +113,16 @@ class RunOptions(NamedTuple):
 
     @property
     def caveats(self) -> list[str]:
-        """Lines about all the user's properties that have no effect, those that may matter first."""
-        harmless = [name for name in self.not_modelled if name not in self.may_decide and name not in self.plugins]
-        unused = {
-            "not modelled (accepted, without effect)": harmless,
-            "unknown to Kafka (left to plug-ins)": self.plugins,
-        }
-        return [*self.warnings, *(f"{what}: {', '.join(names)}" for what, names in unused.items() if names)]
+        """Lines about all the user's properties that are replaced or left out, those that may matter first."""
+        from fencepost.harness.engines.choice import engine_of
+
+        spec = self.spec if self.spec.further else replace(self.spec, further=self.further)
+        warnings = [self.warning_of(name) for name in self.may_decide if name not in self.spec.further.may_decide]
+        return [*([] if spec.whole_kafka else warnings), *(fate.words() for fate in engine_of(spec).fates(spec))]
 
     def all_notes(self, cluster: ClusterUnderTest) -> tuple[str, ...]:
         """Return everything that the terminal remarks about the options, for a JUnit report."""
-        return (*self.notes, *cluster.surprises, *self.caveats)
+        return (cluster.about, *self.notes, *cluster.surprises, *self.caveats)
 
 
 def build_spec(
@@ -150,6 +154,11 @@ def build_spec(
     has_steps = schedule is not None and is_procedure(schedule.data) and not is_spec(schedule.data)
     if options.assume and not has_steps and not options.has_own_workload:
         raise InputError("--assume: use it with a --schedule that has steps")
+    chosen = chosen_kafka(options, schedule)
+    if options.real_kafka:  # the spec is that of the model until the end, so its code is left out until then
+        if schedule is not None and has_steps:
+            raise InputError(f"{schedule.source}: whole Kafka cannot follow a procedure; leave out --real-kafka")
+        options = replace(options, kafka_version=chosen.modelled, as_released=False)
     typed = options
     if schedule is not None and has_steps:
         from fencepost.harness.run_options.procedure_spec import with_account, with_procedure, written_cluster
@@ -180,11 +189,14 @@ def build_spec(
     stored = None
     if schedule is not None and is_spec(schedule.data) and "target" not in schedule.data:
         stored = spec_from_data({**schedule.data, "faults": spec.faults}, schedule.source)
+        if not options.real_kafka:
+            stored, differences = on_model(stored, schedule)
         spec = with_typed_options(stored, spec, options, configuration, schedule.source)
         spec = replace(spec, seed=seed if has_seed else stored.seed)
         differences += _kept_without_bug(spec, options) if NO_BUG in options.bugs else []
     elif schedule is not None:
         spec, remarks = _with_schedule(spec, schedule, options, has_seed)
+        spec = replace(spec, expects_failure=has_failed(schedule))
         differences += remarks
     spec, remarks = with_plugins(spec, options.plugins, is_stored_run=schedule is not None and is_spec(schedule.data))
     differences += remarks
@@ -196,14 +208,21 @@ def build_spec(
     spec = _with_transaction_version(spec, options.transaction_version)
     if not any_release:
         release, remarks = simulated_release(options.kafka_version, configuration, spec.mode)
+        if options.real_kafka and remarks and chosen.kafka is None:
+            raise InputError(
+                f"your files have Kafka {configuration.release}, which virtual time lacks; give --kafka-version"
+            )
         spec, differences = spec.with_release(release), [*differences, *remarks]
-        spec, remarks = with_chosen_code(spec, typed)
+        spec, remarks = (spec, []) if options.real_kafka else with_chosen_code(spec, typed)
         differences += remarks
         spec = with_release_timeouts(spec, version_of(configuration.release))
         is_named = options.kafka_version is not None or listed_release(configuration.release) is not None
         is_implied = is_single_run and is_named and release is not None and is_written(schedule) and not spec.bugs
-        spec = with_model(spec, options, stored, is_implied and spec.kafka_code is None)
+        spec = with_model(spec, options, stored, is_implied and spec.kafka_code is None and not options.real_kafka)
     answer = _run_options(spec, configuration, options)
+    if not (each_topic or has_steps or options.has_own_workload):
+        earlier = spec.further.for_all_nodes(configuration.cluster.given.items)
+        answer = answer._replace(spec=replace(spec, further=earlier | answer.further))
     if spec.mode == "migration":
         answer = _with_preconditions(answer, configuration.cluster.preconditions, lists_preconditions)
     with_weakest = _with_weakest_topic(answer)
@@ -228,6 +247,9 @@ def build_spec(
             with_reads, remarks = with_missing_reads(answer.spec, source)
             answer, changes = answer._replace(spec=with_reads), changes + remarks
         differences += changes
+    if options.real_kafka:
+        whole, remarks = on_whole_kafka(answer.spec, chosen, options, schedule, configuration.release)
+        answer, differences = answer._replace(spec=whole), differences + remarks
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
     if prints_notes and schedule is not None and has_steps and schedule.is_example:
         remark(f"to edit this procedure, copy {schedule.source}")
@@ -310,7 +332,7 @@ def _run_options(spec: RunSpec, configuration: Configuration, options: Simulatio
         spec=spec,
         not_modelled=configuration.without_effect,
         may_decide=deciding,
-        plugins=brokers.plugins,
+        further=further_settings(configuration, spec, bool(options.kafka_home or options.kafka_code)),
         release=configuration.release,
         auto_offset_reset=None if options.consumer_properties is None else reset,
         notes=tuple(dict.fromkeys(configuration.remarks)),
@@ -377,7 +399,7 @@ def _with_schedule(
     has_cluster = describes or options.clients != DEFAULT_CLIENTS
     has_duration = options.duration is not None
     if is_spec(data):  # of a run on real servers, of which only the faults can be simulated
-        return spec, [f"{source}: it is a run on real servers, so only its faults are used"]
+        return spec, [f"{source}: it is a run in real time, so only its faults are used"]
     if any(fault.is_generated for fault in schedule.faults) and not own_fields(data) and spec.procedure is None:
         # The file has only faults that a seed once generated. Build the rest of the run as for generated faults.
         generating = replace(spec, faults=None, duration_us=options.duration or 0)
@@ -465,12 +487,12 @@ def _profile(options: SimulationOptions, schedule: GivenSchedule | None) -> str:
     times are never scaled.
     """
     if not options.has_own_cluster:
-        return options.profile or "campaign"
-    if options.profile is None and schedule is not None:
+        return options.chosen_profile or "campaign"
+    if options.chosen_profile is None and schedule is not None:
         stored = schedule.data.get("profile") if is_spec(schedule.data) else None
         return AS_CONFIGURED if schedule.written or stored == AS_CONFIGURED else SHORTENED
     return {None: SHORTENED, KAFKA_TIMEOUTS: AS_CONFIGURED, "kafka-defaults": AS_CONFIGURED}.get(
-        options.profile, "campaign"
+        options.chosen_profile, "campaign"
     )
 
 

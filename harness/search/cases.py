@@ -15,7 +15,6 @@ from typing import NamedTuple, Self
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.series import is_by_chance
-from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.runtime.pool import NotYet
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.simulation.spec.spec import RunSpec
@@ -98,7 +97,6 @@ class SystemInfo(NamedTuple):
     overtime_s: how long the runs may go on after the time limit.
     cuts_runs_off: runs that are still going at the time limit are stopped, and are UNKNOWN.
     spec: what each seed of a simulation runs; None for any other system under test.
-    kafka_code: the user's build in whole Kafka.
     """
 
     name: str
@@ -111,4 +109,3 @@ class SystemInfo(NamedTuple):
     overtime_s: float = 0
     cuts_runs_off: bool = False
     spec: RunSpec | None = None
-    kafka_code: KafkaCode | None = None

@@ -149,7 +149,7 @@ class CampaignConfig:
 
     @property
     def is_simulation(self) -> bool:
-        """Whether the campaign tests the model with its own clients."""
+        """Whether the campaign tests the model or whole Kafka with Fencepost's own clients."""
         return self.subject.about.spec is not None
 
     @property
@@ -157,12 +157,12 @@ class CampaignConfig:
         """Whether the runs have flaws of their release: in the model, or in Kafka's own code."""
         if not self.is_simulation:
             return bool(self.accepted)
-        return self.spec.flaws is not None or self.kafka_code is not None
+        return self.spec.flaws is not None or self.kafka_code is not None or self.spec.whole_kafka is not None
 
     @property
     def kafka_code(self) -> KafkaCode | None:
         """The classes of Kafka that decide in a simulation, or the user's build in whole Kafka."""
-        return self.spec.kafka_code if self.is_simulation else self.subject.about.kafka_code
+        return self.spec.kafka_code if self.is_simulation else None
 
     @property
     def spec(self) -> RunSpec:

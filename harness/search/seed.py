@@ -1,4 +1,4 @@
-"""A worker's part of a campaign on the simulated cluster: run one seed, try its branches, and store the failures.
+"""A worker's part of a campaign on either engine: run one seed, try its branches, and store the failures.
 
 1. The seed's own run is simulated and checked.
 2. If it has not failed and the campaign's `Guidance` picks it, its branches run: each repeats the run with one more
@@ -18,7 +18,9 @@ from dataclasses import replace
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.checked_run.run import SpecRun
+from fencepost.harness.checked_run.run import examined
+from fencepost.harness.engines.choice import engine_of
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.result import RunResult
@@ -50,16 +52,20 @@ def simulate_seed(
 
     earlier_flaws: as released, the attributions that it may reuse.
     """
-    started_s = cpu_seconds()
+    started_s, began_s = cpu_seconds(), time.monotonic()
     sought = config.sought if config.search_only else None
     with infrequent_gc():
-        run = SpecRun(replace(config.spec, seed=seed), sought, is_search=True)
-        result = run.result(position=seed - config.first)
+        run = engine_of(config.spec).begin(replace(config.spec, seed=seed), sought, is_search=True)
+        result = examined(run, position=seed - config.first)
         name_flaws(result, earlier=earlier_flaws)
         outcome = outcome_of(config, result)
-        outcome.refusals = run.execution.refusals.copy()  # how often each fencing check refused a request
+        if isinstance(run, CheckedExecution):
+            outcome.refusals = run.execution.refusals.copy()  # how often each fencing check refused a request
+        else:
+            outcome.wall_seconds = time.monotonic() - began_s  # the JVM does the work
         # A result is true if it is valid. A run is set aside if it tested nothing by chance.
         if branches and (result or (config.sets_aside(outcome) and not outcome.is_accepted)):
+            assert isinstance(run, CheckedExecution)
             states = state_ids(result.events, outcome.refusals)
             outcome.states = tuple(sorted(states)) if guidance.least_unusual is None else ()
             if guidance.is_worth_branches(states):
@@ -107,8 +113,8 @@ def _unless_accepted(config: CampaignConfig, result: RunResult, outcome: SeedOut
 def _with_branches(config: CampaignConfig, outcome: SeedOutcome, own: Execution, number: int) -> SeedOutcome:
     """Return the outcome of a seed and its branches. If one has failed, the verdict and the claims are its own."""
     for case, spec in branch_cases(own, number):
-        run = SpecRun(spec, config.sought if config.search_only else None, is_search=True)
-        result = run.result()
+        run = CheckedExecution(spec, config.sought if config.search_only else None, is_search=True)
+        result = examined(run)
         outcome.refusals.update(run.execution.refusals)
         outcome.branches.handovers[case.failover.handover.value] += 1
         if len(own.spec.schedule) in injected_faults(result.events):

@@ -1,4 +1,4 @@
-"""The simulated cluster as the subject of a campaign. Each case runs the same spec with another seed.
+"""Either engine as the subject of a campaign. Each case runs the same spec with another seed.
 
 A seed may try *branches*: cases of the sweep in its own run. `Rarity` says which seeds do.
 """
@@ -21,11 +21,13 @@ _SEED_S, _SLOWDOWN = 600, 10
 _OVERTIME_PER_BRANCH_S = 10
 #: As released, a seed that fails gets this much more time, to name its flaws.
 _ATTRIBUTION_S = 3600
+#: A seed of whole Kafka may need a fresh JVM, and several runs of a baseline.
+_WHOLE_KAFKA_S = 1800
 
 
 @dataclass(frozen=True)
 class SimulatedSeeds(SystemUnderTest):
-    """The system under test of `fencepost campaign`: the simulated cluster with simulated clients.
+    """The system under test of `fencepost campaign`: the model or whole Kafka, with Fencepost's clients.
 
     spec: what every seed runs. Its own seed is ignored.
     branches: how many cases of the sweep each seed's run gets.
@@ -41,11 +43,15 @@ class SimulatedSeeds(SystemUnderTest):
         spec = self.spec
         draw_from = spec.draw_from if spec.faults is None else None
         overtime_s = _OVERTIME_PER_BRANCH_S * self.branches + (0 if spec.flaws is None else _ATTRIBUTION_S)
-        return SystemInfo(spec.mode, spec.mode, spec.bugs, draw_from, is_exact=True, overtime_s=overtime_s, spec=spec)
+        name, overtime_s = ("real-kafka", _WHOLE_KAFKA_S) if spec.whole_kafka else (spec.mode, overtime_s)
+        return SystemInfo(name, spec.mode, spec.bugs, draw_from, is_exact=True, overtime_s=overtime_s, spec=spec)
 
     def identity(self) -> object:
+        from fencepost.harness.engines.choice import engine_of
+
         workload = {"workload_kind": self.spec.workload_kind} if self.spec.workload_kind else {}
-        return {name: value for name, value in self.spec.to_data().items() if name != "seed"} | workload
+        code = {"code": engine_of(self.spec).fingerprint(self.spec)} if self.spec.whole_kafka else {}
+        return {name: value for name, value in self.spec.to_data().items() if name != "seed"} | workload | code
 
     def options(self) -> dict[str, Any]:
         counts = {"branches": self.branches, "plain_seeds": self.plain_seeds}

@@ -63,6 +63,8 @@ class SeedRange:
     as_released: str = ""
     #: The files and digests of the plugins, and their changes; empty without any.
     plugins: str = ""
+    #: The release of whole Kafka; empty for the model.
+    real_kafka: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,12 +93,14 @@ class Total:
     unnoted: int = 0
     as_released: str = ""
     plugins: str = ""
+    real_kafka: str = ""
 
     def to_data(self) -> dict[str, Any]:
         """Return the object that `--json` prints."""
         key = {"mode": self.mode, "commit": self.commit, "duration_us": self.duration_us}
         key |= {"as_released": self.as_released} if self.as_released else {}
         key |= {"plugins": self.plugins} if self.plugins else {}
+        key |= {"real_kafka": self.real_kafka} if self.real_kafka else {}
         return {**key, **self.verdicts, "excused": dict(self.excused), "unnoted": self.unnoted}
 
     def words(self) -> str:
@@ -108,6 +112,7 @@ class Total:
         notes = "; ".join(filter(None, (reasons, unrecorded)))
         key = f"{self.mode:<6} {self.commit:<14} {duration(self.duration_us):<6}"
         key += f" Kafka {self.as_released} as released:" if self.as_released else ""
+        key += f" whole Kafka {self.real_kafka}:" if self.real_kafka else ""
         key += f" with {self.plugins}:" if self.plugins else ""
         return f"{key} {count(self.verdicts.total(), 'seed')}   {shown}" + (f" ({notes})" if notes else "")
 
@@ -160,7 +165,7 @@ def _read_batch(line: str, where: str) -> SeedRange:
 
 _COUNTS = each_value(whole(0), "an object of whole numbers")
 _TYPES = {
-    **dict.fromkeys(("commit", "digest", "as_released", "plugins", "workload"), TEXT),
+    **dict.fromkeys(("commit", "digest", "as_released", "plugins", "workload", "real_kafka"), TEXT),
     **dict.fromkeys(("first", "seeds", "duration_us"), whole(0)),
     "mode": one_of(*MODES),
     "verdicts": _COUNTS,
@@ -231,6 +236,7 @@ def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
         as_released="" if config.spec.flaws is None else exact_release(config.spec),
         plugins=", ".join(f"{plugin.file} {plugin.digest}" for plugin in config.plugins)
         + changed_words(config.plugins),
+        real_kafka=config.spec.whole_kafka.release if config.spec.whole_kafka else "",
     )
 
 
@@ -271,12 +277,11 @@ def _git(folder: Path, *arguments: str) -> str | None:
 
 def totals(batches: list[SeedRange]) -> list[Total]:
     """Return the totals of each mode, commit, duration and model, in the order of the log."""
-    sums: dict[tuple[str, str, int, str, str], Total] = {}
+    sums: dict[tuple[object, ...], Total] = {}
     for batch in batches:
         key = batch.mode, batch.commit, batch.duration_us
-        total = sums.setdefault(
-            (*key, batch.as_released, batch.plugins), Total(*key, as_released=batch.as_released, plugins=batch.plugins)
-        )
+        tested = Total(*key, as_released=batch.as_released, plugins=batch.plugins, real_kafka=batch.real_kafka)
+        total = sums.setdefault((*key, batch.as_released, batch.plugins, batch.real_kafka), tested)
         total.verdicts.update(batch.verdicts)
         total.excused.update(batch.excused or {})
         total.unnoted += batch.seeds if batch.excused is None else 0

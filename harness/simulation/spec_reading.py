@@ -1,4 +1,4 @@
-"""Reads `spec.json`, which has all the input of a simulated run. It is the inverse of `RunSpec.to_data`.
+"""Reads `spec.json`, which has all the input of a run. It is the inverse of `RunSpec.to_data`.
 
 Users edit this file, so every field is checked. `reader.take(name, type, default)` returns one field, which is
 required if it has no default. `whole(1)` accepts an integer of at least 1.
@@ -10,9 +10,12 @@ from typing import Any
 
 from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.simulation.plugins.plugin import Plugin
+from fencepost.harness.simulation.spec.further_settings import FurtherSettings
 from fencepost.harness.simulation.spec.procedures.reading import stored_procedure
 from fencepost.harness.simulation.spec.shape_checks import RACK_FIELDS
 from fencepost.harness.simulation.spec.spec import ON_ZOOKEEPER, VERSION, RunSpec
+from fencepost.harness.simulation.spec.virtual_time_format import in_current_format
+from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.harness.simulation.spec_validation import check_spec, in_stored_form
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import ABSOLUTE, MASKED, CoordinatorHash
@@ -38,23 +41,19 @@ _LIST_OR_NULL = or_null(LIST).described_as("a list or null")
 
 def spec_from_data(data: Any, where: str) -> RunSpec:
     """Read a spec. Raises InputError for a field that is missing, unknown or out of range."""
-    # Only the spec of a run on real servers has a `target`: the system that it tested.
-    if isinstance(data, dict) and "target" in data and "virtual_time" in data:
-        raise InputError(
-            f"{where}: this is a run of whole Kafka, and not of the model; `fencepost replay` repeats it, and "
-            "`fencepost real kafka --schedule RUN_DIR` repeats it with other options"
-        )
+    data = in_current_format(data, where)
+    # Only the spec of a run in real time has a `target`: the system that it tested.
     if isinstance(data, dict) and "target" in data:
         raise InputError(
             f"{where}: a run on real servers cannot be replayed, because it is not deterministic; "
             f"`fencepost real {data['target']} --schedule RUN_DIR` injects the same faults again"
         )
     reader = FieldReader(data, where, "a spec")
-    if reader.take("version", whole(1), VERSION) != VERSION:
-        raise InputError(f"{where}: version {data['version']} cannot be read; this Fencepost reads version {VERSION}")
+    if reader.take("version", whole(1), VERSION) > VERSION:
+        raise InputError(f"{where}: version {data['version']} cannot be read; this Fencepost reads up to {VERSION}")
     mode = reader.take("mode", one_of(*MODES), "kraft")
     shape = _shape(reader.take("shape", OBJECT, {}), mode, where)
-    procedure = reader.take("procedure", OBJECT, None)
+    procedure, whole_kafka = (reader.take(name, OBJECT, None) for name in ("procedure", "whole_kafka"))
     # A spec that was stored without the formula aims at the partitions of the earlier one. Each has its version.
     unnamed_hash: CoordinatorHash = MASKED if "version" in data else ABSOLUTE
     spec = RunSpec(
@@ -90,6 +89,9 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         plugins=Plugin.all_from_data(reader.take("plugins", LIST, []), where),
         kafka_code=KafkaCode.from_data(reader.take("kafka_code", OBJECT, None), where),
         procedure=None if procedure is None else stored_procedure(procedure, where),
+        whole_kafka=None if whole_kafka is None else WholeKafka.from_data(whole_kafka, where),
+        further=FurtherSettings.from_data(reader.take("further_settings", OBJECT, {}), where),
+        expects_failure=reader.take("expects_failure", BOOLEAN, False),
     )
     reader.finish()
     if procedure is not None and "load_period_us" not in procedure and spec.workload == []:

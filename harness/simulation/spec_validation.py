@@ -50,6 +50,8 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
     hand_written: also refuse faults that could never be injected, and operations that could never start.
     """
     check_shape(spec.shape, where)
+    if spec.whole_kafka is not None:
+        check_duration(spec.duration_us, where)
     check_racks(spec.shape, spec.mode, where)
     spec = in_stored_form(spec, schedule or where)
     _check_each_setting(spec, where)
@@ -115,7 +117,7 @@ def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
     """
     workload, faults = spec.workload, spec.faults
     if workload is not None:
-        workload = read_operations(workload, where, spec.shape.clients)
+        workload = read_operations(workload, where, spec.shape.clients, bool(spec.whole_kafka))
         workload = StoredList(workload, map(Op.from_data, workload))
     if isinstance(faults, list | tuple):
         faults = [written.stored for written in read_written_faults(faults, where, ready_at(spec.profile), spec)]

@@ -19,7 +19,7 @@ from fencepost.model.configuration.properties_file import Property
 #: The source of `acks` if the user has not configured producers.
 OWN_PRODUCERS = "Fencepost's producers"
 #: The key settings, in the order in which they are printed.
-_KEY_SETTINGS = (
+KEY_SETTINGS = (
     "default.replication.factor",
     "offsets.topic.replication.factor",
     "min.insync.replicas",
@@ -55,7 +55,7 @@ def key_settings(
     """
     topic_overrides = {READ_OF_TOPICS[name]: (name, value) for name, value in topic_config.items()}
     settings = []
-    for name in _KEY_SETTINGS:
+    for name in KEY_SETTINGS:
         if name in topic_overrides:
             settings.append(Setting(*topic_overrides[name], "topic config"))
         elif name in given:

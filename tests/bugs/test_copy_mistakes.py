@@ -14,7 +14,8 @@ from copy_mistakes.copies import COPIES, Mistake
 from copy_mistakes.entries import CHANGES, DROP, correct_run
 from copy_mistakes.scenarios import SCENARIOS, fault
 
-from fencepost.harness.checked_run.run import SpecRun, run
+from fencepost.harness.checked_run.run import examined, run
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.simulation.spec.spec import RunSpec
 
 
@@ -110,13 +111,13 @@ def test_a_mistake_in_a_copy_of_the_metadata_is_invalid(cell: Cell):
     copy, scenario = COPIES[cell.copy], scenario_of(cell)
     correct = correct_run(scenario)
     victim = correct.roles[copy.role][0] if copy.role else None
-    simulation = SpecRun(valid_spec(scenario, victim, copy.restarts, cell.has_pause), RULES)
+    simulation = CheckedExecution(valid_spec(scenario, victim, copy.restarts, cell.has_pause), RULES)
     cluster = simulation.execution.cluster
     with ExitStack() as patches:
         mistake = Mistake(cell.kind, cell.change, correct.samples[cell.kind], patches)
         at_us = SCENARIOS[scenario].quiet_us if victim else 0
         cluster.schedule(at_us, lambda: copy.plant(mistake, cluster.servers.get(victim)))
-        result = simulation.result()
+        result = examined(simulation)
     assert mistake.is_made, result.crash
     assert result.verdict == "invalid", result.crash
     assert RULES & {violation.rule for one in result.results for violation in one.violations}

@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 import pytest
 from false_answers import FORGETS, REQUESTS, Liar
 
-from fencepost.harness.checked_run.run import SpecRun, run
+from fencepost.harness.checked_run.run import examined, run
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.histories.workload import Op
 from fencepost.model.client.administrator import Administrator
 from fencepost.model.client.classification import READS
@@ -75,10 +76,10 @@ def test_a_false_answer_is_invalid(cell: Cell):
     request, has_pause = BY_NAME[cell.request], cell.beside == "pause"
     liar = Liar(request, cell.lie, true_answers(cell.request, cell.mode, has_pause))
     with liar.planted():
-        simulation = SpecRun(request.spec(cell.mode, has_pause), RULES)
+        simulation = CheckedExecution(request.spec(cell.mode, has_pause), RULES)
         if cell.beside == "timeout":
             liar.on_lie = partial(time_out, simulation.execution.cluster, cell)
-        result = simulation.result()
+        result = examined(simulation)
     broken = {violation.rule for one in result.results for violation in one.violations}
     assert liar.has_lied
     assert RULES & broken, (cell, broken, result.crash)

@@ -8,7 +8,8 @@ from false_answers import FROM_US, REQUESTS
 from plugin_runs import NEUTRAL, with_plugin
 from source_edits import Edit, returns
 
-from fencepost.harness.checked_run.run import SpecRun, run
+from fencepost.harness.checked_run.run import examined, run
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.workload.clients import new_topic, one_write
 from fencepost.histories.workload import Op
@@ -176,7 +177,7 @@ CASES = {
 def test_the_mistake_breaks_its_rule(rule, mistake, spec):
     assert run(spec).verdict == "valid"
     with mistake.applied():
-        result = SpecRun(spec, {rule}).result()
+        result = examined(CheckedExecution(spec, {rule}))
     assert rule in {one.rule for checked in result.results for one in checked.violations}, result.crash
 
 
@@ -184,7 +185,7 @@ def test_the_mistake_breaks_its_rule(rule, mistake, spec):
 def test_a_neutral_plugin_hides_no_mistake(name, tmp_path):
     rule, mistake, spec = CASES[name]
     with mistake.applied():
-        result = SpecRun(with_plugin(spec, NEUTRAL, tmp_path), {rule}).result()
+        result = examined(CheckedExecution(with_plugin(spec, NEUTRAL, tmp_path), {rule}))
     assert rule in {one.rule for checked in result.results for one in checked.violations}, result.crash
 
 

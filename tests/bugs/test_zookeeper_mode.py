@@ -6,7 +6,8 @@ from typing import Any
 import pytest
 from steady_workload import with_steady_workload
 
-from fencepost.harness.checked_run.run import SpecRun, run
+from fencepost.harness.checked_run.run import run
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
 
@@ -101,5 +102,5 @@ def test_a_bug_is_caught_and_the_same_schedule_is_valid_without_it(bug: str, rul
     assert rule in all_bugs()[bug].rules
     writes = [A_WRITE_TO_ZOOKEEPER] if faults is HALF_SYNCHRONISED else []
     spec = with_steady_workload(RunSpec(seed=1, mode="zk", faults=faults, duration_us=9_000_000, workload=writes))
-    assert SpecRun(replace(spec, bugs=(bug,)), [rule]).breaks(rule)
+    assert CheckedExecution(replace(spec, bugs=(bug,)), [rule]).breaks(rule)
     assert {violation.rule for result in run(spec).results for violation in result.violations} == set()

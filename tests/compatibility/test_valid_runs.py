@@ -2,7 +2,7 @@
 
 `kraft` and `zk` have format 1 of specs and histories, `application` that of recordings, and `virtual_time` that of
 `command.json`. `procedure` has no events about its nodes' files and disks. `cleared_as_slow` has missed a deadline,
-which its header lists. The large files are compressed.
+which its header lists. `whole_kafka` has the first format of runs in virtual time. The large files are compressed.
 """
 
 import json
@@ -13,21 +13,37 @@ from pathlib import Path
 import pytest
 from command_line import in_process
 
+from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.results.runs.replay import stored_spec
 from fencepost.harness.search.outcome import SeedOutcome
 
 
-@pytest.mark.parametrize("name", ["kraft", "zk", "application", "virtual_time", "procedure", "cleared_as_slow"])
+def unpacked(name: str, folder: Path) -> Path:
+    run = shutil.copytree(Path(__file__).with_name("valid_runs") / name, folder / name)
+    for packed in run.glob("*.xz"):
+        packed.with_suffix("").write_bytes(lzma.decompress(packed.read_bytes()))
+    return run
+
+
+@pytest.mark.parametrize("name", sorted(run.name for run in Path(__file__).with_name("valid_runs").iterdir()))
 def test_it_is_still_valid(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    run = shutil.copytree(Path(__file__).with_name("valid_runs") / name, tmp_path / name)
-    for packed in run.glob("*.xz"):
-        packed.with_suffix("").write_bytes(lzma.decompress(packed.read_bytes()))
+    run = unpacked(name, tmp_path)
     code, out, _ = in_process(monkeypatch, capsys)("check", run, "--json")
     report = json.loads(out)
     assert (code, report["gaps"]) == (0, [])
     held = {claim["kind"] for claim in report["claims"] if claim["status"] == "held"}
     assert held >= {"single-controller", "acknowledged-records"}
+
+
+def test_an_earlier_run_of_whole_kafka_keeps_its_settings_faults_and_operations(tmp_path: Path) -> None:
+    run = unpacked("whole_kafka", tmp_path)
+    stored, setup = json.loads((run / "spec.json").read_text()), VirtualSetup(stored_spec(run))
+    old = stored["virtual_time"]
+    assert (setup.servers(1), setup.producer, setup.consumer) == (old["servers"], old["producer"], old["consumer"])
+    assert (setup.kafka.release, setup.spec.faults, setup.zookeeper["tickTime"]) == ("3.9.1", stored["faults"], "500")
+    assert [one.at_us for one in setup.spec.operations] == [one["at_us"] for one in old["operations"]]
 
 
 def test_a_line_of_a_journal_of_format_1_is_read() -> None:

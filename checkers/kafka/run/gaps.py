@@ -26,7 +26,7 @@ class RunGaps(BaseChecker):
     """Reports the reasons for UNKNOWN that the header lists, also when a stored run is checked again."""
 
     name = "run"
-    targets = (HistorySource.REAL_KAFKA, HistorySource.REAL_ZOOKEEPER)
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA, HistorySource.REAL_ZOOKEEPER)
     gap_kind = GapKind.ENVIRONMENT
     consumes: frozenset[str] = frozenset()
 
@@ -44,6 +44,9 @@ class RunGaps(BaseChecker):
             self.gap(
                 "the schedule fails in the simulation; the timing of real servers differs, so a run without that "
                 "failure does not show that Kafka lacks it; try more seeds with --runs"
+                if self.header.is_real_kafka
+                else "the schedule fails on real servers; the model has other timing, and may lack the cause, so a "
+                "run without that failure shows nothing about it"
             )
 
     def finish(self) -> Result:

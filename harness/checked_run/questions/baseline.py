@@ -1,9 +1,9 @@
 """What happens without the plugins' changes and the patch of Kafka's code? That run is the baseline."""
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import baseline_of
+from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.inherited import inherited_subjects
 from fencepost.harness.results.analysis.baseline.measures import measured
@@ -13,15 +13,22 @@ from fencepost.harness.results.violations.reported import subjects_of
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names
 
+_NOT_REPRODUCED = (
+    "the schedule fails in the simulation, but not with the baseline in this timing, so the run does not show that "
+    "the patch repairs it; try more seeds"
+)
 
-def ask_for_baseline(run: CheckedExecution, trials: Trials) -> Trial | None:
+
+def ask_for_baseline(run: EngineRun, trials: Trials) -> Trial | None:
     """Return the baseline, if the run needs and has one. Note the changes that have only altered the history."""
     if run.crash or (usual := baseline_of(run.spec, run.header)) is run.spec:
         return None
-    baseline = trials.of(usual, is_measured=True)
+    baseline = trials.of(usual, baseline_of=run)
     if baseline.crash:
         run.leave_open(GapKind.NOT_CHECKED, f"the run has no baseline: {baseline.crash}")
         return None
+    if run.spec.whole_kafka and run.spec.expects_failure and not (run.has_failed or baseline.rules):
+        run.leave_open(GapKind.NOT_TRIGGERED, _NOT_REPRODUCED)
     if baseline.differs and (names := change_names(run.spec.plugins)):
         answers = run.header.different_answers or {}
         answered = {method.partition(".")[0] for method, number in answers.items() if number}

@@ -12,9 +12,9 @@ If only the first two hold, or an extra run shows nothing, the cause is open.
 
 from collections.abc import Collection, Iterable, Sequence
 
-from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import in_experiment
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.kafka_code.choice import Experiment
 from fencepost.harness.kafka_code.controller.flaw_tracing import controller_flaws
 from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act

@@ -10,9 +10,9 @@ the baseline must keep the rule in all of them. If a flaw is known to break this
 from dataclasses import replace
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.trials import Trials, fewest
 from fencepost.harness.checked_run.variants import timings_of, with_flaws, without_any_change
+from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.spec.as_released import as_released, exact_release
@@ -21,7 +21,7 @@ from fencepost.histories.errors import InputError
 from fencepost.model.bugs.catalogue import all_entries, composer_with
 
 
-def ask_about_repairs(run: CheckedExecution, trials: Trials) -> None:
+def ask_about_repairs(run: EngineRun, trials: Trials) -> None:
     """Leave a run open that has passed, unless its changes are shown to need no repair for that."""
     spec, usual = run.spec, without_any_change(run.spec)
     if run.has_failed or run.crash or run.header.plugin_gaps or spec.flaws is not None or usual is spec:

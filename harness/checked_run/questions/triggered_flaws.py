@@ -4,10 +4,10 @@ The history must show the flaw's trigger on the same object before the violation
 the same rule on that object after the same trigger, in one of the timings. With the trigger alone, the cause is open.
 """
 
-from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.triggers import triggered_flaws
 from fencepost.harness.checked_run.variants import timings_of, without_patch
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.results.runs.result import FlawsBySubject
 from fencepost.harness.results.violations.reported import Subject, violations_of
 

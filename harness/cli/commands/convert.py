@@ -3,9 +3,8 @@
 import io
 import sys
 from collections.abc import Callable, Iterator
-from dataclasses import replace
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any, TypeVar
+from typing import IO, TYPE_CHECKING, TypeVar
 
 import click
 
@@ -137,7 +136,6 @@ def _write_run(history: Path, options: ConvertOptions) -> int:
     from fencepost.harness.results.report.regression_test import (
         spec_for_test,
         write_regression_test,
-        write_test_of_whole_kafka,
     )
     from fencepost.harness.results.report.shiviz import write_shiviz
     from fencepost.harness.results.report.writing import read_with_report
@@ -151,9 +149,7 @@ def _write_run(history: Path, options: ConvertOptions) -> int:
         raise InputError(f"--to {to}: {history} is not a Fencepost run; give a run directory, such as store/kraft-7")
     with ProgressDisplay(hidden=output is None and sys.stdout.isatty()) as watch:
         watch.begin(f"converting {history}")
-        if to == PYTEST and (whole := _of_whole_kafka(history)) is not None:
-            _write(lambda data, file: write_test_of_whole_kafka(data, whole[1], file), whole[0], output)
-        elif to == PYTEST:
+        if to == PYTEST:
             spec, notes = with_missing_reads(spec_for_test(history), str(history))
             remark(*notes)
             _write(write_regression_test, spec, output)
@@ -166,26 +162,6 @@ def _write_run(history: Path, options: ConvertOptions) -> int:
                 output,
             )
     return 0
-
-
-def _of_whole_kafka(run: Path) -> tuple[dict[str, Any], bool] | None:
-    """Return the spec of a run in virtual time, and whether it was strict. None for any other run."""
-    from fencepost.harness.results.runs.loading import load_run
-    from fencepost.harness.results.runs.replay import is_of_real_servers
-
-    if not is_of_real_servers(run):
-        return None
-    from fencepost.harness.engines.kafka.stored import stored_run
-
-    if (stored := stored_run(run)) is None:
-        return None
-    code = load_run(run).report.kafka_code
-    if stored.setup.is_local_build or (code is not None and code.build.release is None):
-        raise InputError(f"{run}: this run used a folder with Kafka, and a test can name only a release")
-    # The first controller and the internal topics of a followed simulation decide the run. Its steps do not.
-    followed = stored.setup.followed
-    setup = replace(stored.setup, followed=followed and replace(followed, steps=()))
-    return replace(stored.spec, virtual_time=setup.to_data()).to_data(), not load_run(run).history.header.excuses
 
 
 def _write_text(history: Path, run: "CheckedRun", options: ConvertOptions) -> None:

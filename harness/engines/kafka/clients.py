@@ -6,17 +6,16 @@ blocked operation stops no other writes. Everything is read back when the lanes 
 recovered.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from fencepost.harness.engines.kafka.client_process import ClientProcess
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
-from fencepost.harness.engines.kafka.following import Creation
 from fencepost.harness.engines.kafka.lanes import Lane
-from fencepost.harness.engines.kafka.setup import WRITTEN, VirtualSetup
+from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.real.kafka.clients.final_reads import is_final_read, may_read_back, reads_of_written
-from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.simulation.execution.further_reads import outdated_reads
 from fencepost.harness.simulation.spec.topics import TOPICS
+from fencepost.harness.simulation.spec.whole_kafka import Creation
 from fencepost.harness.simulation.workload.clients import partitions_of
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.text.durations import seconds
@@ -41,9 +40,10 @@ _SETTLING_US = 1_000_000
 class VirtualClients:
     """Implements `run.execution.Clients`."""
 
-    def __init__(self, cluster: VirtualCluster, spec: RealRunSpec, operations: Sequence[Op]) -> None:
-        self._cluster, self._clock, self._spec = cluster, cluster.clock, spec
-        self._is_written = cluster.setup.workload == WRITTEN
+    def __init__(self, cluster: VirtualCluster) -> None:
+        self._cluster, self._clock, self._spec = cluster, cluster.clock, cluster.setup.spec
+        self._is_written = not cluster.setup.kafka.has_generated_load
+        operations = [_with_settings(one, self._spec.further.topics) for one in self._spec.operations]
         self._operations = sorted(operations, key=lambda operation: operation.at_us)
         timeouts_us = (cluster.setup.config.producer.transaction_timeout_us, *(one.timeout_us for one in operations))
         self._processes = [ClientProcess(cluster, cluster.host(node), max(timeouts_us)) for node in cluster.client_ids]
@@ -71,7 +71,7 @@ class VirtualClients:
                 by_lane.setdefault(self._lane(operation.client, _lane_of(operation)), []).append(operation)
         for lane, operations in by_lane.items():
             lane.add(operations)
-        if (followed := self._cluster.setup.followed) is not None:
+        if (followed := self._cluster.setup.kafka.followed) is not None:
             # A broker would make these requests, so they are no operations of the history.
             creations = [_creation_of(topic, self._cluster.setup) for topic in followed.internal_topics]
             self._cluster.operators_process.new_lane(_OF_INTERNAL_TOPICS, 1, is_recorded=False).add(creations)
@@ -101,10 +101,9 @@ class VirtualClients:
             self._clock.schedule(_CHECK_US, self._await_recovery, overdue_us)
 
     def _read_back(self) -> None:
-        if self._is_written or self._queues:
-            readable = self._readable()
-            self._reads = [one for one in self._reads if self._is_due(one, readable)]
-            self._reads += self._further_reads()
+        readable = self._readable()
+        self._reads = [one for one in self._reads if self._is_due(one, readable)]
+        self._reads += self._further_reads()
         self._read(self._reads)
 
     def _read(self, reads: Sequence[Op]) -> None:
@@ -120,8 +119,7 @@ class VirtualClients:
             self.have_ended = True
         else:
             self._has_read, earlier = True, self._reads
-            further = self._further_reads() if self._is_written or self._queues else []
-            self._read([*outdated_reads(earlier, self._cluster.recorder.events), *further])
+            self._read([*outdated_reads(earlier, self._cluster.recorder.events), *self._further_reads()])
 
     def _is_due(self, read: Op, readable: Sequence[str]) -> bool:
         """A written workload may have deleted a topic that it reads in the end."""
@@ -167,9 +165,16 @@ def _creation_of(creation: Creation, setup: VirtualSetup) -> Op:
     configs = {"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": "104857600"}
     if creation.topic == TRANSACTIONS_TOPIC:
         configs["compression.type"], configs["unclean.leader.election.enable"] = "uncompressed", "false"
-        configs["min.insync.replicas"] = setup.servers["transaction.state.log.min.isr"]
+        configs["min.insync.replicas"] = setup.properties["transaction.state.log.min.isr"]
     at_us = max(0, creation.at_us - _AHEAD_US)
     return Op("create-topic", at_us=at_us, key=creation.topic, assignments=creation.assignments, configs=configs)
+
+
+def _with_settings(operation: Op, of_topics: Mapping[str, str]) -> Op:
+    """Give a topic the user's settings that the model lacks."""
+    if operation.f != "create-topic" or not of_topics:
+        return operation
+    return operation | Op(configs={**of_topics, **operation.configs})
 
 
 def _lane_of(operation: Op) -> int:

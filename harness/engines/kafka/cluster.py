@@ -38,8 +38,8 @@ class VirtualCluster(MemberCluster):
 
     def __init__(self, setup: VirtualSetup, jvm: VirtualJvm, class_path: str, has_evidence: bool = True) -> None:
         super().__init__(setup, jvm)
-        self._unsupported = unsupported_in(setup.mode)
-        self.seed_of_faults = None if setup.followed is None else setup.followed.seed
+        self._unsupported = unsupported_in(setup.spec.mode)
+        self.seed_of_faults = setup.kafka.followed.seed if setup.kafka.followed else None
         self.observer = VirtualObserver(self)
         if has_evidence:
             schemas = MetadataSchemas(jar_of(class_path, "kafka-metadata"))
@@ -69,7 +69,7 @@ class VirtualCluster(MemberCluster):
             self._start_ensemble()
         else:
             self._format()
-        followed = self.setup.followed
+        followed = self.setup.kafka.followed
         first, hits_start = (None, False) if followed is None else (followed.controller, followed.hits_start)
         if hits_start and len(self.controllers) < 2:
             first = None  # it would be active before the faults begin

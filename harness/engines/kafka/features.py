@@ -4,17 +4,22 @@ With Kafka's defaults, a run of a minute never writes a snapshot, changes a vote
 the features that it has in the simulation, as far as whole Kafka's clients and faults can use them.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
-from fencepost.harness.engines.kafka.setup import TRANSACTIONS, VirtualSetup
 from fencepost.harness.java.class_paths import is_before
-from fencepost.harness.real.kafka.connection.consumer_settings import PROTOCOL
-from fencepost.harness.real.kafka.servers import QUICK_FAILOVER
+from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES, PROTOCOL
+from fencepost.harness.real.kafka.node_settings import AUTHORIZER
+from fencepost.harness.real.kafka.servers import QUICK_FAILOVER, known
+from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.harness.simulation.spec.features import Feature, features_of
+from fencepost.harness.simulation.spec.further_settings import FurtherSettings
+from fencepost.harness.simulation.spec.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec.setting_ranges import SMALL_RANGES, SNAPSHOT_RANGES, Ranges, random_settings
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, LOG_DIRECTORIES, TRANSACTION_VERSION
+from fencepost.harness.simulation.spec.spec import RunSpec, has_short_timeouts, uses_transactions
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, LOG_DIRECTORIES, TRANSACTION_VERSION, server_fields
 from fencepost.model.configuration.shape import Shape
+from fencepost.model.configuration.values import STANDARD_AUTHORIZER
 from fencepost.model.kernel.randomness import Stream
 
 _USABLE = (
@@ -49,32 +54,48 @@ _SHORT_SESSION_ON_BROKERS = {
 }
 #: The recovery period grows with these.
 _SHORT_POLLS, _SHORT_DELIVERY = {"max.poll.interval.ms": "15000"}, {"delivery.timeout.ms": "45000"}
-#: All clients are this super user, so the ACLs of a burst are stored and deny nothing.
-_SUPER_USER = {"super.users": "User:ANONYMOUS"}
-_AUTHORIZERS = {
-    "kraft": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    "zk": "kafka.security.authorizer.AclAuthorizer",
-}
+#: Segments roll and fetches fill within a run.
+BUSY_LOGS = {"log.segment.bytes": "1048576", "log.roll.ms": "5000", "replica.fetch.max.bytes": str(FETCH_BYTES)}
 _ASSIGNORS = ("Range", "RoundRobin", "Sticky", "CooperativeSticky")
 
 
-def with_features(setup: VirtualSetup, seed: int) -> VirtualSetup:
-    """Return the setup with the nodes, settings and features of a seed."""
-    features = [one for one in features_of(setup.mode, seed) if one in _USABLE]
-    servers, consumer = _server_settings(setup, seed, features), _consumer_settings(setup, Stream(seed, "groups"))
+def usable_features(spec: RunSpec) -> list[Feature]:
+    """Return the features of a spec's seed, if that chooses the cluster."""
+    is_open = spec.draws_cluster and spec.faults is None and spec.workload is None
+    return [one for one in features_of(spec.mode, spec.seed) if one in _USABLE] if is_open else []
+
+
+def with_features(spec: RunSpec) -> RunSpec:
+    """Return a spec that `draws_cluster` with the nodes and settings of its seed."""
+    seed, features = spec.seed, usable_features(spec)
+    spec = replace(spec, draws_cluster=False, shape=_shape(spec.shape, features, Stream(seed, "shape")))
+    servers, consumer = _server_settings(spec, features), _consumer_settings(spec, Stream(seed, "groups"))
     producer = dict[str, str]()
-    if Stream(seed, "timeouts").chance(1, 2):
+    if Stream(seed, "timeouts").chance(1, 2) and not has_short_timeouts(spec):
         servers |= QUICK_FAILOVER | (_SHORT_SESSION_ON_BROKERS if PROTOCOL in consumer else {})
         consumer |= _SHORT_SESSION | _SHORT_POLLS
         producer = _SHORT_DELIVERY
+    sources = dict.fromkeys((*consumer, *producer), GENERATED) | spec.sources
+    spec = replace(spec, consumer_properties=consumer, producer_properties=producer, sources=sources)
+    return with_default_settings(spec, servers)
+
+
+def with_default_settings(spec: RunSpec, servers: Mapping[str, str]) -> RunSpec:
+    """Return the spec with these settings of the servers as generated ones, unless it has them already."""
+    given = {**spec.properties, **spec.further.servers}
+    # Kafka ignores log.roll.hours if log.roll.ms is set.
+    added = {
+        n: text
+        for n, text in servers.items()
+        if n not in given and (n, "log.roll.hours" in given) != ("log.roll.ms", True)
+    }
+    modelled = known(added, server_fields())
+    further = {name: text for name, text in added.items() if name not in modelled}
     return replace(
-        setup,
-        shape=_shape(setup.shape, features, Stream(seed, "shape")),
-        servers={**setup.servers, **servers},
-        producer={**setup.producer, **producer},
-        consumer={**setup.consumer, **consumer},
-        seed_features=[one.name for one in features],
-        draws_cluster=False,
+        spec,
+        properties=modelled | spec.properties,
+        sources=dict.fromkeys(modelled, GENERATED) | spec.sources,
+        further=spec.further | FurtherSettings(servers=further),
     )
 
 
@@ -85,13 +106,14 @@ def _shape(shape: Shape, features: Collection[Feature], rng: Stream) -> Shape:
     return replace(shape, controllers=5, zookeepers=5) if Feature.LARGE_QUORUM in features else shape
 
 
-def _server_settings(setup: VirtualSetup, seed: int, features: Collection[Feature]) -> dict[str, str]:
-    rng, is_kraft = Stream(seed, "servers"), setup.mode == "kraft"
-    servers = {"authorizer.class.name": _AUTHORIZERS[setup.mode], **_SUPER_USER}
+def _server_settings(spec: RunSpec, features: Collection[Feature]) -> dict[str, str]:
+    rng, is_kraft = Stream(spec.seed, "servers"), spec.mode == "kraft"
+    # All clients are super users, so the ACLs of a burst are stored and deny nothing.
+    servers = {**BUSY_LOGS, AUTHORIZER: STANDARD_AUTHORIZER}
     servers |= random_settings(rng, _TASK_RANGES, 2)
     if is_kraft and rng.chance(1, 2):
         servers |= random_settings(rng, SNAPSHOT_RANGES, 1) | _SHORT_METADATA_LOG
-    if is_kraft and setup.workload == TRANSACTIONS and rng.chance(1, 4):
+    if is_kraft and uses_transactions(spec) and rng.chance(1, 4):
         servers[TRANSACTION_VERSION] = "1"
     if Feature.SMALL_LIMITS in features:
         servers |= random_settings(rng, SMALL_RANGES, 1)
@@ -102,7 +124,7 @@ def _server_settings(setup: VirtualSetup, seed: int, features: Collection[Featur
     return servers
 
 
-def _consumer_settings(setup: VirtualSetup, rng: Stream) -> dict[str, str]:
-    if setup.mode == "kraft" and not is_before(setup.release, "4") and rng.chance(1, 2):
+def _consumer_settings(spec: RunSpec, rng: Stream) -> dict[str, str]:
+    if spec.mode == "kraft" and not is_before(exact_release(spec), "4") and rng.chance(1, 2):
         return {PROTOCOL: "consumer", **({"group.remote.assignor": "range"} if rng.chance(1, 4) else {})}
     return {"partition.assignment.strategy": f"org.apache.kafka.clients.consumer.{rng.choice(_ASSIGNORS)}Assignor"}

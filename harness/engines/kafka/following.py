@@ -9,15 +9,19 @@ second form, in which each is *pinned* to the node and the time that it had in t
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple, Self
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Any
 
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE
+from fencepost.checkers.core.verdict import INVALID
 from fencepost.checkers.suite.registry import claims_of
 from fencepost.harness.results.runs.on_real_brokers import Simulated
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.whole_kafka import Creation, Followed, FollowedStep, WholeKafka
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -39,89 +43,45 @@ _ROLES_AT_POINT = ("here", "peer")
 _CREATION_US = 20_000
 
 
-class Creation(NamedTuple):
-    """The simulation has created a topic, with these replicas for its partitions."""
-
-    at_us: int
-    topic: str
-    assignments: list[list[int]]
-
-
-class Step(NamedTuple):
-    """A fault or a write of a run, such as "fault 2 (kill)", and its outcome, such as "succeeded"."""
-
-    at_us: int
-    name: str
-    outcome: str
-
-
-@dataclass(frozen=True, slots=True)
-class Followed:
-    """What a run in virtual time knows of the simulated failure that it follows.
-
-    rules: those that the failure breaks.
-    controller: the first active one.
-    internal_topics: Kafka would create them by itself, on other brokers.
-    seed: that of the faults' random choices, such as the sides of a network partition. The run's own only times it.
-    hits_start: a fault came while the cluster was starting, so the run's times count from the servers' start.
-    pinned: the second form of the faults. It is not stored, because a run has the form that it has used.
-    """
-
-    rules: Sequence[str]
-    controller: int | None
-    internal_topics: Sequence[Creation]
-    steps: Sequence[Step]
-    seed: int | None = None
-    hits_start: bool = False
-    pinned: Sequence[Fault] = field(default=(), compare=False)
-
-    def to_data(self) -> dict[str, Any]:
-        """Return it as plain data."""
-        return {
-            "rules": list(self.rules),
-            "controller": self.controller,
-            "internal_topics": list(map(list, self.internal_topics)),
-            "steps": list(map(list, self.steps)),
-            "seed": self.seed,
-            "hits_start": self.hits_start,
-        }
-
-    @classmethod
-    def from_data(cls, data: Mapping[str, Any]) -> Self:
-        """Read what `to_data` has returned. Raises KeyError or TypeError."""
-        topics, steps = map(Creation._make, data["internal_topics"]), map(Step._make, data["steps"])
-        rules, hits_start = list(map(str, data["rules"])), bool(data.get("hits_start"))
-        return cls(rules, data["controller"], list(topics), list(steps), data.get("seed"), hits_start)
-
-    def agreement(self, events: Sequence[Event], shape: Shape) -> tuple[int, str]:
-        """Return how many of the simulation's first steps have the same outcome in this history, also as a sentence."""
-        own: dict[str, list[str]] = {}
-        for step in _steps(events, shape):
-            own.setdefault(step.name, []).append(step.outcome)
-        seen, total = Counter[str](), count(len(self.steps), "step")
-        for position, (at_us, name, outcome) in enumerate(self.steps):
-            real = next(iter(own.get(name, [])[seen[name] :]), "did not happen")
-            seen[name] += 1
-            if real != outcome:
-                difference = f"at {seconds(at_us)}, {name} {outcome} there, but {real} here"
-                return position, f"on the first {position} of the simulation's {total}; {difference}"
-        return len(self.steps), f"on the outcomes of the simulation's {total}"
-
-    def is_same_harm(self, broken: Sequence[str]) -> bool:
-        """Return whether these rules refute a claim that the simulation refutes, such as that about records."""
-        return any(claims_of(rule) & claims_of(own) for rule in broken for own in self.rules)
-
-    def harm(self, broken: Sequence[str]) -> str:
-        """Say whether a run that breaks these rules has done the harm of the simulated one."""
-        if same := [rule for rule in broken if rule in self.rules]:
-            return f"the same as in the simulation: Kafka breaks {joined(same)}"
-        if self.is_same_harm(broken):
-            return f"the same, by another rule: Kafka breaks {joined(broken)}, and the simulation {joined(self.rules)}"
-        return f"another one: Kafka breaks {joined(broken)}, and the simulation {joined(self.rules)}"
+def agreement(followed: Followed, events: Sequence[Event], shape: Shape) -> tuple[int, str]:
+    """Return how many of the simulation's first steps have the same outcome in this history, also as a sentence."""
+    own: dict[str, list[str]] = {}
+    for step in _steps(events, shape):
+        own.setdefault(step.name, []).append(step.outcome)
+    seen, total = Counter[str](), count(len(followed.steps), "step")
+    for position, (at_us, name, outcome) in enumerate(followed.steps):
+        real = next(iter(own.get(name, [])[seen[name] :]), "did not happen")
+        seen[name] += 1
+        if real != outcome:
+            difference = f"at {seconds(at_us)}, {name} {outcome} there, but {real} here"
+            return position, f"on the first {position} of the simulation's {total}; {difference}"
+    return len(followed.steps), f"on the outcomes of the simulation's {total}"
 
 
-def following(simulated: Simulated, rules: Sequence[str]) -> tuple[Followed, list[Fault], list[Op]]:
-    """Return what to follow, and the faults and operations for it. rules: further ones that the failure breaks."""
+def is_same_harm(followed: Followed, broken: Sequence[str]) -> bool:
+    """Return whether these rules refute a claim that the simulation refutes, such as that about records."""
+    return any(rule == own or claims_of(rule) & claims_of(own) for rule in broken for own in followed.rules)
+
+
+def harm(followed: Followed, broken: Sequence[str]) -> str:
+    """Say whether a run that breaks these rules has done the harm of the simulated one."""
+    if same := [rule for rule in broken if rule in followed.rules]:
+        return f"the same as in the simulation: Kafka breaks {joined(same)}"
+    both = f"Kafka breaks {joined(broken)}, and the simulation {joined(followed.rules)}"
+    return f"the same, by another rule: {both}" if is_same_harm(followed, broken) else f"another one: {both}"
+
+
+def compared(result: RunResult) -> dict[str, list[str]]:
+    """Return lines by label that compare a run with the simulated failure that it follows, if any."""
+    if (followed := result.spec.followed) is None:
+        return {}
+    if result.verdict == INVALID:
+        return {"harm": [harm(followed, list(dict.fromkeys(one.rule for one in violations_of(result.results))))]}
+    return {"agreed": [agreement(followed, result.events, result.spec.shape)[1]]}
+
+
+def following(simulated: Simulated, rules: Sequence[str], kafka: WholeKafka) -> RunSpec:
+    """Return the spec with which whole Kafka follows a simulation. rules: further ones that the failure breaks."""
     spec, events = simulated.spec, simulated.events
     creations = _creations(events)
     followed = Followed(
@@ -133,7 +93,9 @@ def following(simulated: Simulated, rules: Sequence[str]) -> tuple[Followed, lis
         hits_start=_hits_start(events, spec),
         pinned=_aimed(spec.schedule, events, spec.shape, is_pinned=True),
     )
-    return followed, _aimed(spec.schedule, events, spec.shape), list(_in_order(spec.operations, creations))
+    spec = spec.with_schedule(_aimed(spec.schedule, events, spec.shape))
+    spec = spec.with_operations(list(_in_order(spec.operations, creations)))
+    return replace(spec.on_whole_kafka(replace(kafka, followed=followed)), expects_failure=True)
 
 
 def _hits_start(events: Sequence[Event], spec: RunSpec) -> bool:
@@ -230,15 +192,15 @@ def _needs_point(fault: Fault) -> bool:
     return bool(KINDS[fault.kind].trigger_refusal(None)) or any(role in _ROLES_AT_POINT for role in roles)
 
 
-def _steps(events: Sequence[Event], shape: Shape) -> Iterator[Step]:
+def _steps(events: Sequence[Event], shape: Shape) -> Iterator[FollowedStep]:
     for event in events:
         if isinstance(event, ev.Heal):
             return
         if isinstance(event, ev.Injected) and event.fault is not None:
             brokers = [f"broker {node}" for node in event.nodes if node in shape.broker_ids()]
             outcome = "was skipped" if event.error else f"hit {joined(brokers)}" if brokers else "was injected"
-            yield Step(event.time_us, f"fault {event.fault} ({event.f})", outcome)
+            yield FollowedStep(event.time_us, f"fault {event.fault} ({event.f})", outcome)
         elif event.type in (OK, FAIL, INFO) and event.f not in READS and event.process not in (None, OPERATORS_PROCESS):
             is_intended = event.type == OK or event.error in (ABORTED_ON_PURPOSE, "CRASHED")
             name = f"client {(event.process or 0) % shape.clients}'s {event.f} of {event.key}"
-            yield Step(event.time_us, name, "succeeded" if is_intended else "failed")
+            yield FollowedStep(event.time_us, name, "succeeded" if is_intended else "failed")

@@ -1,10 +1,13 @@
-"""Gives a seed in virtual time the theme, the episodes and the bursts of the simulation's generators."""
+"""Completes a spec of whole Kafka from its seed, with the model's themes, episodes and bursts."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
-from fencepost.harness.engines.kafka.setup import TRANSACTIONS, VirtualSetup
+from fencepost.harness.engines.kafka.features import usable_features, with_features
+from fencepost.harness.engines.kafka.operations import WARM_UP_US, operations_of
+from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.simulation.schedules.virtual_obstacles import (
     possible_faults,
     possible_operations,
@@ -13,14 +16,27 @@ from fencepost.harness.simulation.schedules.virtual_obstacles import (
 from fencepost.harness.simulation.schedules.virtual_points import has_counterpart
 from fencepost.harness.simulation.spec.features import Feature, kinds_of_features, stressed_by
 from fencepost.harness.simulation.spec.operations.kinds import KRAFT_ONLY
-from fencepost.harness.simulation.spec.spec import PLAIN, RunSpec
+from fencepost.harness.simulation.spec.schedule_checks import plain_schedule
+from fencepost.harness.simulation.spec.spec import (
+    GENERATED_DURATION_US,
+    PLAIN,
+    TRANSACTIONS,
+    RunSpec,
+    config_of,
+    has_short_timeouts,
+    uses_transactions,
+    with_required_quorum,
+)
 from fencepost.harness.simulation.spec.timing import Phases
+from fencepost.harness.simulation.spec_validation import in_stored_form
 from fencepost.harness.simulation.workload.contention import Contention
 from fencepost.harness.simulation.workload.generation import episodes_of_features, fault_timing_of
+from fencepost.harness.simulation.workload.own_workload import with_own_operations
+from fencepost.harness.simulation.workload.plugin_faults import generate_plugin_faults
 from fencepost.harness.simulation.workload.themes import opening_of
 from fencepost.histories.fault_traits import Trait, kinds_with
+from fencepost.histories.modes import Mode
 from fencepost.histories.workload import Op
-from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import MESSAGES, SENT
 from fencepost.nemesis.core.failpoints import POINTS
@@ -31,12 +47,8 @@ from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
 from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.outages import faults_after
 
-#: The servers are ready at time 0, so the topics exist soon afterwards.
-WARM_UP_US = 2_000_000
-#: The default fault period. Kafka's own timeouts need a longer one than those of a run in real time.
+#: With Kafka's own timeouts, a fault period of this length gets as many episodes as the default one of the model.
 DURATION_US = 60_000_000
-#: That of a seed with a theme, which waits for several of these timeouts.
-THEME_DURATION_US = 120_000_000
 #: Random episodes have these kinds only if they are named. A real disk may have the last copy of a record, and every
 #: release has known flaws that a late request triggers.
 _ONLY_IF_NAMED = kinds_with(Trait.HOLDS_MESSAGES | Trait.WIPES_DISK)
@@ -50,11 +62,32 @@ class Generated(NamedTuple):
     bursts: list[Op]
 
 
-def generated(setup: VirtualSetup, seed: int, duration_us: int, selection: str) -> Generated:
-    """Return what a seed generates, as far as whole Kafka can follow it. selection: the value of --faults."""
-    config, mode, streams = setup.config, setup.mode, partial(Stream, seed)
-    kind = TRANSACTIONS if setup.workload == TRANSACTIONS else PLAIN
-    spec = RunSpec(seed, mode, AS_CONFIGURED, setup.shape, duration_us, draw_from=selection, workload_kind=kind)
+def completed(spec: RunSpec) -> RunSpec:
+    """Return the spec with its cluster, faults and operations. Those that it lacks are generated. Raises InputError."""
+    spec = in_stored_form(with_own_operations(replace(spec, keeps_theme=False)), "the spec")
+    features, kafka = usable_features(spec), VirtualSetup(spec).kafka
+    is_open = spec.draws_cluster and spec.faults is None and spec.workload is None
+    spec = with_required_quorum(with_features(spec) if is_open else replace(spec, draws_cluster=False))
+    if spec.workload is None:
+        spec = replace(spec, workload_kind=TRANSACTIONS if uses_transactions(spec) else PLAIN)
+    theme, bursts = None, list[Op]()
+    if spec.faults is None:
+        themed = replace(spec, duration_us=kafka.theme_duration_us or spec.duration_us)
+        spec = themed if kafka.theme_duration_us and generated(themed, features).theme else spec
+        faults, theme, bursts = generated(spec, features)
+        spec, kafka = spec.with_schedule(faults), replace(kafka, has_generated_faults=True)
+    if not all(fault.is_plain for fault in spec.schedule):
+        spec = spec.with_schedule(plain_schedule(spec))
+    if spec.workload is None:
+        spec = spec.with_operations(operations_of(spec, features, theme, bursts))
+        kafka = replace(kafka, has_generated_load=True)
+    return replace(spec, whole_kafka=replace(kafka, theme_duration_us=None), workload_kind="")
+
+
+def generated(spec: RunSpec, features: Sequence[Feature] = ()) -> Generated:
+    """Return what a seed generates on its cluster, as far as whole Kafka can follow it."""
+    seed, mode, duration_us, selection = spec.seed, spec.mode, spec.duration_us, spec.draw_from
+    config, streams = config_of(spec), partial(Stream, seed)
     times = Phases(min(WARM_UP_US, duration_us // 2), duration_us, duration_us, duration_us)
     timing = fault_timing_of(spec, config, times)
     unseen = (
@@ -62,14 +95,14 @@ def generated(setup: VirtualSetup, seed: int, duration_us: int, selection: str) 
     )
     timing = replace(timing, unreached=(*timing.unreached, *unseen))
     theme = opening_of(replace(spec, keeps_theme=True), config, timing)
-    if theme is not None and not _is_possible(theme, selection, setup):
+    if theme is not None and not _is_possible(theme, selection, mode):
         theme = None
     rest = timing if theme is None else replace(timing, begin_us=theme.now_us)
-    # The default length gets as many episodes as that of a simulated run.
-    rest = replace(rest, length_percent=100 * (duration_us - rest.begin_us) // DURATION_US)
+    usual_us = GENERATED_DURATION_US if has_short_timeouts(spec) else DURATION_US
+    rest = replace(rest, length_percent=100 * (duration_us - rest.begin_us) // usual_us)
     named = named_kinds(selection)
     left_out = [f"-{kind}" for kind in (*unsupported_in(mode), *_ONLY_IF_NAMED) if kind not in named]
-    features = [Feature[name] for name in setup.seed_features] if selection == ALL else []
+    features = features if selection == ALL else ()
     added = [LogDirectoryFailure.name] if selection == ALL and config.kafka.log_directories > 1 else []
     added += [kind for kind in kinds_of_features(mode, features) if kind not in (*added, *unsupported_in(mode))]
     rest = replace(rest, stressed=stressed_by(features))
@@ -78,16 +111,17 @@ def generated(setup: VirtualSetup, seed: int, duration_us: int, selection: str) 
     faults += without_excluded(episodes, ",".join((selection, *left_out)))
     if Feature.VOTER_CHANGES in features:  # a server that stays down can become one of the last two voters
         faults = without_dangling(fault for fault in faults if not fault.remains)
+    faults += generate_plugin_faults(spec, rest)
     if theme is not None:
         faults = [*theme.faults, *faults_after(faults, theme.now_us - 1, named)]
     faults = sorted_by_time([replace(one, draws=index) for index, one in enumerate(possible_faults(faults, mode))])
-    bursts = Contention(streams("bursts"), setup.shape, config, rest).for_schedule(faults)
+    bursts = Contention(streams("bursts"), spec.shape, config, rest).for_schedule(faults)
     bursts = [one for one in possible_operations(bursts) if mode == "kraft" or one.f not in KRAFT_ONLY]
     # Nobody could tell which of the load's concurrent writes a deletion up to the high watermark has covered.
     return Generated(faults, theme, [one for one in bursts if (one.f, one.offset) != ("delete-records", -1)])
 
 
-def _is_possible(theme: Opening, selection: str, setup: VirtualSetup) -> bool:
+def _is_possible(theme: Opening, selection: str, mode: Mode) -> bool:
     """A theme is a script, which is of no use without one of its steps."""
-    faults = without_excluded(possible_faults(theme.faults, setup.mode), selection)
+    faults = without_excluded(possible_faults(theme.faults, mode), selection)
     return (len(faults), possible_operations(theme.operations)) == (len(theme.faults), theme.operations)

@@ -61,8 +61,9 @@ def with_programs(class_path: str) -> str:
 
 def heap_mb_for(setup: VirtualSetup) -> int:
     """Return the limit of the heap for a cluster. Each broker allocates its log cleaner's buffer when it starts."""
-    brokers, servers = setup.shape.brokers, setup.shape.brokers + setup.shape.controllers
-    buffer = setup.servers.get("log.cleaner.dedupe.buffer.size", "").strip()
+    shape = setup.spec.shape
+    brokers, servers = shape.brokers, shape.brokers + shape.controllers
+    buffer = setup.servers().get("log.cleaner.dedupe.buffer.size", "").strip()
     buffers_mb = brokers * int(buffer) >> 20 if buffer.isdecimal() else 0  # Kafka refuses any other value
     return math.ceil((_BASE_HEAP_MB + servers * _SERVER_HEAP_MB + buffers_mb) / _HEAP_STEP_MB) * _HEAP_STEP_MB
 

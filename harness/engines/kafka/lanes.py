@@ -179,7 +179,7 @@ class Lane:
         if f in _TRANSACTIONAL:
             type_ = message["type"]
             error = error if type_ == OK or error else ABORTED_ON_PURPOSE
-            epochs = {"transaction_version": self._setup.transaction_version}
+            epochs = {"transaction_version": self._setup.config.kafka.transaction_version}
             if value.get("end_us") is not None:
                 value["end_us"] -= self._clock.origin_us
         elif error is None:

@@ -26,9 +26,10 @@ class MemberCluster(ProgramCluster):
 
     def __init__(self, setup: VirtualSetup, jvm: VirtualJvm) -> None:
         super().__init__(setup, jvm)
-        shape = setup.shape
+        shape = setup.spec.shape
+        self.racks = shape.node_racks()
         self.brokers, self.client_ids = shape.broker_ids(), shape.client_ids()
-        if setup.mode == "zk":
+        if setup.spec.mode == "zk":
             self.zookeepers = shape.zookeeper_ids()
         else:
             self.controllers = shape.controller_ids()
@@ -54,8 +55,8 @@ class MemberCluster(ProgramCluster):
 
     def _bootstrap(self) -> list[int]:
         """Generated faults can replace all first voters. A node finds no leader if its list has none of the others."""
-        first_new = max(*self.first_voters, *self.setup.shape.broker_ids()) + 1
-        coming = range(first_new, first_new + _COMING_VOTERS) if self.setup.selection else ()
+        first_new = max(*self.first_voters, *self.setup.spec.shape.broker_ids()) + 1
+        coming = range(first_new, first_new + _COMING_VOTERS) if self.setup.kafka.has_generated_faults else ()
         return sorted({*self.controllers, *coming})
 
     def _controller_address(self, node: int) -> str:
@@ -65,13 +66,13 @@ class MemberCluster(ProgramCluster):
         """Return the command that formats the directory of which all servers get copies."""
         self._storage, setup, path_of = storage, self.setup, self.clock.jvm.path_of
         if not self._is_dynamic:
-            return servers.format_command(storage, {**setup.servers, **servers.FORMATTED_NODE}, setup.levels, path_of)
+            return servers.format_command(storage, {**setup.servers(), **servers.FORMATTED_NODE}, setup.levels, path_of)
         voters = ",".join(
             f"{node}@{self._controller_address(node)}:{servers.in_base64(servers.directory_id(node))}"
             for node in self.controllers
         )
         command = servers.format_command(
-            storage, {**setup.servers, **self._identity(self.controllers[0])}, setup.levels, path_of
+            storage, {**setup.servers(), **self._identity(self.controllers[0])}, setup.levels, path_of
         )
         return [*command, f"--initial-controllers={voters}"]
 
@@ -84,7 +85,7 @@ class MemberCluster(ProgramCluster):
         self._write_settings(node)
 
     def _write_settings(self, node: int) -> None:
-        settings = {**self.setup.servers, **self._identity(node), **self._directories[node].properties}
+        settings = {**self.setup.servers(node), **self._identity(node), **self._directories[node].properties}
         write_properties(self.host(node).disk.folder / servers.SERVER_PROPERTIES, settings)
 
     # --- brokers and voters -------------------------------------------------------------------------------------------

@@ -1,23 +1,26 @@
-"""The operations of a run in virtual time: those that the seed generates, and the final reads of written ones."""
+"""The operations that a seed generates for the Java clients of whole Kafka, and what the checkers learn of them."""
 
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fencepost.harness.engines.kafka.generation import WARM_UP_US, generated
-from fencepost.harness.engines.kafka.setup import TRANSACTIONS, WRITTEN, VirtualSetup
+from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.clients.plan import WorkloadPlan
 from fencepost.harness.real.kafka.clients.transactions_workload import BARRIER
 from fencepost.harness.real.kafka.connection.consumer_settings import SUPPORTED
-from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.real.kafka.servers import known
 from fencepost.harness.simulation.spec.features import Feature
 from fencepost.harness.simulation.spec.operations.reading import workload_in_header
+from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
 from fencepost.harness.simulation.workload.groups import with_regex
 from fencepost.histories.header import Header
 from fencepost.histories.transaction_steps import Pause
 from fencepost.histories.workload import Op
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.generators.themes.opening import Opening
 
+#: The servers are ready at time 0, so the topics exist soon afterwards.
+WARM_UP_US = 2_000_000
 _CODECS = ("none", "gzip", "lz4", "snappy", "zstd")
 #: A generated episode may keep a consumer or its group from working for at most this part of the fault period.
 _LONGEST_EPISODE = 0.25
@@ -25,55 +28,57 @@ _LONGEST_EPISODE = 0.25
 _LATE_BURST_US = 2_000_000
 
 
-def operations_of(setup: VirtualSetup, spec: RealRunSpec) -> list[Op]:
-    """Return the operations of all clients."""
-    if setup.operations is not None:
-        return list(setup.operations)
-    planned = (one for of_client in _plan(setup, spec).operations() for one in of_client if one.f != BARRIER)
-    longest_us = int(spec.duration_us * _LONGEST_EPISODE)
-    operations = [_without_long_episodes(one, longest_us, setup.config.client.session_timeout_us) for one in planned]
-    if Feature.REGEX_SUBSCRIPTIONS.name in setup.seed_features and setup.config.client.uses_consumer_protocol:
+def operations_of(spec: RunSpec, features: Sequence[Feature], theme: Opening | None, bursts: Sequence[Op]) -> list[Op]:
+    """Return the operations of all clients for a spec with its faults. theme, bursts: those of generated faults."""
+    setup = VirtualSetup(spec)
+    client, longest_us = setup.config.client, int(spec.duration_us * _LONGEST_EPISODE)
+    planned = (one for of_client in _plan(setup).operations() for one in of_client if one.f != BARRIER)
+    operations = [_without_long_episodes(one, longest_us, client.session_timeout_us) for one in planned]
+    operations = [one | Op(count=len(one.sizes)) if one.sizes else one for one in operations]
+    if Feature.REGEX_SUBSCRIPTIONS in features and client.uses_consumer_protocol:
         operations = with_regex(operations, Stream(spec.seed, "regex"), may_have_several=True)
-    if setup.selection is None:
-        return operations
-    # They follow from the seed's own faults, so they stay the same while shrinking removes some of those.
-    _, theme, bursts = generated(setup, spec.seed, spec.duration_us, setup.selection)
     operations += [one | Op(queue="bursts", latest_us=one.at_us + _LATE_BURST_US) for one in bursts]
-    if theme is None:
-        return operations
-    taken = {operation.client for operation in theme.operations}
-    kept = [one for one in operations if one.retry or one.insist or one.client not in taken or one.at_us > theme.now_us]
-    return [*kept, *(one | Op(queue="theme") for one in theme.operations)]
+    if theme is not None:
+        taken = {operation.client for operation in theme.operations}
+        operations = [
+            *(
+                one
+                for one in operations
+                if one.retry or one.insist or one.client not in taken or one.at_us > theme.now_us
+            ),
+            *(one | Op(queue="theme") for one in theme.operations),
+        ]
+    return sorted(operations, key=lambda operation: operation.at_us)
 
 
-def workload_header(setup: VirtualSetup, operations: Sequence[Op]) -> Header:
+def workload_header(setup: VirtualSetup) -> Header:
     """Return the header's entries about the clients."""
+    operations = setup.spec.operations
+    header = _choice(setup).header
     if any(operation.auto_commit for operation in operations):
-        setup = replace(setup, consumer={**setup.consumer, "enable.auto.commit": "true"})
-    if setup.workload != WRITTEN:
-        return _choice(setup, setup.workload == TRANSACTIONS).header
+        header.consumer_properties = {**header.consumer_properties, "enable.auto.commit": "true"}
+    if setup.kafka.has_generated_load:
+        return header
     written = workload_in_header(operations)
-    has_transactions = not {"txn", "init-transactions"}.isdisjoint(written.operations)
-    asked = Header(asked_operations=written.asked_operations, optional_writes=written.optional_writes)
-    return _choice(setup, has_transactions).header.updated(asked)
+    return header.updated(Header(asked_operations=written.asked_operations, optional_writes=written.optional_writes))
 
 
-def _choice(setup: VirtualSetup, has_transactions: bool) -> ClientChoice:
-    return ClientChoice(has_transactions, {name: text for name, text in setup.consumer.items() if name in SUPPORTED})
+def _choice(setup: VirtualSetup) -> ClientChoice:
+    return ClientChoice(uses_transactions(setup.spec), known(setup.consumer, SUPPORTED))
 
 
-def _plan(setup: VirtualSetup, spec: RealRunSpec) -> WorkloadPlan:
-    codec = setup.producer.get("compression.type")
+def _plan(setup: VirtualSetup) -> WorkloadPlan:
+    spec, codec = setup.spec, setup.producer.get("compression.type")
     return WorkloadPlan(
         spec,
-        setup.shape,
+        spec.shape,
         setup.config,
-        dict(setup.topic_config),
-        setup.rate,
-        as_configured=setup.as_configured,
-        choice=_choice(setup, setup.workload == TRANSACTIONS),
+        spec.topic_config,
+        setup.kafka.rate,
+        as_configured=bool(setup.given_producer),
+        choice=_choice(setup),
         has_own_servers=True,
-        codecs=[codec] if codec else _CODECS,
+        codecs=[codec.lower()] if codec else _CODECS,
         warm_up_us=WARM_UP_US,
     )
 

@@ -1,129 +1,140 @@
-"""All that a run in virtual time needs beside its seed and its faults. A stored run has it, and so needs no file."""
+"""The settings of a spec, as whole Kafka's servers and Java clients take them."""
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, fields, replace
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Any, Self
 
-from fencepost.harness.engines.kafka.following import Followed
-from fencepost.harness.java.class_paths import is_before
-from fencepost.harness.real.kafka.servers import generator_config, without_host_settings
-from fencepost.harness.simulation.schedules.real_obstacles import ELIGIBLE_LEADERS
-from fencepost.harness.simulation.spec.features import Feature
-from fencepost.harness.simulation.spec.shape_checks import check_shape
-from fencepost.histories.errors import InputError
-from fencepost.histories.modes import Mode
-from fencepost.histories.workload import Op
-from fencepost.model.configuration.effective import EffectiveConfig
-from fencepost.model.configuration.known import TRANSACTION_VERSION
-from fencepost.model.configuration.releases import ELR_FEATURE, named_release
-from fencepost.model.configuration.shape import Shape
+from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES
+from fencepost.harness.real.kafka.node_settings import FEW_THREADS, NEEDED, given_settings, replaced_in
+from fencepost.harness.real.kafka.pace import TIME_UNITS, Pace
+from fencepost.harness.real.kafka.servers import known
+from fencepost.harness.simulation.schedules.virtual_obstacles import OF_STORAGE
+from fencepost.harness.simulation.spec.further_settings import Reason
+from fencepost.harness.simulation.spec.generated_cluster import given_producer_properties
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files, uses_transactions
+from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
+from fencepost.model.client.operation import READ_COMMITTED
+from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
+from fencepost.model.configuration.known import client_fields, server_fields
+from fencepost.model.configuration.modelled import ClientConfig
 
-#: Version 1 lacks these fields.
-VERSION, _ADDED = 2, ("followed", "selection", "seed_features", "draws_cluster")
-#: The values of `VirtualSetup.workload`.
-PLAIN, TRANSACTIONS, WRITTEN = "plain", "transactions", "written"
-_OF_SHAPE = ("controllers", "brokers", "zookeepers", "clients", "combined")
 #: The recovery period is this much longer than the clients' timeouts.
 _RECOVERY_MARGIN_US = 120_000_000
+_IDLE_INTERVAL, _IDLE_FETCH_MS = "metadata.max.idle.interval.ms", 500
+#: A ZooKeeper server keeps these to itself. It makes any other setting a property of the whole JVM.
+_OF_ONE_ZOOKEEPER = ("tickTime", "initLimit", "syncLimit", "minSessionTimeout", "maxSessionTimeout")
 
 
 @dataclass(frozen=True)
 class VirtualSetup:
-    """A cluster, its clients and their work. Settings have Kafka's names and units.
+    """All settings have Kafka's names and units. Reading one raises InputError if the spec's contradict each other."""
 
-    release: Kafka's version. With `is_local_build`, it is that of a folder which the user must name again.
-    servers, zookeeper, producer, consumer: the settings of all such nodes.
-    features: the levels that differ from those of a new cluster.
-    as_configured: generated writes use the producer's acks and idempotence, and do not vary them.
-    rate: of a generated workload's load, per second.
-    operations: those of a written workload, or of a stored run. None lets the seed generate them.
-    expects_failure: the schedule is that of a known bug or of a simulated failure.
-    followed: that failure, if the run follows its simulation.
-    selection: the value of --faults, if the seed generates the faults. They come with operations of their own.
-    seed_features: the names of the features that the seed has chosen. They add faults and operations.
-    draws_cluster: the user has not described the cluster, and the seed has yet to choose its features.
-    """
+    spec: RunSpec
 
-    mode: Mode
-    shape: Shape
-    release: str
-    is_local_build: bool
-    servers: Mapping[str, str]
-    producer: Mapping[str, str]
-    consumer: Mapping[str, str]
-    zookeeper: Mapping[str, str] = field(default_factory=dict)
-    features: Mapping[str, int] = field(default_factory=dict)
-    topic_config: Mapping[str, str] = field(default_factory=dict)
-    as_configured: bool = False
-    workload: str = PLAIN
-    rate: int = 0
-    operations: Sequence[Op] | None = None
-    expects_failure: bool = False
-    followed: Followed | None = None
-    selection: str | None = None
-    seed_features: Sequence[str] = ()
-    draws_cluster: bool = False
+    @property
+    def kafka(self) -> WholeKafka:
+        """The release, and how the spec was generated."""
+        assert self.spec.whole_kafka is not None
+        return self.spec.whole_kafka
 
     @cached_property
     def config(self) -> EffectiveConfig:
-        """The settings in the form that the generators of operations and faults take."""
-        return generator_config(self.mode, self.shape, self.servers, self.topic_config, self.producer, self.consumer)
+        """The settings that the model has too."""
+        return config_of(self.spec)
+
+    def servers(self, node: int | None = None) -> dict[str, str]:
+        """Return the settings of one server, or those that all share. They lack its id, addresses and folders."""
+        spec, given = self.spec, given_settings(self.spec, node)
+        usual = NEEDED if has_own_files(spec) else FEW_THREADS | NEEDED
+        if spec.profile == AS_CONFIGURED:
+            return usual | given
+        of_model = known(spec.properties, OF_STORAGE) | known(given, server_fields())
+        of_profile = _with_busy_quorum(Pace(_with_properties(spec, of_model), is_virtual=True).server_settings())
+        if spec.profile == SHORTENED:
+            of_profile = {name: text for name, text in of_profile.items() if name.endswith(TIME_UNITS)}
+        return usual | of_profile | {n: text for n, text in given.items() if n not in of_profile or n not in of_model}
+
+    @property
+    def replaced(self) -> dict[str, Reason]:
+        """The settings of which the servers have another value than the user's cluster."""
+        return replaced_in(self.spec, dict.fromkeys(NEEDED, Reason.SMALL_CLUSTER))
+
+    @cached_property
+    def properties(self) -> dict[str, str]:
+        """The servers' settings for the checkers, with the defaults of those that the model has."""
+        defaults = Pace(self.spec, is_virtual=True).server_settings()
+        return defaults | known(self.spec.properties, OF_STORAGE) | self.servers()
+
+    @cached_property
+    def levels(self) -> dict[str, int]:
+        """The feature levels of the format that differ from those of a new cluster."""
+        return Pace(self.spec, is_virtual=True).features() if self.spec.mode == "kraft" else {}
+
+    @property
+    def zookeeper(self) -> dict[str, str]:
+        """The settings of the ZooKeeper servers."""
+        return known(self.config.zookeeper_properties, _OF_ONE_ZOOKEEPER) | self.shared_by_jvm
+
+    @property
+    def shared_by_jvm(self) -> dict[str, str]:
+        """The user's settings of ZooKeeper that a later run in the same JVM would inherit, such as forceSync."""
+        own = (
+            name for name in self.spec.zookeeper_properties if not name.startswith(("fencepost.", *_OF_ONE_ZOOKEEPER))
+        )
+        settings = known(self.config.zookeeper_properties, set(own)) | dict(self.spec.further.zookeeper)
+        return settings if self.spec.mode == "zk" else {}
+
+    @cached_property
+    def producer(self) -> dict[str, str]:
+        """The settings of the producers. Each operation has its own acks and transactional id."""
+        return _client_settings(self.config.producer) | dict(self.spec.further.producers)
+
+    @property
+    def given_producer(self) -> dict[str, str]:
+        """The producers' settings that the model has too, if the user has given any."""
+        return known(self.producer, client_fields()) if given_producer_properties(self.spec) else {}
+
+    @cached_property
+    def consumer(self) -> dict[str, str]:
+        """The settings of the consumers. Those of a generated pipeline read only committed records."""
+        spec = self.spec
+        is_committed = uses_transactions(spec) and (self.kafka.has_generated_load or spec.workload is None)
+        level = {"isolation.level": READ_COMMITTED} if is_committed else {}
+        level |= known(spec.consumer_properties, ["isolation.level"])
+        settings = {"max.partition.fetch.bytes": str(FETCH_BYTES)} | _client_settings(self.config.client)
+        return settings | level | dict(spec.further.consumers)
 
     @property
     def recovery_us(self) -> int:
         """The time within which all clients must be served after the faults. A rebalance waits for a slow member."""
         return _RECOVERY_MARGIN_US + self.config.producer.delivery_timeout_us + self.config.client.max_poll_interval_us
 
-    @property
-    def transaction_version(self) -> int:
-        """The protocol of the transactional producers (KIP-890)."""
-        return 1 if is_before(self.release, "4") or self.levels.get(TRANSACTION_VERSION, 2) < 2 else 2
 
-    @cached_property
-    def levels(self) -> dict[str, int]:
-        """The feature levels of the format: `features`, and those that Fencepost takes as settings of the servers.
+def _with_properties(spec: RunSpec, properties: Mapping[str, str]) -> RunSpec:
+    assert spec.release is not None
+    return replace(spec, properties=dict(properties)).with_release(spec.release.name)
 
-        Kafka ignores such a setting in its file. Raises InputError if it asks for a feature that the release lacks.
-        """
-        if is_before(self.release, "4"):
-            named_release("3.9", self.mode).with_defaults(self.servers)
-            return dict(self.features)
-        levels = dict(self.features)
-        if TRANSACTION_VERSION in self.servers:
-            levels[TRANSACTION_VERSION] = self.config.kafka.transaction_version
-        if ELIGIBLE_LEADERS in self.servers:
-            levels[ELR_FEATURE] = int(self.config.kafka.eligible_leader_replicas_enable)
-        return levels
 
-    def to_data(self) -> dict[str, Any]:
-        """Return the field `virtual_time` of `spec.json`."""
-        data = {one.name: getattr(self, one.name) for one in fields(self) if one.name != "draws_cluster"}
-        data["shape"] = {name: getattr(self.shape, name) for name in _OF_SHAPE}
-        data["operations"] = [operation.to_data() for operation in self.operations or ()]
-        data["followed"] = self.followed and self.followed.to_data()
-        return {"version": VERSION, **data}
+def _client_settings(config: ClientConfig) -> dict[str, str]:
+    settings = {name: _text(getattr(config, one.name), one.metadata["unit"]) for name, one in client_fields().items()}
+    return {
+        name: text for name, text in settings.items() if text and not name.startswith(("fencepost.", "transactional."))
+    }
 
-    @classmethod
-    def from_data(cls, data: Mapping[str, Any], where: str) -> Self:
-        """Read what `to_data` has returned. Raises InputError."""
-        try:
-            if data["version"] not in (1, VERSION):
-                raise InputError(f"{where}: a newer version of Fencepost has stored this run; upgrade Fencepost")
-            followed = Followed.from_data(data["followed"]) if data.get("followed") else None
-            given = {one.name: data[one.name] for one in fields(cls) if one.name not in _ADDED}
-            features = [Feature[name].name for name in data.get("seed_features", ())]
-            read = cls(**given, followed=followed, selection=data.get("selection"), seed_features=features)
-            if read.workload not in (PLAIN, TRANSACTIONS, WRITTEN):
-                raise ValueError(f"its workload is {read.workload!r}")
-            shape = Shape(**data["shape"])
-            check_shape(shape, where)
-            # The run may be someone else's, so it must not name a folder or an address. A default that it lacked,
-            # such as log.roll.ms, would make it another run.
-            servers = without_host_settings(read.servers)
-            read = replace(read, shape=shape, servers=servers, operations=list(map(Op.from_data, data["operations"])))
-            assert read.recovery_us > 0
-        except (KeyError, TypeError, ValueError, AttributeError) as error:
-            why = f"it lacks {error}" if isinstance(error, KeyError) else str(error)
-            raise InputError(f"{where}: virtual_time is damaged ({why:.100}); run the test again") from None
-        return read
+
+def _text(value: object, unit: str) -> str:
+    if unit == "ms" and isinstance(value, int):
+        return str(value // 1_000)
+    return str(value).lower() if unit == "flag" else str(value)
+
+
+def _with_busy_quorum(servers: Mapping[str, str]) -> dict[str, str]:
+    """Return the servers' settings, with enough no-op records for their timeouts.
+
+    The leader of the quorum holds an idle fetch for 500 ms, whatever the settings. With shorter timeouts, its followers
+    would keep deposing it.
+    """
+    timeout_ms = min(int(servers[f"controller.quorum.{name}.timeout.ms"]) for name in ("fetch", "request"))
+    if timeout_ms > _IDLE_FETCH_MS * 5 // 4:
+        return dict(servers)
+    return {**servers, _IDLE_INTERVAL: str(min(int(servers[_IDLE_INTERVAL]) or timeout_ms, timeout_ms // 2))}

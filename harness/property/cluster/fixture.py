@@ -28,6 +28,7 @@ from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, is_by_chance
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
 from fencepost.harness.checked_run.run import run
+from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults
 from fencepost.harness.property.cluster.marker import OPTIONS
@@ -100,7 +101,10 @@ class ClusterRun:
 
     @property
     def _changes(self) -> str:
-        return changed_words(self._result.spec.plugins, self._result.spec.kafka_code)
+        spec = self._result.spec
+        return (f" of Kafka {spec.whole_kafka.release}" if spec.whole_kafka else "") + changed_words(
+            spec.plugins, spec.kafka_code
+        )
 
     @property
     def result(self) -> RunResult:
@@ -426,8 +430,12 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
     # Other examples may reach a plugin's changes. The pytest plugin fails the test at its end if none has.
     has_other_examples = currently_in_test_context() and context.examples is not None
     has_code = bool(spec.plugins) or spec.has_patch
+    is_one_of_many = has_code and (has_other_examples or _has_tested_changes(spec))
     with untraced():
-        result = run(spec, is_one_of_many=has_code and (has_other_examples or _has_tested_changes(spec)))
+        if spec.whole_kafka is None or spec.has_patch or is_shown():
+            result = run(spec, is_one_of_many=is_one_of_many)
+        else:  # only a run that the user will see is worth its repetition in a fresh JVM
+            result = engine_of(spec).begin(spec, is_one_of_many=is_one_of_many).concluded()
     for subject, gap in plugin_gaps(result.claims).items():
         if gap is None:
             context.unmatched[subject] = None

@@ -70,7 +70,7 @@ class _Arguments:
 OPTIONS: Mapping[str, Any] = vars(_Arguments())
 #: With one of these, the run is built as the command line builds it, and has the defaults of that.
 FROM_FILES = ("cluster_file", "schedule")
-_OF_MODEL = ("bug", "as_released", "plugin", "user_rules", "kafka_version", "kafka_code", "kafka_baseline")
+_OF_MODEL = ("bug", "as_released", "kafka_version", "kafka_parts")
 #: The marker's arguments that `fencepost run` takes under the same name and with the same value.
 _SAME_OPTIONS = ("mode", "brokers", "controllers", "zookeepers", "clients", "profile", "kafka_version", "as_released")
 
@@ -146,6 +146,7 @@ def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None,
             exclude_class=_excluded(given),
             kafka_parts=_parts(given),
             refactoring=given.refactoring,
+            real_kafka=given.real_kafka is not None,
         )
         built = build_spec(
             DEFAULT_SEED if seed is None else seed,
@@ -306,7 +307,12 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
     )
     check_shape(shape, where)
     with _located(where):
-        spec = spec.with_release(given.kafka_version, "kafka_version")
+        is_whole = given.real_kafka is not None
+        spec = (
+            spec.on_whole_kafka(str(given.real_kafka))
+            if is_whole
+            else spec.with_release(given.kafka_version, "kafka_version")
+        )
         spec = spec.with_kafka_code(
             _build(given.kafka_code),
             _build(given.kafka_baseline),

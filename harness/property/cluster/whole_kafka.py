@@ -1,28 +1,21 @@
 """The `cluster` of a test whose marker has `real_kafka`: whole Kafka in virtual time, in place of the model.
 
-The examples of a test share a JVM. A run that the user will see is stored with the servers' logs, and a failing one is
-repeated in a fresh JVM. What whole Kafka cannot do is refused by name if the test has written it, and left out if a
-strategy or the seed has generated it.
+The examples of a test share a JVM. What whole Kafka cannot do is refused by name if the test has written it, and left
+out if a strategy or the seed has generated it.
 """
 
 from collections import deque
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
-from fencepost.checkers.core.verdict import VALID
-from fencepost.harness.engines.kafka.from_spec import setup_of
-from fencepost.harness.engines.kafka.setup import WRITTEN, VirtualSetup
-from fencepost.harness.engines.kafka.stored import read_stored
-from fencepost.harness.engines.kafka.target import VirtualTarget
-from fencepost.harness.java.class_paths import release_of
-from fencepost.harness.java.distributions import kafka_class_path
-from fencepost.harness.property.cluster.failed_runs import is_shown, stored_name
+from fencepost.harness.property.cluster.failed_runs import is_shown
 from fencepost.harness.property.cluster.fixture import (
     ClusterRun,
     ClusterUnderTest,
     SteppedCluster,
     handed_to_test,
+    run_for_test,
     running_test,
 )
 from fencepost.harness.property.cluster.given_faults import Faults
@@ -32,57 +25,26 @@ from fencepost.harness.property.defaults import TOPICS
 from fencepost.harness.property.examples import note_run
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
 from fencepost.harness.property.strategies.operations import ClientOperation
-from fencepost.harness.property.untraced import untraced
-from fencepost.harness.real.run.execution import RealRunResult
-from fencepost.harness.real.run.lifecycle import RunRequest, real_run
-from fencepost.harness.real.run.spec import VIRTUAL_TIME
-from fencepost.harness.results.runs.run_report import store_run
-from fencepost.harness.results.terminal.output import replay_line
-from fencepost.harness.simulation.schedules.virtual_obstacles import virtual_obstacles, without_obstacles
+from fencepost.harness.simulation.schedules.schedule_file import is_spec
+from fencepost.harness.simulation.schedules.virtual_obstacles import refuse_obstacles, without_obstacles
 from fencepost.harness.simulation.spec.operations.reading import read_written
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.timing import phases
+from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.workload.generation import complete
 from fencepost.histories.errors import InputError
-from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.shape import Shape
 
 _REMEMBERED_RUNS = 30
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class WholeKafkaRun(ClusterRun):
-    """One checked run of whole Kafka."""
-
-    @property
-    def _changes(self) -> str:
-        return f" of Kafka {self._result.header.release}"
-
-    @property
-    def _further_notes(self) -> list[str]:
-        return []
-
-    def _about(self) -> dict[str, list[str]]:
-        spec = self.result.spec
-        return {"run": [f"{spec.mode}, seed {spec.seed}{self._changes}, {count(len(spec.schedule), 'fault')}"]}
-
-    def kept(self) -> str:
-        result = self.result
-        if result.run_directory is None:
-            owner, name = stored_name(self.test, result.digest)
-            store_run(result, context.folder / context.store, name=name, test=owner)
-        assert result.run_directory is not None
-        return replay_line(str(context.store / result.run_directory.name))
-
-
 class WholeKafkaCluster(ClusterUnderTest):
     """A cluster of one release of Kafka that a test can run any number of times."""
 
-    def __init__(self, spec: RunSpec, given: Iterable[str], release: str) -> None:
+    def __init__(self, spec: RunSpec, given: Iterable[str]) -> None:
         super().__init__(spec, given)
-        self._release = release
         #: Hypothesis repeats many examples, and each run takes seconds.
-        self._recent: deque[tuple[VirtualSetup, RunRequest, RealRunResult]] = deque(maxlen=_REMEMBERED_RUNS)
+        self._recent: deque[tuple[RunSpec, ClusterRun]] = deque(maxlen=_REMEMBERED_RUNS)
 
     def run(
         self,
@@ -94,29 +56,26 @@ class WholeKafkaCluster(ClusterUnderTest):
         properties: Mapping[str, Any] | None = None,
     ) -> ClusterRun:
         """Run whole Kafka and check its history. `faults` may also be the `spec.json` of a run in virtual time."""
-        where = running_test()
-        if isinstance(faults, Mapping) and VIRTUAL_TIME in faults:
+        where, kafka = running_test(), self.spec.whole_kafka
+        assert kafka is not None
+        if is_spec(faults):
             if (workload, shape, properties) != (None,) * 3:
                 raise InputError(f"{where}: a stored run has its own workload and cluster; give only that run")
-            setup, stored, _ = read_stored(dict(faults), where)
-            setup = replace(setup, expects_failure=False, is_local_build=False)
-            request = RunRequest(stored.seed, stored.duration_us, stored.schedule, excuses=self.spec.excuses)
+            spec = spec_from_data(faults, where).with_user_rules(self.spec.user_rules)
+            spec = spec.on_whole_kafka(replace(spec.whole_kafka or kafka, release=kafka.release, is_local_build=False))
+            spec = replace(
+                spec, seed=spec.seed if seed is None else seed, excuses=self.spec.excuses, expects_failure=False
+            )
         else:
             spec = self._spec_of(faults, workload, shape, properties, seed)
-            setup = setup_of(spec, self._release, WRITTEN, {})
-            request = RunRequest(spec.seed, spec.duration_us, list(spec.schedule), excuses=spec.excuses)
-        request = request._replace(
-            seed=request.seed if seed is None else seed, is_one_of_many=True, repeats_passes=False
-        )
         test = context.test if seed is None else f"{context.test} seed{seed}"
-        class_path = kafka_class_path(version=self._release)
-        setup = replace(setup, release=release_of(class_path))
-        result = next((known for *given, known in self._recent if given == [setup, request]), None)
-        if result is None or is_shown():
-            result = _run(setup, class_path, request, test)
-            self._recent.appendleft((setup, request, result))
-        note_run(result.verdict, result.claims)
-        return handed_to_test(WholeKafkaRun(result, test, isinstance(faults, GeneratedFaults)))
+        run = None if is_shown() else next((known for given, known in self._recent if given == spec), None)
+        if run is None:
+            run = run_for_test(spec, test, isinstance(faults, GeneratedFaults))
+            self._recent.appendleft((spec, run))
+        else:
+            note_run(run._result.verdict, run._result.claims)
+        return handed_to_test(run)
 
     def _spec_of(
         self,
@@ -131,27 +90,16 @@ class WholeKafkaCluster(ClusterUnderTest):
             workload = list(workload)
         spec = spec_of_run(self.settings, faults, workload, where, shape, properties)
         spec = spec if seed is None else replace(spec, seed=seed)
+        if "schedule" in self.settings.given:
+            return spec
         written = spec.with_schedule(fault for fault in spec.schedule if not fault.is_generated)
         if isinstance(workload, list):
             own = [operation for operation in workload if not isinstance(operation, ClientOperation)]
             written = replace(written, workload=read_written(own, where, spec.shape.clients))
-        found = virtual_obstacles(written)
-        found += [f"the workload {spec.workload_kind}"] if spec.workload_kind in ("share", "tiered") else []
-        if found:
-            raise InputError(f"{where}: whole Kafka cannot follow {', '.join(found)}; take that out, or real_kafka")
+        refuse_obstacles(written, where)
         config = config_of(spec)
         return without_obstacles(complete(spec, config, phases(spec.mode, spec.duration_us, config, spec.shape)))
 
     def start(self, topics: Iterable[str] = TOPICS) -> SteppedCluster:
         """Raise InputError: whole Kafka cannot be driven step by step."""
         raise InputError(f"{running_test()}: `cluster.start()` cannot be used with real_kafka; call `cluster.run()`")
-
-
-def _run(setup: VirtualSetup, class_path: str, request: RunRequest, test: str) -> RealRunResult:
-    target, store = VirtualTarget(setup, class_path, {"virtual_time": True}), context.folder / context.store
-
-    def name_of(result: RealRunResult) -> str | None:
-        return stored_name(test, result.digest)[1] if result.verdict != VALID and is_shown() else None
-
-    with untraced(), real_run(target, request, store, stored_name=name_of) as (result, _):
-        return result

@@ -177,7 +177,7 @@ def _cluster_of(spec: "RunSpec", given: dict[str, Any]) -> "ClusterUnderTest":
         return ClusterUnderTest(spec, given.keys())
     from fencepost.harness.property.cluster.whole_kafka import WholeKafkaCluster
 
-    return WholeKafkaCluster(spec, given.keys(), given["real_kafka"])
+    return WholeKafkaCluster(spec, given.keys())
 
 
 @pytest.fixture

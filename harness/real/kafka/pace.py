@@ -16,7 +16,7 @@ from fencepost.model.configuration.modelled import ClientConfig, assignor_names
 from fencepost.model.configuration.releases import ELR_FEATURE
 from fencepost.nemesis.core.faults import Fault
 
-_TIME_UNITS = (".ms", ".seconds", ".minutes", ".hours")
+TIME_UNITS = (".ms", ".seconds", ".minutes", ".hours")
 #: Many settings are Java's `int`. A time near that limit stands for "never".
 _LONGEST = 2**31 - 1
 _ASSIGNORS = "group.consumer.assignors"
@@ -34,7 +34,7 @@ class Pace:
 
     def setting(self, name: str, text: str) -> str:
         """Return the value of a setting, which is stretched if it is a time."""
-        if not name.endswith(_TIME_UNITS) or not text.replace(".", "", 1).isdecimal():
+        if not name.endswith(TIME_UNITS) or not text.replace(".", "", 1).isdecimal():
             return text
         stretched = float(text) * self.factor
         return str(max(1, round(stretched))) if 0 < stretched <= _LONGEST else text

@@ -10,20 +10,21 @@ import threading
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from pathlib import Path
 from typing import Protocol, runtime_checkable
 
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.real.run.cluster import RealCluster
-from fencepost.harness.real.run.redaction import redacted
+from fencepost.harness.real.run.redaction import RedactedError, redacted
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.results.runs.cluster_under_test import ServersUnderTest
 from fencepost.harness.results.runs.result import RunResult, finish
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.simulation.spec.spec import forced_in_header
-from fencepost.histories.errors import StoreError
+from fencepost.harness.simulation.spec.spec import RunSpec, forced_in_header
+from fencepost.histories.errors import FencepostError
+from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
+from fencepost.histories.store import THREADS
 from fencepost.histories.text.durations import seconds
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault
@@ -100,7 +101,7 @@ class Prolonging(Protocol):
 def execute(
     cluster: RealCluster,
     clients: Clients,
-    spec: RealRunSpec,
+    spec: RealRunSpec | RunSpec,
     recovery_us: int,
     watch: ProgressListener,
     interrupted: threading.Event,
@@ -145,7 +146,7 @@ class _Phases:
         self,
         cluster: RealCluster,
         clients: Clients,
-        spec: RealRunSpec,
+        spec: RealRunSpec | RunSpec,
         recovery_us: int,
         watch: ProgressListener,
         interrupted: threading.Event,
@@ -273,24 +274,26 @@ def _stop(cluster: RealCluster, clients: Clients) -> None:
     cluster.end_observing()
 
 
-def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: ProgressListener) -> RealRunResult:
-    """Check the run's history.
+def start_servers(cluster: RealCluster, clients: Clients) -> None:
+    """Start the servers and prepare the clients. Raises FencepostError, in which a server may quote its settings."""
+    try:
+        cluster.start()
+        clients.prepare()
+    except FencepostError as error:
+        raise RedactedError(error, cluster.secrets) from None
+    for host in cluster.hosts.values():
+        host.disk.mark_synced()
 
-    header: the target's entries for the history's header.
 
-    The servers are killed first, so that the checkers have the whole machine.
-    """
+def recorded_history(cluster: RealCluster, spec: RealRunSpec | RunSpec) -> tuple[Header, list[Event]]:
+    """Kill the servers, so that the checkers have the whole machine, and return the history."""
     for host in cluster.hosts.values():
         host.kill()
     begun = dict(cluster.recorder.begun)  # first, because a client that hangs may still add events
     events = list(cluster.recorder.events)  # a client that did not stop may still write
-    if spec.is_directed:
-        heal = next((event for event in events if event.f == "heal"), events[-1])
-        spec = replace(spec, duration_us=round(heal.time_us, -5))
-    whole = Header(
+    header = Header(
         mode=spec.mode,
         seed=spec.seed,
-        target=spec.target,
         controllers=list(cluster.controllers),
         brokers=list(cluster.brokers),
         zookeepers=list(cluster.zookeepers),
@@ -303,31 +306,23 @@ def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: Pr
         repeats_final_reads=True,
     )
     if cluster.doubts:
-        whole.doubts = cluster.doubts
-    whole = with_claims(whole.updated(forced_in_header(spec.schedule)).updated(header))
-    return finish(partial(RealRunResult, spec, end_us=round(events[-1].time_us, -5)), whole, events, watch=watch)
+        header.doubts = cluster.doubts
+    return header.updated(forced_in_header(spec.schedule)), events
 
 
-def doubted(result: RealRunResult, why: str) -> RealRunResult:
-    """Return the result of a run whose history cannot be trusted. It is UNKNOWN."""
-    header = result.header.updated(Header(doubts=[*result.header.doubts, why]))
-    make = partial(RealRunResult, result.spec, end_us=result.end_us)
-    return finish(make, header, result.events, results=result.results)
+def logs_of(cluster: RealCluster) -> dict[str, str]:
+    """Return each server's log and the stacks of its threads, without the secrets, by the names of their files."""
+    files = {f"{node}.log": host.log_text() for node, host in cluster.hosts.items()}
+    files |= {f"{node}{THREADS}": text for node, text in cluster.stacks.items()}
+    return {name: redacted(text, cluster.secrets) for name, text in files.items() if text}
 
 
-def store_logs(cluster: RealCluster, run_directory: Path, secrets: Sequence[str], with_stacks: bool = False) -> None:
-    """Copy the servers' logs into the stored run, without the secrets. Raises StoreError.
-
-    with_stacks: the stacks of their threads are stored too, as for each run that is not VALID.
-    """
-    folder = run_directory / "logs"
-    try:
-        folder.mkdir(exist_ok=True)
-        for node_id, host in cluster.hosts.items():
-            if text := redacted(host.log_text(), secrets):
-                (folder / f"{node_id}.log").write_text(text, encoding="utf-8")
-        if with_stacks:
-            for node_id, text in cluster.stacks.items():
-                (folder / f"{node_id}.threads").write_text(redacted(text, secrets), encoding="utf-8")
-    except OSError as error:
-        raise StoreError(f"{folder}: the servers' logs cannot be stored: {error.strerror}") from None
+def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: ProgressListener) -> RealRunResult:
+    """Check the history of a run in real time. header: the target's entries for the history's header."""
+    recorded, events = recorded_history(cluster, spec)
+    if spec.is_directed:
+        heal = next((event for event in events if event.f == "heal"), events[-1])
+        spec = replace(spec, duration_us=round(heal.time_us, -5))
+    whole = with_claims(recorded.updated(Header(target=spec.target)).updated(header))
+    make = partial(RealRunResult, spec, end_us=round(events[-1].time_us, -5), logs=logs_of(cluster))
+    return finish(make, whole, events, watch=watch)

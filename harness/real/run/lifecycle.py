@@ -6,38 +6,30 @@ runs the clients, cleans up, checks the history and stores it.
 """
 
 import shlex
-import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple, Protocol, runtime_checkable
+from typing import Any, NamedTuple, Protocol
 
-from fencepost.checkers.core.verdict import INVALID, VALID
-from fencepost.harness.checked_run.explanation import explain_by_messages
-from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.real.run.cluster import RealCluster
-from fencepost.harness.real.run.execution import Clients, RealRunResult, check_run, doubted, execute, store_logs
+from fencepost.harness.real.run.execution import Clients, RealRunResult, check_run, execute, start_servers
 from fencepost.harness.real.run.phases import PhaseCounts, phases_in
-from fencepost.harness.real.run.redaction import RedactedError
 from fencepost.harness.real.run.schedule import kinds_for
 from fencepost.harness.real.run.spec import RealRunSpec
-from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.report.writing import report_failure
-from fencepost.harness.results.runs.replay import first_difference
 from fencepost.harness.results.runs.report import RunReport, StoredAt
 from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.terminal.output import warn_unstored
 from fencepost.harness.results.terminal.progress import ProgressDisplay
-from fencepost.harness.results.violations.reported import ReportedViolation, Subject
-from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.runtime.signals import deferred, interruptible
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
 from fencepost.harness.simulation.spec.spec import DEFAULT_DURATION_US, RunSpec
 from fencepost.harness.simulation.spec_validation import check_duration
-from fencepost.histories.errors import FencepostError, InputError, StoreError
+from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.modes import HistoryMode, Mode
@@ -48,9 +40,6 @@ from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.schedule.occurrences import occurrences
 from fencepost.nemesis.schedule.reading import parse_fault
-
-#: In virtual time, each failure is repeated, and the passes of the seeds that are multiples of this.
-_REPEATED_PASSES = 10
 
 
 class RealTarget(Protocol):
@@ -92,44 +81,6 @@ class RealTarget(Protocol):
         """Return the lines to print with the verdict, by label."""
 
 
-@runtime_checkable
-class ExactTarget(RealTarget, Protocol):
-    """A target in virtual time. Its spec decides all that happens."""
-
-    def choose_cluster(self, seed: int) -> None:
-        """Let the seed choose what the user has left open. It is called first, and not for a repetition."""
-
-    def duration_of(self, seed: int, duration_us: int) -> int:
-        """Return the length of a seed's fault period, if the request has this one."""
-
-    def completed(self, spec: RealRunSpec) -> RealRunSpec:
-        """Return the spec with all that a repetition needs. It is called before `clients`."""
-
-    def open_cluster(self, seed: int, is_fresh: bool = False) -> AbstractContextManager[Any]:
-        """Open the cluster of a run. A fresh one shares nothing with those of earlier runs."""
-
-    def trace(self, cluster: Any, violation: ReportedViolation) -> Trace | None:
-        """Return the messages of a fresh cluster's run up to a violation, or None if they were not observed."""
-
-    def known_flaws(self, result: RealRunResult) -> Mapping[Subject, tuple[str, ...]]:
-        """Return the flaws of the servers' release that explain the violations of a rule on an object."""
-
-    def compared(self, result: RealRunResult) -> dict[str, list[str]]:
-        """Return lines by label that compare the run with the simulated failure that it follows, if any."""
-
-
-@runtime_checkable
-class ComparedTarget(ExactTarget, Protocol):
-    """A target with the user's build of Kafka."""
-
-    kafka_code: KafkaCode
-
-    def beside_baseline(
-        self, result: RealRunResult, is_one_of_many: bool, watch: ProgressListener, interrupted: threading.Event
-    ) -> RealRunResult:
-        """Return the result of the target's last run after the comparison with its baseline, if it has one."""
-
-
 class RunRequest(NamedTuple):
     """What the user asks of a run.
 
@@ -137,7 +88,6 @@ class RunRequest(NamedTuple):
     is_one_of_many: it belongs to a campaign, which shows the progress, and needs each named kind only in some run.
     written: the spec whose workload and faults the target follows. The duration is then only a limit.
     notes: what the user must know about the schedule.
-    repeats_passes: False for an attempt of shrinking, whose pass decides nothing.
     """
 
     seed: int
@@ -148,7 +98,6 @@ class RunRequest(NamedTuple):
     is_one_of_many: bool = False
     written: RunSpec | None = None
     notes: tuple[str, ...] = ()
-    repeats_passes: bool = True
 
 
 class RealReport(NamedTuple):
@@ -180,20 +129,15 @@ class RealReport(NamedTuple):
         return {**report_to_data(self.report), "figures": self.figures, **self.campaign_data()}
 
 
-def requested(
-    schedule: GivenSchedule | None, seed: int | None, duration_us: int | None, has_points: bool = False
-) -> RunRequest:
-    """Complete the seed and the duration from the schedule. Raises InputError if real servers cannot follow it.
-
-    has_points: the target reports points, as in virtual time. It refuses those that it lacks.
-    """
+def requested(schedule: GivenSchedule | None, seed: int | None, duration_us: int | None) -> RunRequest:
+    """Complete the seed and the duration from the schedule. Raises InputError if real servers cannot follow it."""
     check_duration(duration_us, "--duration")
     if schedule is None:
         return RunRequest(1 if seed is None else seed, duration_us or DEFAULT_DURATION_US, None)
     schedule.refuse_own(("workload",), "real clients run a generated workload")
     for index, fault in enumerate(schedule.faults):
         for name, trigger in fault.triggers.items():
-            if not has_points and (name == "until" or is_general(trigger.point)):
+            if name == "until" or is_general(trigger.point):
                 raise InputError(
                     f"{schedule.source}: fault {index}: {name}: real servers do not report {trigger.point}; "
                     "give the fault a fixed time and duration"
@@ -207,7 +151,7 @@ def requested(
     seed = stored.get("seed", 1) if seed is None else seed
     longest = [replace(fault, up_to=None, **dict[str, Any](fault.up_to or {})) for fault in schedule.faults]
     faults = occurrences(longest, partial(Stream, seed), duration_us or own_us)
-    ends_us = [(fault.begin_us if has_points else fault.at_us or 0) + fault.duration_us + 1_000_000 for fault in faults]
+    ends_us = [(fault.at_us or 0) + fault.duration_us + 1_000_000 for fault in faults]
     duration_us = duration_us or own_us or max(ends_us, default=DEFAULT_DURATION_US)
     return RunRequest(seed, duration_us, schedule.faults)
 
@@ -228,15 +172,7 @@ def real_run(
     Ctrl-C, SIGTERM and SIGHUP end the run early: the cluster is cleaned up, and the history so far is checked.
     """
     left: list[str] = []
-    if isinstance(target, ExactTarget):
-        target.choose_cluster(request.seed)
-    # A worker of a campaign leaves signals to its parent, unless it has real processes to clean up.
-    is_worker = request.is_one_of_many and isinstance(target, ExactTarget)
-    with (
-        nullcontext() if is_worker else interruptible(),
-        target.open_cluster(request.seed) as cluster,
-        ExitStack() as at_the_end,
-    ):
+    with interruptible(), target.open_cluster(request.seed) as cluster, ExitStack() as at_the_end:
         cluster.secrets = target.secrets
         # The user must learn of leftovers on the cluster even after a crash.
         at_the_end.callback(lambda: warn_unstored((*cluster.warnings, *left)))
@@ -245,19 +181,17 @@ def real_run(
         except FaultError as error:
             raise InputError(f"--faults: {error}") from None
         seed, duration_us, faults = request.seed, request.duration_us, request.faults
-        duration_us = target.duration_of(seed, duration_us) if isinstance(target, ExactTarget) else duration_us
         if faults is None:
             faults = [parse_fault(fault, "generated") for fault in target.generate_schedule(seed, duration_us, kinds)]
         faults = occurrences(faults, partial(Stream, seed), duration_us)
         spec = RealRunSpec(target.name, target.mode, target.nodes, seed, duration_us, faults, target.setup)
         spec = replace(spec, written=request.written and replace(request.written, seed=seed))
-        spec = target.completed(spec) if isinstance(target, ExactTarget) else spec
         announce(cluster, spec)
         with nullcontext(NO_PROGRESS) if request.is_one_of_many else ProgressDisplay() as watch:
             clients = target.clients(cluster, spec)
             watch.begin("starting the servers")
-            _start(cluster, clients, target.secrets)
-            with nullcontext(threading.Event()) if is_worker else deferred() as interrupted:
+            start_servers(cluster, clients)
+            with deferred() as interrupted:
                 try:
                     execute(cluster, clients, spec, target.recovery_us, watch, interrupted)
                 finally:
@@ -267,72 +201,13 @@ def real_run(
             named = named_kinds(request.selection) if request.faults is None and not request.is_one_of_many else []
             header = target.header(cluster).updated(Header(excuses=request.excuses, named_faults=named))
             result = check_run(cluster, spec, header, watch)
-            is_failure = result.verdict == INVALID and stored_name(result) is not None
-            is_sampled = result.verdict == VALID and seed % _REPEATED_PASSES == 0 and request.repeats_passes
-            if isinstance(target, ExactTarget) and (is_failure or is_sampled) and not interrupted.is_set():
-                watch.begin("repeating the run in a fresh JVM")
-                result = _confirmed(target, result)
-            if isinstance(target, ComparedTarget) and (request.repeats_passes or is_failure):
-                result = target.beside_baseline(result, request.is_one_of_many, watch, interrupted)
-            if isinstance(target, ExactTarget) and result.verdict == INVALID:
-                result.flaws_by_subject = dict(target.known_flaws(result))
-        report = _stored(target, cluster, result, store, stored_name(result))
-        figures = target.compared(result) if isinstance(target, ExactTarget) else {}
-        figures |= target.figures(result.header, result.events)
+        report = _stored(result, store, stored_name(result))
+        figures = target.figures(result.header, result.events)
         yield result, RealReport(report, figures, phases_in(result.events), left, request.notes, interrupted.is_set())
     warn_unstored([report.unstored, "interrupted" if interrupted.is_set() else None])
 
 
-def repeated(target: ExactTarget, spec: RealRunSpec, watch: ProgressListener = NO_PROGRESS) -> list[Event]:
-    """Perform a run in a fresh JVM, and return its events without checking them. Raises InputError."""
-    with _repetition(target, spec, watch) as cluster:
-        return list(cluster.recorder.events)
-
-
-@contextmanager
-def _repetition(target: ExactTarget, spec: RealRunSpec, watch: ProgressListener) -> Iterator[RealCluster]:
-    with target.open_cluster(spec.seed, is_fresh=True) as cluster:
-        perform_again(target, cluster, spec, watch, threading.Event())
-        yield cluster
-
-
-def perform_again(
-    target: ExactTarget, cluster: RealCluster, spec: RealRunSpec, watch: ProgressListener, interrupted: threading.Event
-) -> None:
-    """Perform an earlier run's spec on a cluster that has not started. Raises InputError."""
-    clients = target.clients(cluster, target.completed(spec))
-    watch.begin("starting the servers")
-    _start(cluster, clients, target.secrets)
-    execute(cluster, clients, spec, target.recovery_us, watch, interrupted)
-
-
-def _confirmed(target: ExactTarget, result: RealRunResult) -> RealRunResult:
-    """Return the result if the run repeats, and explain a failure by the repetition's messages.
-
-    Otherwise something that the runtime does not control has decided the result, which is then doubted.
-    """
-    with _repetition(target, result.spec, NO_PROGRESS) as cluster:
-        difference = first_difference(list(result.events), list(cluster.recorder.events))
-        if difference is None:
-            explain_by_messages(result, partial(target.trace, cluster))
-            return result
-    return doubted(result, f"the run is not deterministic: in a fresh JVM, it differs from event {difference} on")
-
-
-def _start(cluster: RealCluster, clients: Clients, secrets: Sequence[str]) -> None:
-    """Start the servers and prepare the clients. A server that refuses to start may quote its settings."""
-    try:
-        cluster.start()
-        clients.prepare()
-    except FencepostError as error:
-        raise RedactedError(error, secrets) from None
-    for host in cluster.hosts.values():
-        host.disk.mark_synced()
-
-
-def _stored(
-    target: RealTarget, cluster: RealCluster, result: RealRunResult, store: Path, name: str | None
-) -> RunReport:
+def _stored(result: RealRunResult, store: Path, name: str | None) -> RunReport:
     """Store the run with the servers' logs, and an HTML report if it failed. Return its report."""
     report = report_of(result)
     directory = replay = unstored = None
@@ -340,8 +215,6 @@ def _stored(
         if name is not None:
             directory = str(store_run(result, store, name=name))
             replay = result.spec.replay_command + ("" if result.spec.is_reproduction else f" {shlex.quote(directory)}")
-            replay += report.kafka_code.options if report.kafka_code else ""
-            store_logs(cluster, Path(directory), target.secrets, with_stacks=result.verdict != VALID)
             unstored = report_failure(result, report)
     except StoreError as error:
         unstored = str(error)

@@ -1,4 +1,4 @@
-"""The spec of a run on real servers, as plain data. In real time it fixes the faults, but not what the servers do."""
+"""The spec of a run in real time, as plain data. It fixes the faults, but not what the servers do."""
 
 import shlex
 from dataclasses import dataclass, field
@@ -14,7 +14,6 @@ VERSION = 1
 _RENAMED = {"scenario": "--flaw", "nodes": "--zookeepers", "resume": "--unpause"}
 #: The field of `spec.json` with the simulated spec that a run has followed, without its workload.
 _FOLLOWS = "follows"
-VIRTUAL_TIME = "virtual_time"
 
 
 def written_data(stored: dict[str, Any]) -> dict[str, Any]:
@@ -43,7 +42,6 @@ class RealRunSpec:
     duration_us: the length of the fault period.
     setup: the target's options that were given, by name.
     written: the spec with a workload that the run follows. `schedule` then lists its faults as they happened.
-    virtual_time: for a run in virtual time, all else that it needs to be repeated exactly.
     """
 
     target: str
@@ -55,7 +53,6 @@ class RealRunSpec:
     setup: dict[str, Any] = field(default_factory=dict)
     bugs: tuple[str, ...] = ()
     written: RunSpec | None = None
-    virtual_time: dict[str, Any] | None = None
 
     def to_data(self) -> dict[str, Any]:
         """Return the content of `spec.json`."""
@@ -70,7 +67,6 @@ class RealRunSpec:
             "setup": self.setup,
             "faults": schedule_data(self.schedule),
             **own,
-            **({} if self.virtual_time is None else {VIRTUAL_TIME: self.virtual_time}),
         }
 
     @property
@@ -78,7 +74,7 @@ class RealRunSpec:
         """The run's name in the store."""
         if self.is_reproduction:
             return f"real-{self.setup['scenario']}{'-control' if self.setup.get('control') else ''}"
-        return f"real-{self.target}-{self.seed}" if self.virtual_time is None else f"virtual-{self.mode}-{self.seed}"
+        return f"real-{self.target}-{self.seed}"
 
     @property
     def is_reproduction(self) -> bool:
@@ -96,8 +92,6 @@ class RealRunSpec:
 
         A reproduction has its own faults, and takes no directory.
         """
-        if self.virtual_time is not None:
-            return "fencepost replay"
         words = ["fencepost", "real", self.target]
         for name, value in self.setup.items():
             option = setup_flag(name)

@@ -4,6 +4,7 @@ Whatever comes from the run is written as a Python literal, so it cannot become 
 """
 
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any
 
@@ -42,20 +43,6 @@ def test_the_run_breaks_no_rule():
 RUN = {{
 {data}}}
 '''
-_OF_WHOLE_KAFKA = '''\
-"""A regression test from a run of whole Kafka. It needs JDK 25, and should pass with a release that has the fix."""
-
-import pytest
-
-
-@pytest.mark.fencepost(real_kafka={release!a}, mode={mode!a}, strict={strict!a})
-def test_the_run_breaks_no_rule(cluster):
-    cluster.run(RUN).assert_valid()
-
-
-RUN = {{
-{data}}}
-'''
 _KAFKA_CODE = """\
 #: A release or a path, whose classes are executed; its baseline; and the changed classes and methods that need not run.
 KAFKA_CODE = {!a}
@@ -70,6 +57,8 @@ def spec_for_test(run_directory: Path) -> RunSpec:
     if stored_report(run_directory).application is not None:
         raise InputError(f"{run_directory}: this run tested a program; use the `retest` command of its result")
     spec = stored_spec(run_directory)
+    if spec.whole_kafka is not None and spec.whole_kafka.is_local_build:
+        raise InputError(f"{run_directory}: this run used a folder with Kafka, and a test can name only a release")
     if spec.user_rules and not spec.plugins:
         raise InputError(f"{run_directory}: its own rules were not stored; put them into a plugin, and run it again")
     return spec
@@ -77,6 +66,7 @@ def spec_for_test(run_directory: Path) -> RunSpec:
 
 def write_regression_test(spec: RunSpec, file: IO[str]) -> None:
     """Write a test that repeats the run, and passes only if that is VALID."""
+    spec = replace(spec, expects_failure=False)
     data = {name: value for name, value in spec.to_data().items() if name not in _ELSEWHERE}
     plugins = tuple(plugin.file for plugin in spec.plugins)
     flaws = None if spec.flaws is None else tuple(spec.flaws)
@@ -87,19 +77,11 @@ def write_regression_test(spec: RunSpec, file: IO[str]) -> None:
     file.write(_TEST.format(bugs=tuple(spec.bugs), flaws=flaws, plugins=plugins, data=_entries(data), **of_code))
 
 
-def write_test_of_whole_kafka(data: Mapping[str, Any], is_strict: bool, file: IO[str]) -> None:
-    """Write a test that repeats a run in virtual time. data: the content of its `spec.json`."""
-    release = data["virtual_time"]["release"]
-    file.write(_OF_WHOLE_KAFKA.format(release=release, mode=data["mode"], strict=is_strict, data=_entries(data)))
-
-
 def _entries(data: Mapping[str, Any]) -> str:
     """Return the entries of a dictionary's literal, with a line for each fault and each operation."""
     lines = []
     for name, value in data.items():
-        if name == "virtual_time":
-            lines += [f"{name!a}: {{", *_entries(value).splitlines(), "},"]
-        elif name in ("faults", "workload", "operations") and value and not isinstance(value, str):
+        if name in ("faults", "workload") and value and not isinstance(value, str):
             lines += [f"{name!a}: [", *(f"    {item!a}," for item in value), "],"]
         else:
             lines.append(f"{name!a}: {value!a},")

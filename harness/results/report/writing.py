@@ -225,7 +225,8 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
             *_cluster_words(report.run.cluster if report.run else None),
             *([f"with the known bug {joined(bugs)}"] if bugs else []),
             f"{duration(end_us)}, {count(len(run.events), 'event')}",
-            f"fencepost {'check' if run.header.target else 'replay'} {_shown(run.directory)}"
+            f"fencepost {'replay' if run.header.virtual_time or not run.header.target else 'check'} "
+            + _shown(run.directory)
             + plugin_options(plugins_in(run.header), kafka_code_in(run.header)),
             *filter(None, [real_command(run.directory, _shown(run.directory)) if report.violations else None]),
         ]
@@ -239,6 +240,7 @@ def _cluster_words(cluster: ClusterUnderTest | ServersUnderTest | None) -> list[
     settings = [words for words in cluster.drawn if "=" in words]
     return [
         f"Kafka {cluster.release}, {cluster.nodes}",
+        *([cluster.about] if cluster.timeouts else []),
         *([cluster.model.words()] if cluster.model else []),
         *([f"{GENERATED_WORDS}: {', '.join(settings)}"] if settings else []),
     ]

@@ -5,7 +5,7 @@ For a cluster from the user's files, each setting is listed with its source. A d
 Its name looks like that of a test: PYTEST_DONT_REWRITE
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import PurePath
 from typing import Any, NamedTuple, Self
@@ -23,10 +23,10 @@ from fencepost.harness.simulation.spec.generated_cluster import (
 )
 from fencepost.harness.simulation.spec.implied_settings import implied_settings
 from fencepost.harness.simulation.spec.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files, has_short_timeouts
 from fencepost.histories.modes import HistoryMode
 from fencepost.histories.text.plurals import count
-from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, SHORTENED_BY
+from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting, interaction_warnings, key_settings
 from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN
 from fencepost.model.configuration.modelled import NEVER
@@ -34,6 +34,7 @@ from fencepost.model.configuration.modelled import NEVER
 _CONSUMER_SETTINGS = ("group.protocol", "partition.assignment.strategy", "enable.auto.commit", "isolation.level")
 #: They are generated and stored in Kafka's scale, as a user would give them.
 _CLIENT_TIMES = frozenset(name for name in (*CONSUMER_RANGES, *PRODUCER_RANGES) if name.endswith(".ms"))
+MODEL, WHOLE_KAFKA = "model", "whole Kafka"
 _MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "from ZooKeeper to KRaft"}
 
 
@@ -42,6 +43,7 @@ class ServersUnderTest(NamedTuple):
 
     release: str | None
     times_divided_by: int = 1
+    engine: str = "real servers in real time"
 
     def to_data(self) -> dict[str, Any]:
         return self._asdict()
@@ -59,7 +61,10 @@ class ClusterUnderTest:
     racks: rack -> the ids of its nodes.
     consumers: how the user's consumers rebalance, commit and read, each as `name=value`.
     replicas: if the clusters vary, their replication factors.
-    model: whether it has the flaws of its release; None for real servers.
+    model: whether it has the flaws of its release; None for whole Kafka.
+    engine: `MODEL` or `WHOLE_KAFKA`.
+    timeouts: whose they are, and their scale.
+    applied: the settings that whole Kafka has beside `settings`, one line for all nodes and for each that differs.
     """
 
     mode: HistoryMode
@@ -75,6 +80,9 @@ class ClusterUnderTest:
     consumers: tuple[str, ...] = ()
     model: ReleaseModel | None = None
     replicas: str = REPLICAS_WORDS
+    engine: str = MODEL
+    timeouts: str = ""
+    applied: tuple[str, ...] = ()
 
     def to_data(self) -> dict[str, Any]:
         data = {name: value for name, value in asdict(self).items() if name != "replicas"}
@@ -91,6 +99,16 @@ class ClusterUnderTest:
     def title(self) -> str:
         """The release and the mode: "Kafka 4.0 (KRaft)"."""
         return f"Kafka {self.release} ({_MODE_WORDS[self.mode]})"
+
+    @property
+    def about(self) -> str:
+        """The engine, the release and the timeouts in one line."""
+        engine = (
+            f"the model of Kafka {self.release}"
+            if self.engine == MODEL
+            else f"whole Kafka {self.release} in virtual time"
+        )
+        return f"{engine}, with {self.timeouts}"
 
     def lines(self, with_generated: bool = True) -> list[str]:
         """Return the description, with one line for each source of settings."""
@@ -109,7 +127,7 @@ class ClusterUnderTest:
                 *racks,
             ]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""
-        return [f"{self.title}, {self.nodes}{shortened}", *racks, *_by_source(self.settings)]
+        return [f"{self.title}, {self.nodes}{shortened}", *racks, *_by_source(self.settings), *self.applied]
 
 
 def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
@@ -121,17 +139,21 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     given = {**spec.properties, **spec.zookeeper_properties, **spec.consumer_properties, **spec.producer_properties}
     # `sources` says where each setting is from: a file, an option, or the seed's random choice (GENERATED).
     drawn = [f"{name}={value}" for name, value in given.items() if spec.sources.get(name) == GENERATED]
-    is_from_files = spec.profile in (AS_CONFIGURED, SHORTENED)
+    is_from_files = has_own_files(spec)
     has_users_settings = len(spec.sources) > len(drawn)
     is_own = is_from_files or has_users_settings or bool(spec.topic_config)
     if spec.draws_cluster:  # a campaign, in which each seed has yet to choose its cluster
         drawn.insert(0, f"{BROKERS_WORDS}, and some timeouts and features")
     elif drawn:
         drawn.insert(0, f"{spec.shape.brokers} brokers")
-    nodes = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
+    nodes = (
+        ("3 to 4 brokers" if spec.whole_kafka else BROKERS_WORDS)
+        if spec.draws_cluster
+        else shape_words(spec.mode, spec.shape)
+    )
     return ClusterUnderTest(
         mode=spec.mode,
-        release=release_of(spec),
+        release=spec.whole_kafka.release if spec.whole_kafka else release_of(spec),
         nodes=nodes,
         is_own=is_own,
         times_divided_by=SHORTENED_BY if spec.profile == SHORTENED else 1,
@@ -139,7 +161,10 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
         surprises=(*implied_settings(spec), *interaction_warnings(config, spec.properties, spec.shape.brokers)),
         drawn=tuple(drawn),
         varies=spec.draws_cluster,
-        model=model_of(spec),
+        model=None if spec.whole_kafka else model_of(spec),
+        engine=WHOLE_KAFKA if spec.whole_kafka else MODEL,
+        timeouts=_timeouts(spec),
+        applied=tuple(_applied(spec)) if spec.whole_kafka and is_from_files else (),
         racks=spec.shape.rack_members(),
         consumers=tuple(
             f"{name}={value}"
@@ -149,10 +174,32 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     )
 
 
+def _timeouts(spec: RunSpec) -> str:
+    whose = "your timeouts" if has_own_files(spec) else "Kafka's timeouts"
+    return f"a tenth of {whose}" if has_short_timeouts(spec) else whose
+
+
+def _applied(spec: RunSpec) -> Iterator[str]:
+    """Yield the user's settings of ZooKeeper, and those in which a broker differs from the others."""
+
+    def words(settings: Mapping[str, str | None]) -> str:
+        return ", ".join(f"{name}={'the default' if text is None else text}" for name, text in settings.items())
+
+    if of_zookeeper := {**spec.zookeeper_properties, **spec.further.zookeeper}:
+        yield f"ZooKeeper: {words(of_zookeeper)}"
+    for nodes in (spec.shape.broker_ids(), spec.shape.controller_ids() if not spec.shape.combined else ()):
+        shared = {**spec.properties, **spec.further.servers}
+        values = {node: {**shared, **spec.further.of_nodes.get(node, {})} for node in nodes}
+        names = [name for name in spec.further.names_of_nodes if len({own.get(name) for own in values.values()}) > 1]
+        yield from (
+            f"node {node}: {words({name: own.get(name) for name in names})}" for node, own in values.items() if names
+        )
+
+
 def clusters_that_ran(spec: RunSpec, seeds: Iterable[int]) -> ClusterUnderTest:
     """Describe the clusters that these seeds of a campaign have generated from its spec."""
     cluster = cluster_under_test(spec)
-    if not spec.draws_cluster:
+    if not spec.draws_cluster or spec.whole_kafka:
         return cluster
     releases, brokers, replicas = set(), set(), set()
     for seed in seeds:

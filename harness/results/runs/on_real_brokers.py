@@ -11,12 +11,15 @@ from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED, LINEARIZABLE
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.registry import REAL_KAFKA_RULES, WHOLE_KAFKA_RULES
 from fencepost.harness.java.class_paths import is_before
+from fencepost.harness.kafka_code.choice import is_version
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import stored_spec
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.plugins.plugin import plugin_options
 from fencepost.harness.simulation.schedules.bug_reproductions import without_bugs
+from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
 from fencepost.harness.simulation.schedules.virtual_obstacles import virtual_obstacles, without_obstacles
 from fencepost.harness.simulation.spec.as_released import as_released, exact_release
 from fencepost.harness.simulation.spec.spec import RunSpec
@@ -25,7 +28,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import ABSOLUTE
 from fencepost.histories.history import read_history
-from fencepost.histories.store import HISTORY, run_file
+from fencepost.histories.store import HISTORY, RESULTS, SPEC, run_file
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.configuration.known import RELEASES
 
@@ -95,6 +98,20 @@ def stored_rules(run_directory: Path) -> list[str]:
     return list(dict.fromkeys(violation.rule for violation in stored_report(run_directory).violations))
 
 
+def run_directory_of(schedule: GivenSchedule) -> Path | None:
+    """Return the stored run that has a schedule as its spec, if there is one."""
+    path = Path(schedule.source)
+    return path.parent if path.name == SPEC and path.with_name(RESULTS).is_file() else None
+
+
+def failure_of(schedule: GivenSchedule) -> Failure:
+    """Return the failure of a stored run, or else that of the known bugs in a spec. Raises InputError."""
+    bugs = [bug for bug in schedule.data.get("bugs") or () if isinstance(bug, str)]
+    if (directory := run_directory_of(schedule)) is not None:
+        return Failure(rules, bugs) if (rules := stored_rules(directory)) else Failure()
+    return Failure([rule for bug in bugs if bug in all_bugs() for rule in all_bugs()[bug].rules], bugs)
+
+
 class Simulated(NamedTuple):
     """A failure, as far as whole Kafka can follow it.
 
@@ -135,7 +152,7 @@ def simulated_failure(spec: RunSpec, release: str, failure: Failure, run_directo
         stored = [] if run_directory is None else list(read_history(run_file(run_directory, HISTORY)).events)
         reported = () if run_directory is None else stored_report(run_directory).violations
         checked = checked_rules(reported, stored, is_virtual=True)
-        return Simulated(spec if obstacles else replace(spec, kafka_code=None), (), stored, failure.rules, checked)
+        return Simulated(replace(spec, kafka_code=None), (), stored, failure.rules, checked)
     possible = without_obstacles(spec)
     if virtual_obstacles(possible):
         return Simulated(spec, (), (), ())
@@ -156,7 +173,9 @@ def real_command(run_directory: Path, shown: str | None = None) -> str | None:
             return None
         spec = stored_spec(run_directory)
         failure, release = Failure(stored_rules(run_directory), spec.bugs), release_for(spec)
-        if spec.workload is None or spec.mode == "migration" or is_before(release, OLDEST_RELEASE):
+        if spec.workload is None or spec.mode == "migration" or spec.whole_kafka or is_before(release, OLDEST_RELEASE):
+            return None
+        if spec.kafka_code is not None and not is_version(spec.kafka_code.build.name):
             return None
         if not failure.rules or failure.lacked_by(release):
             return None
@@ -165,7 +184,8 @@ def real_command(run_directory: Path, shown: str | None = None) -> str | None:
             return None
     except InputError:
         return None
-    return f"fencepost real kafka --virtual-time --schedule {shlex.quote(shown or str(run_directory))}"
+    run = shlex.quote(shown or str(run_directory))
+    return f"fencepost real kafka --virtual-time --schedule {run}{plugin_options(spec.plugins)}"
 
 
 def _simulation_of(spec: RunSpec) -> tuple[Sequence[Event], list[Violation]]:

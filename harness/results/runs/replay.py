@@ -32,6 +32,7 @@ from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.plugin_use import acts_during_run
 from fencepost.harness.simulation.plugins.plugin import Plugin, change_names, changed_words
 from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.virtual_time_format import in_current_format
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
@@ -167,9 +168,15 @@ def stored_execution(
 
 
 def is_of_real_servers(run_directory: Path) -> bool:
-    """Return whether `fencepost real` has stored the run. Raises InputError."""
+    """Return whether the run is of real servers, in real or in virtual time. Raises InputError."""
     data = read_json(run_file(run_directory, SPEC))
-    return isinstance(data, dict) and "target" in data
+    return isinstance(data, dict) and ("target" in data or "whole_kafka" in data)
+
+
+def is_of_whole_kafka(run_directory: Path) -> bool:
+    """Return whether the run is one of whole Kafka in virtual time. Raises InputError."""
+    path = run_file(run_directory, SPEC)
+    return isinstance(data := in_current_format(read_json(path), str(path)), dict) and "whole_kafka" in data
 
 
 def is_virtual(run_directory: Path) -> bool:
@@ -289,7 +296,7 @@ def moment(
             stored_execution(run_directory, report, plugins, kafka_code).with_progress(watch, time_us), time_us, why
         )
     history = read_history(run_file(run_directory, HISTORY))
-    with contextlib.suppress(Exception):  # the current model may be unable to run this spec
+    with contextlib.suppress(Exception):  # the current model may be unable to run this spec, as with real servers
         execution = stored_execution(run_directory, report, plugins, kafka_code).with_progress(watch, time_us)
         replayed = _replayed_moment(execution, time_us, why)
         pairs = zip(history.events, execution.recorder.events, strict=False)

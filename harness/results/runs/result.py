@@ -86,6 +86,8 @@ class RunResult:
     controller_flaws: with Kafka's own code, the known flaws of that code behind each (rule, key).
     inherited: with a patch, each (rule, key) that broke before its first difference, and breaks in its baseline too.
     flaws_by_subject: the flaws behind each (rule, key) that was traced; empty if none explains it, and None if open.
+    logs: what each real server has logged, and its threads, by the names of their files.
+    fingerprint: identifies the code that has decided a run of whole Kafka.
     """
 
     spec: "RunSpec"
@@ -113,6 +115,8 @@ class RunResult:
     controller_flaws: FlawsBySubject = field(default_factory=dict)
     flaws_by_subject: FlawsBySubject = field(default_factory=dict)
     inherited: set[Subject] = field(default_factory=set)
+    logs: dict[str, str] = field(default_factory=dict, repr=False)
+    fingerprint: str | None = None
     _trials: "list[Trial]" = field(default_factory=list, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
@@ -134,8 +138,7 @@ class RunResult:
         return cluster_of(self).to_data()
 
     def _cluster(self) -> ClusterUnderTest | ServersUnderTest:
-        cluster = cluster_under_test(self.spec)
-        return replace(cluster, model=None) if self.header.release else cluster  # real brokers have no model
+        return cluster_under_test(self.spec)
 
 
 def cluster_of(result: RunResult) -> ClusterUnderTest | ServersUnderTest:

@@ -34,7 +34,7 @@ from fencepost.harness.simulation.plugins.plugin import plugins_in
 from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
-from fencepost.histories.store import RunWriter
+from fencepost.histories.store import THREADS, RunWriter, store_logs
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.released import Flaw
 
@@ -73,6 +73,8 @@ def store_run(
         result.digest = writer.history(result.header, result.events)
         data = report_to_data(replace(report_of(result, not_modelled), test=test, shrunk_from=shrunk_from))
         result.run_directory = writer.finish(data, result.spec.replay_command)
+    logs = {name: text for name, text in result.logs.items() if not (result and name.endswith(THREADS))}
+    store_logs(result.run_directory, logs)
     return result.run_directory
 
 
@@ -101,7 +103,7 @@ def report_of(result: RunResult, not_modelled: "Sequence[str]" = ()) -> RunRepor
         mode=result.spec.mode,
         seed=result.spec.seed,
         run=facts,
-        written_by=written_by(),
+        written_by=written_by()._replace(model=result.fingerprint or written_by().model),
         baseline=Comparison.of(result.spec.seed, result.figures),
         stopped_at=result.stopped_at,
         crash=result.crash,

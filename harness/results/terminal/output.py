@@ -43,11 +43,11 @@ from fencepost.harness.runtime.text.results import MAX_SHOWN as MAX_SHOWN
 from fencepost.harness.runtime.text.results import print_json as print_json
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.plugins.plugin import Plugin, changed_words, plugin_options
+from fencepost.harness.simulation.spec.spec import has_short_timeouts
 from fencepost.histories.store import REPORT
 from fencepost.histories.text.durations import duration
 from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary.procedures import StepBegan
-from fencepost.model.configuration.effective import SHORTENED
 
 if TYPE_CHECKING:
     from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
@@ -110,6 +110,7 @@ def print_run(
         with screen.verbose_if(verdict == "invalid"):
             screen.listed("downtime", _downtime_of_steps(result))
     if cluster is not None and given is not None and is_brief(screen, verdict, result.claims):
+        screen.listed("written", (figures or {}).get("written", ()))
         _add_passed_run(screen, result, report, cluster, given)
         screen.show()
         return
@@ -121,6 +122,8 @@ def print_run(
             add_cluster(screen, cluster)
         add_model(screen, cluster, verdict)
     details = dict(figures or {})
+    if cluster is not None:
+        details.pop("release", None)
     screen.listed("harm", details.pop("harm", ()))  # it qualifies the verdict of a confirmation
     with screen.verbose_if(verdict == "invalid"):
         _add_run_details(screen, result, report, details)
@@ -174,14 +177,15 @@ def add_simulated(screen: Screen, cluster: "ClusterUnderTest", nodes: str, given
         add_model(screen, cluster, "valid")
         return
     planted = f", but with {joined(given.bugs)}" if given.bugs else ""
+    timeouts = "short timeouts" if has_short_timeouts(given) else "Kafka's timeouts"
     _, *of_user = cluster.lines(with_generated=False)
-    screen.listed("simulated", [f"{cluster.title}, {nodes}, without most known bugs{planted}", *of_user])
+    screen.listed("simulated", [f"{cluster.title}, {nodes}, without most known bugs{planted}; {timeouts}", *of_user])
 
 
 def add_written_notes(screen: Screen, spec: "RunSpec") -> None:
     """Add what may surprise the author of a schedule: an ambiguous target, and timeouts that are scaled."""
     screen.listed("hint", target_hints(spec.schedule))
-    if spec.profile in ("campaign", SHORTENED):
+    if has_short_timeouts(spec):
         scaled = "timeouts are a tenth of Kafka's, but your faults' times are not scaled"
         screen.listed("note", [f"{scaled}; --profile kafka-timeouts has Kafka's own"])
 
@@ -231,8 +235,11 @@ def add_cluster(screen: Screen, cluster: "ClusterUnderTest") -> None:
 
 
 def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: Verdict) -> None:
-    """Add whether the model had the known flaws of its Kafka release, or their fixes."""
-    if cluster.model is not None:
+    """Add the engine, the release and the timeouts, and whether the model had the release's flaws or their fixes."""
+    screen.listed("engine", [cluster.about])
+    if cluster.model is None:
+        screen.listed("release", [f"Kafka {cluster.release}"])
+    else:
         # A failure of the repaired model does not depend on the flaws, so the row matters little then.
         has_classes = any((cluster.model.controller, cluster.model.coordinator, cluster.model.raft))
         is_aside = verdict == "invalid" and not cluster.model.is_as_released and not has_classes

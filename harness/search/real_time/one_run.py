@@ -36,7 +36,6 @@ from fencepost.harness.results.report.writing import SHRUNK
 from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.overdue import overdue_outcome
-from fencepost.harness.search.shrinking.acceptance import acceptance_of
 from fencepost.histories.errors import FencepostError
 
 #: More than the servers' start, an upgrade's last steps and the recovery take together.
@@ -52,8 +51,6 @@ class RealJob(NamedTuple):
     has_own_servers: Fencepost starts the servers. Otherwise an interrupted run must clean up the user's cluster.
     stored_verdicts: the run is stored if it has one of them.
     shrunk_rule: the run is stored as a shrunk one if it breaks this rule.
-    is_virtual: the run is in virtual time. It needs no process of its own, and takes over the JVM of the last run.
-    accepted: what --accept covers.
     """
 
     make_target: Callable[[], RealTarget]
@@ -62,8 +59,6 @@ class RealJob(NamedTuple):
     store: Path
     stored_verdicts: tuple[str, ...] = ()
     shrunk_rule: str | None = None
-    is_virtual: bool = False
-    accepted: tuple[str, ...] = ()
 
     @property
     def limit_s(self) -> float:
@@ -81,7 +76,7 @@ class RealJob(NamedTuple):
 def perform(job: RealJob) -> SeedOutcome:
     """Perform the run. If the caller is interrupted, the run ends first. Raises FencepostError if it cannot start."""
     began_s = time.monotonic()
-    outcome = _outcome(job, None) if job.is_virtual else _outcome_of_child(job)
+    outcome = _outcome_of_child(job)
     outcome.wall_seconds = time.monotonic() - began_s
     return outcome
 
@@ -169,15 +164,15 @@ class _RunError(FencepostError):
         return list(self.args)
 
 
-def _outcome(job: RealJob, notes: int | None) -> SeedOutcome:
+def _outcome(job: RealJob, notes: int) -> SeedOutcome:
     def note_folder(cluster: RealCluster, _: object) -> None:
-        if notes is not None and job.has_own_servers and isinstance(cluster, SandboxCluster):
+        if job.has_own_servers and isinstance(cluster, SandboxCluster):
             os.write(notes, bytes(cluster.sandbox.work) + b"\0")
 
     with real_run(job.make_target(), job.request, job.store, note_folder, job.stored_name) as (result, real):
         report = real.report
         injected = sorted(injected_faults(result.events))
-        outcome = SeedOutcome(
+        return SeedOutcome(
             job.request.seed,
             result.verdict,
             digest=result.digest,
@@ -192,7 +187,4 @@ def _outcome(job: RealJob, notes: int | None) -> SeedOutcome:
             faults=json.dumps([result.spec.schedule[index].to_data() for index in injected]),
             notes=checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results)),
             extra=real.campaign_data(),
-            kafka_findings=report.kafka_findings,
-            kafka_probes=dict(result.header.kafka_probes),
         )
-        return outcome if (gap := acceptance_of(result, job.accepted)) is None else outcome.undecided([gap])

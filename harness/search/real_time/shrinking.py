@@ -1,17 +1,15 @@
-"""Gives the `Reducer` its runs on real servers. In real time each takes a minute, and never repeats exactly."""
+"""Gives the `Reducer` its runs on real servers. Each takes a minute, and never repeats exactly."""
 
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from fencepost.checkers.core.verdict import INVALID
-from fencepost.harness.real.run.lifecycle import RealTarget
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.real_time.one_run import RealJob, perform
 from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.harness.search.shrinking.reducer import Attempt, Reducer, Tried
-from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.schedule.reading import parse_fault
 
 
@@ -36,35 +34,15 @@ def reducer_of(
     # An outcome lists only the faults that were injected.
     faults = [parse_fault(fault, "the failure") for fault in json.loads(failure.faults or "[]")]
     job = job._replace(request=job.request._replace(seed=failure.seed))
-    return reducer_of_faults(job, str(failure.first_rule), faults, failure.run_directory, budget_s, watch, perform)
-
-
-def reducer_of_faults(
-    job: RealJob,
-    rule: str,
-    faults: list[Fault],
-    run_directory: str | None,
-    budget_s: float,
-    watch: ProgressListener,
-    perform: Callable[[RealJob], SeedOutcome] = perform,
-    target_with: Callable[[Sequence[int]], Callable[[], RealTarget]] | None = None,
-    reducer: Callable[..., RealReducer] = Reducer,
-) -> RealReducer:
-    """Return the reducer of a rule that this job's run has broken with these faults.
-
-    target_with: returns the job's `make_target` for a candidate's `only`, if the `reducer` sets that.
-    """
+    rule = str(failure.first_rule)
 
     def run(attempt: Attempt) -> TriedOnServers:
         request = job.request if attempt.smaller is None else job.request._replace(faults=attempt.smaller.faults)
-        smaller = job._replace(request=request._replace(repeats_passes=False))
-        if target_with is not None and attempt.smaller is not None:
-            smaller = smaller._replace(make_target=target_with(attempt.smaller.only))
-        outcome = perform(smaller._replace(shrunk_rule=rule if attempt.is_stored else None))
+        outcome = perform(job._replace(request=request, shrunk_rule=rule if attempt.is_stored else None))
         broken = outcome.violations if outcome.verdict == INVALID else []
         outcome.violations = [violation for violation in broken if violation.rule == rule]
         violation = next(iter(outcome.violations), None)
         return TriedOnServers(violation, range(len(faults)), outcome.digest, outcome.run_directory, outcome=outcome)
 
-    result = Reduced(rule, job.request.seed, len(faults), faults, run_directory, is_exact=job.is_virtual)
-    return reducer(result, run, budget_s, watch)
+    result = Reduced(rule, job.request.seed, len(faults), faults, failure.run_directory)
+    return Reducer(result, run, budget_s, watch)

@@ -10,7 +10,6 @@ from functools import partial
 from hashlib import sha256
 
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID
-from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.results.runs.program_files import digest_of
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.search.cases import Case, StorePolicy, SystemInfo
@@ -33,15 +32,12 @@ class RealSubject(SystemUnderTest):
     setup: str
     mode: HistoryMode
     class_paths: Sequence[str]
-    kafka_code: KafkaCode | None = None
 
     @property
     def about(self) -> SystemInfo:
         request = self.job.request
         draw_from = request.selection if request.faults is None else None
-        return SystemInfo(
-            "real-kafka", self.mode, (), draw_from, overtime_s=self.job.limit_s, kafka_code=self.kafka_code
-        )
+        return SystemInfo("real-kafka", self.mode, (), draw_from, overtime_s=self.job.limit_s)
 
     def identity(self) -> str:
         """Return a hash that tells this campaign from others when one is resumed."""

@@ -1,6 +1,6 @@
 """Shrinking: reduce a failing run to the smallest run that still breaks the same rule.
 
-A simulated run is determined by its spec: the seed, the cluster, the faults and the clients' operations. The `Shrinker`
+A run is determined by its spec: the seed, the cluster, the faults and the clients' operations. The `Shrinker`
 tries smaller specs, and keeps each that still fails. This module has the entry points: for a stored run, for a spec,
 and for all failures of a campaign. They run the smallest spec once more in full, and store it with its report.
 """
@@ -17,7 +17,7 @@ from fencepost.harness.checked_run.run import run
 from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
 from fencepost.harness.results.runs.loading import stored_report
-from fencepost.harness.results.runs.replay import SAME, SINCE, model_of, stored_spec
+from fencepost.harness.results.runs.replay import SAME, SINCE, is_of_whole_kafka, model_of, stored_spec
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.violations.order import lowest_first, rules
@@ -44,12 +44,13 @@ def shrink_run(
     plugins: Sequence[Plugin] = (),
     kafka_code: KafkaCode | None = None,
     selected: Collection[str] = (),
+    kafka_home: Path | None = None,
 ) -> Shrunk:
     """Shrink a stored failing run and store the result. On Ctrl-C the result is the smallest run so far.
 
     rule: the rule that must stay broken; None means the first of the lowest layer.
     jobs: the number of processes.
-    plugins, kafka_code: those that the run names, with their code.
+    plugins, kafka_code, kafka_home: those that the run names, with their code.
     selected: the kinds of fault that the result may have, beside those of the run.
     Raises InputError if the directory has no failing run, or if the run did not break `rule`.
     """
@@ -61,7 +62,7 @@ def shrink_run(
         )
     rule, name = _rule(run_directory, report, rule), run_directory.resolve().name.removesuffix(SHRUNK)
     try:
-        spec = stored_spec(run_directory).with_plugins(plugins).with_kafka_code(kafka_code)
+        spec = stored_spec(run_directory).with_kafka_home(kafka_home).with_plugins(plugins).with_kafka_code(kafka_code)
         spec = with_usable_parts(spec)
         changes_in(spec.plugins)  # only to raise InputError for missing code
         check_plugins(spec.plugins, spec.schedule)
@@ -80,7 +81,7 @@ def shrink_run(
     except FencepostError as error:
         # If the simulator's code has changed since the run was stored, name that as the likely cause.
         model = model_of(report)
-        if model == SAME:
+        if model == SAME or is_of_whole_kafka(run_directory):
             raise
         raise InputError(f"{run_directory}: {SINCE[model]}: {error}") from None
     if shrunk.result.run_directory is not None:
@@ -178,6 +179,7 @@ def shrink_failures(
                     campaign.config.spec.plugins,
                     kafka_code=campaign.config.kafka_code,
                     selected=selected,
+                    kafka_home=kafka.home if (kafka := campaign.config.spec.whole_kafka) else None,
                 )
             elif outcome.spec is not None:
                 shrunk[rule] = shrink_spec(

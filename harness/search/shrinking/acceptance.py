@@ -17,7 +17,7 @@ from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.results.violations.reported import Subject, subjects_of
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.spec.as_released import exact_release
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec, is_own_build
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.model.bugs.released import flaws_of
@@ -32,10 +32,15 @@ def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:
     """Return the ids that the values of `--accept` stand for, and with a patch `KNOWN` itself. Raises InputError."""
     if not names:
         return ()
-    if spec.flaws is None and spec.kafka_code is None:
+    is_whole = spec.whole_kafka is not None
+    if is_own_build(spec) and not spec.has_patch:
+        raise InputError("--accept: the flaws of your own build are not known; use --kafka-code with --kafka-baseline")
+    if is_whole and spec.mode == "zk" and not spec.has_patch:
+        raise InputError("--accept: no flaw of ZooKeeper mode is recognised on whole Kafka; take it out")
+    if spec.flaws is None and spec.kafka_code is None and not is_whole:
         raise InputError("--accept: the repaired model has no flaws to accept; add --as-released")
     release = exact_release(spec)
-    simulated = [flaw.bug.bug_id for flaw in flaws_of(release, spec.mode) if flaw.is_simulated]
+    simulated = [flaw.bug.bug_id for flaw in flaws_of(release, spec.mode) if flaw.is_simulated or is_whole]
     ids = [name.strip().upper() for value in names for name in value.split(",")]
     for name in ids:
         if name not in (*simulated, KNOWN.upper()):
@@ -58,9 +63,9 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
     subjects, has_code = set(subjects_of(result.results)) - inherited, result.header.kafka_code is not None
     of_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}
     traced = [of_code.get(subject, result.flaws_by_subject.get(subject) or ()) for subject in subjects]
-    # On whole Kafka, `known` is the only value, and no second run can show whether a flaw is the only cause.
-    is_whole = result.header.is_real_kafka
-    if not all(flaws is None or (flaws and (is_whole or set(flaws) <= set(accepted))) for flaws in traced):
+    # On whole Kafka, no second run can show whether a flaw is the only cause.
+    is_whole = result.spec.whole_kafka is not None
+    if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in traced):
         return None
     if is_whole and subjects and any(sum(one.counts.values()) > len(one.violations) for one in result.results):
         return None  # a checker keeps only its first violations, and the others may have another cause

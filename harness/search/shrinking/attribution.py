@@ -17,20 +17,22 @@ from collections.abc import Callable, Sequence
 from itertools import chain
 from typing import NamedTuple
 
-from fencepost.checkers.core.verdict import VALID
+from fencepost.checkers.core.verdict import INVALID, VALID
 from fencepost.harness.checked_run.questions.known_flaws import recognised_in
+from fencepost.harness.checked_run.questions.recognised_flaws import known_flaws_in
 from fencepost.harness.checked_run.trials import Trials, fewest
 from fencepost.harness.checked_run.variants import with_flaws, without_flaws
 from fencepost.harness.results.runs.result import FlawsBySubject, RunResult
 from fencepost.harness.results.runs.trial import Answer, Trial
 from fencepost.harness.results.violations.order import worst_first
-from fencepost.harness.results.violations.reported import Subject, violations_of
+from fencepost.harness.results.violations.reported import Subject, subjects_of, violations_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, begin
 from fencepost.harness.simulation.plugins.plugin import change_names
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.as_released import exact_release
+from fencepost.harness.simulation.spec.spec import RunSpec, is_own_build
 from fencepost.histories.errors import FencepostError
 from fencepost.model.bugs.catalogue import all_entries, is_known_for
 
@@ -54,7 +56,7 @@ def name_flaws(
     watch: ProgressListener = NO_PROGRESS,
     earlier: Sequence[Attribution] | None = None,
 ) -> None:
-    """Find the flaws behind the violations of a run as released or with Kafka's code, and put them into its result.
+    """Find the flaws behind the violations of a run as released or with Kafka's own code, and put them into its result.
 
     `rule` is examined first, and then the other broken rules, the worst first. A cause stays open if an extra run
     crashes, or if it would need more shrinking than a run gets. `report` and `store_run` include the result.
@@ -63,7 +65,10 @@ def name_flaws(
     if result.verdict == VALID or result.flaws_by_subject:
         return
     causes, recognised = dict(result.controller_flaws), recognised_in(result)
-    if result.spec.flaws is None:
+    if (spec := result.spec).whole_kafka is not None:
+        violations = violations_of(result.results) if result.verdict == INVALID and not is_own_build(spec) else []
+        causes = dict(known_flaws_in(violations, result.events, exact_release(spec), spec.mode))
+    elif result.spec.flaws is None:
         causes |= {subject: (_LATE_END_TXN,) for subject in recognised if causes.get(subject) == ()}
     else:
         causes |= {subject: (_LATE_END_TXN,) for subject in recognised if not causes.get(subject)}
@@ -71,6 +76,8 @@ def name_flaws(
     result.flaws_by_subject = causes
     for broken in dict.fromkeys(other for other, _ in causes):
         each = [flaws for (other, _), flaws in causes.items() if other == broken]
+        if spec.whole_kafka is not None:  # only the recognised ones are listed
+            each = [causes.get(subject) for subject in subjects_of(result.results) if subject[0] == broken]
         if () in each or None not in each:
             result.flaws_by_rule[broken] = () if () in each else tuple(dict.fromkeys(chain(*filter(None, each))))
 

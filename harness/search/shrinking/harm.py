@@ -11,7 +11,8 @@ from fencepost.checkers.suite.layers import is_deadline
 from fencepost.harness.results.violations.order import share_scope
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import Event
+from fencepost.histories.event import OK, Event
+from fencepost.histories.partition_names import topic_of
 
 #: A request with an old epoch has changed the state of the node that obeyed it.
 CHANGED_STATE = "changed state"
@@ -36,6 +37,13 @@ def harm_of(
     # The evidence of the effect can follow that of the violation, in the same step.
     step = (event for event in events if event.time_us == violation.time_us and event.node == violation.node)
     return frozenset([CHANGED_STATE] if any(map(_changes_state, step)) else [])
+
+
+def with_topics(events: Sequence[Event]) -> frozenset[str]:
+    """Return a consequence if each topic that clients write to was created. Java's clients wait for a missing one."""
+    created = {event.key for event in events if isinstance(event, ev.CreateTopic) and event.type == OK}
+    written = {topic_of(event.key) for event in events if isinstance(event, ev.Produce)}
+    return frozenset(["has its topics"] if written <= created else [])
 
 
 def _harm_of_step(

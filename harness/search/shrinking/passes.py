@@ -41,6 +41,8 @@ _DENSE_FAULTS = 8
 _LIKELY_FAULTS = (2, 6, 18)
 #: The run is divided into this many parts to find out how much of its beginning can be removed.
 _PARTS = 8
+#: By this time, whole Kafka has created the first topics.
+_TOPICS_EXIST_US = 2 * SECOND_US
 #: The gap that `close_gaps` leaves between two start times, and how many of the longest gaps it tries.
 _SHORT_GAP_US, _GAPS_TRIED = 300_000, 3
 #: The fields of a shape that count the servers with the metadata, by mode.
@@ -55,12 +57,14 @@ _QUANTITIES = tuple(name for name, field in FIELDS.items() if isinstance(field.e
 
 def shrink(shrinker: Shrinker) -> None:
     """Run all passes until none makes the failure smaller, or the budget is used up."""
-    for seeds in (1, _SEEDS_TRIED):
+    passes: Sequence[Callable[[Shrinker], None]] = _PASSES if shrinker.spec.procedure is None else _PASSES_OF_PROCEDURES
+    passes = _PASSES_OF_WHOLE_KAFKA if shrinker.spec.whole_kafka else passes
+    for seeds in (1,) if shrinker.spec.whole_kafka else (1, _SEEDS_TRIED):
         shrinker.seeds = seeds
         before = None
         while before != shrinker.spec and shrinker.seconds_left:
             before = shrinker.spec
-            for shrinking_pass in _PASSES if shrinker.spec.procedure is None else _PASSES_OF_PROCEDURES:
+            for shrinking_pass in passes:
                 if shrinker.seconds_left:
                     shrinking_pass(shrinker)
 
@@ -195,9 +199,29 @@ def _without(entries: Sequence[_Timed], from_us: int, by_us: int) -> list[_Timed
 
 def _earlier(entry: _Timed, by_us: int) -> _Timed:
     if isinstance(entry, Op):
-        return entry | Op(at_us=entry.at_us - by_us)
+        times = vars(entry.only("at_us", "latest_us", "until_output_after_us"))
+        return entry | Op(**{name: max(0, time_us - by_us) for name, time_us in times.items() if time_us})
     begin_us = max(0, entry.begin_us - by_us)
     return triggered(entry, replace(entry.at_point, from_us=begin_us)) if entry.at_point else at_time(entry, begin_us)
+
+
+def shorten_fault_period(shrinker: Shrinker) -> None:
+    """End the fault period after its last fault and operation. Then remove as much of its beginning as possible."""
+
+    def without(from_us: int, by_us: int) -> dict[str, Any]:
+        spec = shrinker.spec
+        faults, workload = _without(spec.schedule, from_us, by_us), _without(spec.operations, from_us, by_us)
+        return {"faults": faults, "workload": workload, "duration_us": spec.duration_us - by_us}
+
+    spec = shrinker.spec
+    ends_us = [fault.begin_us + fault.duration_us for fault in spec.schedule]
+    ends_us += [operation.at_us for operation in spec.operations if operation.at_us < spec.duration_us]
+    end_us = (max(ends_us, default=0) // SECOND_US + 1) * SECOND_US
+    if end_us < spec.duration_us:
+        shrinker.accepts(**without(end_us, spec.duration_us - end_us))
+    seconds = (shrinker.spec.duration_us - _TOPICS_EXIST_US) // SECOND_US
+    lengths = dict.fromkeys(seconds * parts // 4 for parts in (3, 2, 1))
+    shrinker.first_accepted(without(_TOPICS_EXIST_US, length * SECOND_US) for length in lengths if length > 0)
 
 
 def make_steady(shrinker: Shrinker) -> None:
@@ -433,6 +457,10 @@ _PASSES = (
     *(simplify_faults, simplify_transactions, simplify_operations, simplify_members),
 )
 
-
+#: Each run takes seconds, so the passes that need few come first.
+_PASSES_OF_WHOLE_KAFKA = (
+    *(drop_all_faults, drop_after_violation, keep_related_faults, keep_the_subject, fix_times, drop_faults),
+    *(shorten_fault_period, drop_nodes, drop_operations, drop_generated_settings, simplify_faults),
+)
 #: The steps name the nodes and decide the length, and only the whole workload shows that the cluster works.
 _PASSES_OF_PROCEDURES = (drop_all_faults, drop_faults, drop_steps, simplify_faults)

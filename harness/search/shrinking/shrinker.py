@@ -3,7 +3,7 @@
 Removing something shifts all later random choices, so a smaller spec may fail only with another seed. The last rounds
 therefore try a few seeds. Faults and operations are fixed: the seed affects only latencies, timeouts and choices.
 
-A spec is the whole input of a simulated run; a complete one lists its faults and operations. The shrinking passes
+A spec is the whole input of a run; a complete one lists its faults and operations. The shrinking passes
 propose changes to it, as in `shrinker.accepts(faults=fewer)`. This module only tries them and remembers the best.
 """
 
@@ -14,8 +14,8 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from fencepost.harness.checked_run import trials
-from fencepost.harness.checked_run.checking import CheckedExecution
 from fencepost.harness.checked_run.variants import without_patch
+from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
 from fencepost.harness.results.analysis.causes.scope import Closeness
@@ -24,7 +24,7 @@ from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.workers import Workers
-from fencepost.harness.search.shrinking.harm import harm_of
+from fencepost.harness.search.shrinking.harm import harm_of, with_topics
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.errors import FencepostError, InputError
@@ -54,7 +54,7 @@ class FailedRun:
 
     spec: the complete spec.
     end_us: when the run ended.
-    detected_early: it was stopped at the violation.
+    detected_early: that was at the violation.
     injected: the time and the node of each fault that was injected, by its position in the schedule.
     harm: what the violation did beyond breaking the rule.
     subject: the topics, groups and transactional ids that it is about.
@@ -77,9 +77,9 @@ def attempt(candidate: CandidateSpec) -> FailedRun | None:
     try:
         check_spec(candidate.spec, candidate.spec.name)
         with infrequent_gc():
-            run = CheckedExecution(candidate.spec, stops_at=[candidate.rule])
+            run = engine_of(candidate.spec).begin(candidate.spec, stops_at=[candidate.rule])
             return _failure(run.concluded(), candidate.rule) if run.breaks(candidate.rule, candidate.until_us) else None
-    except InputError:
+    except FencepostError:  # such as a smaller cluster of whole Kafka that does not start
         return None
 
 
@@ -105,12 +105,18 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
     related.sort(
         key=lambda place: (place not in in_force, faults[place].time_us > scope.onset_us, -faults[place].time_us)
     )
+    end_us, is_early = result.end_us, result.stopped_at is not None
+    harm = harm_of(violation, violations, result.events) | ({"needs the patch"} if of_patch else set())
+    if result.spec.whole_kafka is not None:  # it cannot stop early
+        broken_us = max([violation.time_us, *(result.events[index].time_us for index in violation.events)])
+        end_us, is_early = (broken_us, True) if broken_us < result.spec.duration_us else (end_us, False)
+        harm |= with_topics(result.events)
     return FailedRun(
         spec=result.spec,
-        end_us=result.end_us,
-        detected_early=result.stopped_at is not None,
-        injected={place: (fault.time_us, fault.node) for place, fault in faults.items()},
-        harm=harm_of(violation, violations, result.events) | ({"needs the patch"} if of_patch else set()),
+        end_us=end_us,
+        detected_early=is_early,
+        injected={place: (fault.time_us, fault.node) for place, fault in faults.items() if fault.time_us <= end_us},
+        harm=harm,
         subject=frozenset(scope.topics),
         messages={place: fault.message for place, fault in faults.items() if fault.message},
         related=tuple(related),
@@ -312,6 +318,7 @@ def begin(
     began = time.monotonic()
     failure = attempt(CandidateSpec(spec.with_schedule(numbered), rule))
     if failure is None:
+        engine_of(spec).fingerprint(spec)  # only to raise InputError for missing code
         raise FencepostError(f"{spec.name}: the replay does not break {rule}; `fencepost replay` shows what differs")
     size, kinds = size_of(failure.spec), frozenset(fault.kind for fault in failure.spec.schedule).union(selected)
     return Shrinker(rule, failure, budget_seconds, progress, size, runner, began, first_seed=spec.seed, kinds=kinds)

@@ -13,8 +13,8 @@ from functools import lru_cache
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.checked_run.checking import CheckedExecution
-from fencepost.harness.checked_run.run import SpecRun
+from fencepost.harness.checked_run.run import examined
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -89,8 +89,8 @@ class CaseRun:
                 return copied
         spec = self.beginning.spec if self.heal_us is None else healed_at(self.beginning.spec, self.heal_us)
         spec = spec if self.fault is None else spec.with_schedule([*spec.schedule, self.fault])
-        run = SpecRun(spec, self.config.sought if self.config.search_only else None, is_search=True)
-        result = run.result(position=0 if self.fault is None else 1)  # The case without a fault comes first.
+        run = CheckedExecution(spec, self.config.sought if self.config.search_only else None, is_search=True)
+        result = examined(run, position=0 if self.fault is None else 1)  # The case without a fault comes first.
         name_flaws(result, earlier=self.earlier_flaws)
         outcome = self._concluded(run, result)
         if copied is not None and not policy.stores(outcome):

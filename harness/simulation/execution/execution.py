@@ -59,6 +59,7 @@ from fencepost.harness.simulation.workload.clients import (
 from fencepost.harness.simulation.workload.generation import complete as complete
 from fencepost.harness.simulation.workload.generation import fault_timing_of as fault_timing_of
 from fencepost.harness.simulation.workload.own_workload import with_own_operations
+from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.histories.modes import Mode
 from fencepost.histories.recorder import Recorder
@@ -143,6 +144,8 @@ class Execution:
         counts_refusals: bool = False,
         acts: Counter[type] | None = None,
     ) -> None:
+        if spec.whole_kafka is not None:
+            raise InputError("this is a run of whole Kafka, which only `run`, `replay` and `shrink` can repeat")
         # `draw_from` is the value of --faults. A run that never injects a kind which it names cannot be valid.
         named = named_kinds(spec.draw_from)  # by the user; the seed may add more
         # Normalise the spec, let the seed choose its settings, and make the quorum dynamic if the faults need that.
@@ -479,6 +482,10 @@ class Execution:
             header.only_voter_commits_early = True
         if spec.assignments:
             header.assignments = {topic: list(map(list, rows)) for topic, rows in spec.assignments.items()}
+        if doubts := spec.further.doubts(is_real=False):
+            header.gaps = doubts
+        if spec.expects_failure:
+            header.expects_failure = True
         if spec.user_rules:
             header.user_rules = [rule.to_data() for rule in spec.user_rules]
         return header

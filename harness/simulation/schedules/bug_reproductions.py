@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.simulation.schedules.schedule_file import asked, own_duration_us, read_schedule
+from fencepost.harness.simulation.schedules.schedule_file import asked, examples, own_duration_us, read_schedule
 from fencepost.harness.simulation.spec.operations.reading import read_workload
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
@@ -54,6 +54,19 @@ def bug_reproduction(bug_id: str) -> BugReproduction:
     """Return the reproduction of a bug. Raises InputError if its file cannot be read."""
     path = FOLDER / f"{bug_id}.json"
     return reproduction_from_data(read_json(path), bug_id, path.name)
+
+
+def scenario_named(given: Path) -> RunSpec | None:
+    """Read a value of `--schedule` that is the id of a known bug, or a file like its own. Raises InputError."""
+    path = given if given.exists() else FOLDER / f"{given.name.upper()}.json"
+    if not path.is_file() or not (
+        given.exists() or (str(given).upper() in all_bugs() and str(given) not in examples())
+    ):
+        return None
+    data = read_json(path)
+    if not isinstance(data, dict) or not {"fix", "duration", "workload"} <= data.keys() or "simulation" in data:
+        return None
+    return scenario_from_data(data, [path.stem] if path.stem in all_bugs() else [], str(given))
 
 
 def reproduction_from_data(data: dict[str, Any], bug_id: str, where: str) -> BugReproduction:

@@ -41,6 +41,9 @@ CLIENT_PROTOCOL = {"fencepost.client.transaction.version": "1"}
 #: The prefixes of the settings of features that a written workload cannot use on real brokers.
 UNUSED_FEATURES = ("authorizer.", "remote.", "log.local.", "share.", "group.share.")
 
+#: One client writes the input, one transforms it, and one runs the other transactions.
+LEAST_CLIENTS = 3
+
 _MEMBER = ("group", "topics", "instance", "isolation_level")
 #: The operations of real clients, with the fields that they obey.
 FIELDS: Mapping[str, tuple[str, ...]] = {
@@ -100,7 +103,7 @@ def real_obstacles(spec: RunSpec) -> list[str]:
     if spec.mode != "kraft":
         return [f"the mode {spec.mode}"]
     found = [*_of_faults(spec), *_of_operations(spec), *_of_clients(spec), *_of_settings(spec)]
-    return list(dict.fromkeys([*cluster_obstacles(spec), *found]))
+    return list(dict.fromkeys([*_of_cluster(spec), *found]))
 
 
 def stretch_factor(spec: RunSpec) -> int:
@@ -114,8 +117,7 @@ def for_real_brokers(spec: RunSpec, release: str) -> RunSpec:
     return as_released(spec.with_release(release))
 
 
-def cluster_obstacles(spec: RunSpec) -> Iterator[str]:
-    """Yield the parts of the cluster that real servers lack, in real and in virtual time."""
+def _of_cluster(spec: RunSpec) -> Iterator[str]:
     shape = spec.shape
     numbered = replace(shape, own_broker_ids=(), own_controller_ids=())
     parts = {

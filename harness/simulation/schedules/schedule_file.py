@@ -14,7 +14,7 @@ These JSON fields show where the data comes from:
   if it could not be injected.
 - `draws` marks a fault that was generated from a seed.
 - `beyond` marks a catastrophic fault, which no cluster is expected to survive.
-- `target`, at the top level, marks the spec of a run on real servers. Only its faults are used.
+- `target`, at the top level, marks the spec of a run in real time. Only its faults are used.
 """
 
 from collections.abc import Mapping, Sequence
@@ -25,6 +25,7 @@ from typing import Any, NamedTuple, cast
 from fencepost.harness.simulation.spec.operations.reading import read_workload
 from fencepost.harness.simulation.spec.procedures.reading import is_procedure
 from fencepost.harness.simulation.spec.spec import MIN_DURATION_US, RunSpec, with_required_quorum
+from fencepost.harness.simulation.spec.virtual_time_format import in_current_format
 from fencepost.harness.simulation.spec.written_faults import read_written_faults
 from fencepost.harness.simulation.spec_validation import check_faults
 from fencepost.histories.errors import InputError
@@ -135,7 +136,7 @@ def given_schedule(
     path = given if given.exists() else known[str(given)]
     if path.is_dir():
         path = run_file(path, SPEC)
-    data, source = read_json(path), str(path)
+    data, source = in_current_format(read_json(path), str(path)), str(path)
     check_field_names(data, source, takes_steps)
     if is_procedure(data):
         data.setdefault("faults", [])

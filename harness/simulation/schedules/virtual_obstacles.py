@@ -3,28 +3,53 @@
 What a user has written is refused with these names. What a seed or a strategy has generated is left out.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 
-from fencepost.harness.kafka_code.choice import is_version
+from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.schedules.real_obstacles import (
     CLIENT_PROTOCOL,
     FIELDS,
-    cluster_obstacles,
+    LEAST_CLIENTS,
     ignored_fields,
     ignored_settings,
 )
 from fencepost.harness.simulation.schedules.virtual_points import has_counterpart
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.generated_cluster import GENERATED
+from fencepost.harness.simulation.spec.operations.kinds import OF_JAVA
+from fencepost.harness.simulation.spec.spec import (
+    SHARE,
+    TIERED,
+    TRANSACTIONS,
+    RunSpec,
+    config_of,
+    uses_tiered_topics,
+    uses_transactions,
+)
+from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.modes import Mode
+from fencepost.histories.tiered_storage import TIERED_TOPIC
 from fencepost.histories.transaction_steps import LoseGroup, Send
 from fencepost.histories.workload import Op
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, LOG_DIRECTORIES, client_fields
+from fencepost.model.configuration.known import (
+    DYNAMIC_QUORUM,
+    GROUP_PROTOCOLS,
+    LOG_DIRECTORIES,
+    RELEASES,
+    client_fields,
+    definitions,
+)
+from fencepost.model.configuration.properties_file import Property, PropertyError
+from fencepost.model.configuration.values import check_defined
 from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.targets import members
+from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import without_dangling
+from fencepost.nemesis.schedule.validation import targets_of
+from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC
 
 #: The reason for a fault that the cluster's mode does not have.
 OF_OTHER_MODE = "the cluster runs in another mode"
@@ -35,6 +60,11 @@ OF_STORAGE = (DYNAMIC_QUORUM, LOG_DIRECTORIES, "fencepost.metadata.log.directory
 _WITH_KAFKA = ("hold-message", "reset-at-message", "add-partition")
 _ACL = ("key", "principal", "operation", "permission")
 _MEMBER = ("protocol", "assignor", "auto_commit", "by_regex", "second_consumer")
+#: The servers take these, although no operation uses them.
+_OF_FEATURES = ("authorizer.", "super.users", "allow.everyone.", "share.", "group.share.", "log.local.", "remote.log.m")
+#: Only the model's generator has these values of --faults.
+_MODEL_MIXES = (CATASTROPHIC, "general")
+_MOST_NAMED = 4
 _VOTER = ("key", "directory", "describe_first")
 _FURTHER = {
     "produce": ("retries", "batches", "linger_us", "restart"),
@@ -52,7 +82,10 @@ _FURTHER = {
     "remove-controller": _VOTER,
 }
 #: The operations of Java's clients, with the fields that they obey.
-_FIELDS = {f: ("queue", *FIELDS.get(f, ()), *_FURTHER.get(f, ())) for f in (*FIELDS, *_FURTHER)}
+_FIELDS = {
+    f: (*(field.name for field in OF_JAVA), "queue", *FIELDS.get(f, ()), *_FURTHER.get(f, ()))
+    for f in (*FIELDS, *_FURTHER)
+}
 
 
 @cache
@@ -72,37 +105,106 @@ def virtual_obstacles(spec: RunSpec) -> list[str]:
     """Return the name of each part of a spec that a run in virtual time cannot follow."""
     if spec.mode == "migration":
         return [f"the mode {spec.mode}"]
+    is_generating = spec.workload is None and spec.workload_kind in (SHARE, TIERED)
+    kinds = named_kinds(spec.draw_from) if spec.faults is None else []
+    operations = () if spec.whole_kafka and spec.whole_kafka.has_generated_load else spec.operations
     found = [
-        *cluster_obstacles(replace(spec, kafka_code=None) if _has_released_code(spec) else spec),
+        *(["a procedure"] if spec.procedure is not None else []),
+        *(f"the change {name} of a plugin" for name in change_names(spec.plugins)),
+        *([f"--workload {spec.workload_kind}"] if is_generating else []),
+        *(["tiered topics"] if spec.workload is not None and uses_tiered_topics(spec) else []),
+        *(["consumers before Kafka 0.9"] if spec.consumer_config else []),
+        *(f"--faults {name}" for name in spec.draw_from.split(",") if spec.faults is None and name in _MODEL_MIXES),
+        *(f"the fault {kind}" for kind in kinds if kind in unsupported_in(spec.mode)),
         *(name for fault in spec.schedule for name in fault_obstacles(fault, spec.mode)),
-        *(name for operation in spec.operations for name in operation_obstacles(operation)),
+        *(name for operation in operations for name in operation_obstacles(operation)),
         *(f"the setting {name}" for name in settings_of_model(spec)),
+        *(f"{name}={spec.properties[name]}, which is outside Kafka's range" for name in _out_of_range(spec)),
     ]
     return list(dict.fromkeys(found))
 
 
-def _has_released_code(spec: RunSpec) -> bool:
-    """Whether `--kafka-code` has named a release, whose servers then run whole. A path is not stored."""
-    return spec.kafka_code is not None and is_version(spec.kafka_code.build.name)
+def refuse_obstacles(spec: RunSpec, where: str) -> None:
+    """Raise InputError unless whole Kafka can follow all of a spec."""
+    found = [*(f"--bug {bug}" for bug in spec.bugs), *virtual_obstacles(spec)]
+    found += ["the flaws of the model"] if spec.flaws is not None else []
+    found += ["fixed assignments"] if spec.assignments else []
+    if found:
+        kinds = (*named_kinds(spec.draw_from), *(fault.kind for fault in spec.schedule))
+        reasons = [
+            unsupported_in(spec.mode)[kind] for kind in kinds if found == [f"the fault {kind}"] and kind in KINDS
+        ]
+        why = f" ({reasons[0]})" if reasons else ""
+        raise InputError(f"{where}: whole Kafka cannot follow {some_of(found)}{why}; take that out, or use the model")
+    if spec.whole_kafka is not None:
+        _check_clients(spec)
+
+
+def _check_clients(spec: RunSpec) -> None:
+    """Raise InputError for what Java's clients would refuse when they start."""
+    config, nodes = config_of(spec), {*spec.shape.client_ids(), *spec.shape.broker_ids()}
+    for fault in spec.schedule:
+        for target in (*members(fault.target), *members(fault.other or {})):
+            if target.get("type") == "client" and target["id"] not in nodes:
+                last = spec.shape.clients - 1
+                raise InputError(f"{fault.kind}: the run has only the clients 0 to {last}; give more --clients")
+    is_preview = (
+        spec.release is not None and spec.release.name == RELEASES[0] and GROUP_PROTOCOLS not in spec.properties
+    )
+    if config.client.uses_consumer_protocol and is_preview:
+        raise InputError(
+            "group.protocol=consumer: needs Kafka 4.0 or later; add --consumer-property group.protocol=classic"
+        )
+    if spec.workload is None and not spec.draws_cluster and uses_transactions(spec):
+        if spec.consumer_properties.get("enable.auto.commit", "").lower() == "true":
+            raise InputError("enable.auto.commit=true: cannot be used with transactions, which commit the offsets")
+        if spec.producer_properties and not config.producer.enable_idempotence:
+            raise InputError("the producer's settings: transactions need acks=all and enable.idempotence=true")
+    if spec.workload is None and spec.shape.clients < LEAST_CLIENTS and spec.workload_kind == TRANSACTIONS:
+        raise InputError(f"--clients {spec.shape.clients}: transactions need at least {LEAST_CLIENTS}")
+
+
+def some_of(obstacles: Sequence[str]) -> str:
+    """Name the first few, and count the others."""
+    more = f" and {len(obstacles) - _MOST_NAMED} more" if len(obstacles) > _MOST_NAMED else ""
+    return f"{', '.join(obstacles[:_MOST_NAMED])}{more}"
+
+
+def written_part(spec: RunSpec) -> RunSpec:
+    """Return the spec without the faults, operations and settings that a seed has generated."""
+    spec = _without_settings(spec, [name for name, source in spec.sources.items() if source == GENERATED])
+    if spec.workload is not None and not any(operation.asked for operation in spec.operations):
+        spec = spec.with_operations([])
+    if spec.faults is None:
+        return spec
+    return spec.with_schedule(without_dangling(fault for fault in spec.schedule if not fault.is_generated))
 
 
 def without_obstacles(spec: RunSpec) -> RunSpec:
     """Return the spec without the faults, operations and settings that a run in virtual time cannot follow."""
-    unfit = settings_of_model(spec)
+    spec = _without_settings(spec, [*settings_of_model(spec), *_out_of_range(spec)])
+    if spec.workload is not None:
+        operations = possible_operations(one for one in spec.operations if one.name != TIERED_TOPIC)
+        spec = spec.with_operations([_without_tiering(operation) for operation in operations])
+    return spec if spec.faults is None else spec.with_schedule(possible_faults(spec.schedule, spec.mode))
 
+
+def _without_tiering(operation: Op) -> Op:
+    kept = {name: text for name, text in operation.configs.items() if not name.startswith(("remote.", "local."))}
+    return operation | Op(configs=kept) if operation.configs else operation
+
+
+def _without_settings(spec: RunSpec, unfit: Collection[str]) -> RunSpec:
     def fitting(settings: Mapping[str, str]) -> dict[str, str]:
         return {name: value for name, value in settings.items() if name not in unfit}
 
-    spec = replace(
+    return replace(
         spec,
         properties=fitting(spec.properties),
         producer_properties=fitting(spec.producer_properties),
         consumer_properties=fitting(spec.consumer_properties),
         sources=fitting(spec.sources),
     )
-    if spec.workload is not None:
-        spec = spec.with_operations(possible_operations(spec.operations))
-    return spec if spec.faults is None else spec.with_schedule(possible_faults(spec.schedule, spec.mode))
 
 
 def possible_faults(faults: Iterable[Fault], mode: Mode) -> list[Fault]:
@@ -117,13 +219,27 @@ def possible_operations(operations: Iterable[Op]) -> list[Op]:
 
 def settings_of_model(spec: RunSpec) -> list[str]:
     """Return the names of the spec's settings that Kafka and its Java clients would ignore."""
-    return list(ignored_settings(spec, {*client_fields().keys() - CLIENT_PROTOCOL.keys(), *OF_STORAGE}, {}))
+    of_servers = (name for name in spec.properties if name.startswith(_OF_FEATURES))
+    of_clients = client_fields().keys() - CLIENT_PROTOCOL.keys()
+    return list(ignored_settings(spec, {*of_clients, *of_servers, *OF_STORAGE}, {}))
+
+
+def _out_of_range(spec: RunSpec) -> Iterator[str]:
+    """Yield the settings whose values only the model takes, such as segments of a few hundred bytes."""
+    known = definitions("broker", spec.release.name if spec.release else RELEASES[-1])
+    for name, text in spec.properties.items():
+        try:
+            if name in known and known[name].kind in ("short", "int", "long"):
+                check_defined(Property(name, text, ""), known[name])
+        except PropertyError:
+            yield name
 
 
 def fault_obstacles(fault: Fault, mode: Mode) -> Iterator[str]:
     """Yield the fault's kind if it cannot be injected, and each of its points that Kafka does not show."""
     if fault.kind not in KINDS or fault.kind in unsupported_in(mode):
         yield f"the fault {fault.kind}"
+    yield from (f"the target {one['function']} of a plugin" for _, one in targets_of(fault) if "function" in one)
     yield from (f"{name} {one.point}" for name, one in fault.triggers.items() if not has_counterpart(one.point))
 
 

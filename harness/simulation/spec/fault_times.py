@@ -1,4 +1,4 @@
-"""When a written fault without a time begins on the simulated cluster, and how long the run must be for each."""
+"""When a written fault without a time begins, on either engine, and how long the run must be for each."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -36,11 +36,15 @@ def ready_with_files(spec: RunSpec, duration_us: int | None, lines_with: Callabl
         return SLOW_START
     wanted_us = min(read_duration(SLOW_START), max(read_duration(_EARLIEST_WITH_FILES), duration_us // 4))
     for seconds in range(wanted_us // SECOND_US, read_duration(_QUICK_START) // SECOND_US, -1):
-        faults = lines_with(f"{seconds}s")
-        spans = (_span_us(fault, faults, spec, "--fault") for fault in faults)
-        if all(begin_us < duration_us and end_us <= duration_us for begin_us, end_us in spans):
+        if fit(lines_with(f"{seconds}s"), spec, duration_us):
             return f"{seconds}s"
     return _QUICK_START
+
+
+def fit(faults: Sequence[Fault], spec: RunSpec, duration_us: int) -> bool:
+    """Return whether each fault begins and ends within a fault period."""
+    spans = (_span_us(fault, faults, spec, "--fault") for fault in faults)
+    return all(begin_us < duration_us and end_us <= duration_us for begin_us, end_us in spans)
 
 
 def long_enough(spec: RunSpec, written: Mapping[int, str | None], is_fixed: bool, where: str) -> RunSpec:

@@ -180,6 +180,8 @@ def with_generated_cluster(spec: RunSpec, keeps_release: bool = False) -> RunSpe
 
     keeps_release: the seed does not choose the newest release.
     """
+    if spec.whole_kafka is not None:  # that engine has its own generator
+        return spec
     if not spec.draws_cluster and uses_transactions(spec) and not _asks_for_transactions(spec):
         return _with_transactions_of_theme(spec)
     # Given faults, operations, racks and assignments refer to the nodes of one particular cluster.

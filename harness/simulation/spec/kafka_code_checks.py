@@ -18,8 +18,10 @@ def with_usable_parts(spec: RunSpec) -> RunSpec:
     """
     if (code := spec.kafka_code) is None:
         return spec
-    require_kraft(spec)
     code.require_paths()
+    if spec.whole_kafka is not None:
+        return spec
+    require_kraft(spec)
     if exact_release(spec) != code.release:
         raise InputError(
             f"the run has the {part_words(code.parts)} of Kafka {code.release}; give --kafka-code for another release"

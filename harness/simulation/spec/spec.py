@@ -18,10 +18,12 @@ from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.plugins.parts import RunInfo
 from fencepost.harness.simulation.plugins.plugin import Plugin, change_names, load_plugins, plugin_options, with_given
 from fencepost.harness.simulation.spec.features import Feature, features_of
+from fencepost.harness.simulation.spec.further_settings import FurtherSettings
 from fencepost.harness.simulation.spec.operations.kinds import OF_SHARE_GROUPS, TRANSACTIONAL
 from fencepost.harness.simulation.spec.operations.reading import read_operations
 from fencepost.harness.simulation.spec.shape_checks import RACK_FIELDS, check_groups
 from fencepost.harness.simulation.spec.stored_list import StoredList
+from fencepost.harness.simulation.spec.whole_kafka import Followed, WholeKafka
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import ABSOLUTE, MASKED, CoordinatorHash
@@ -34,6 +36,7 @@ from fencepost.histories.workload import Op
 from fencepost.model.bugs.affected import numbers_of
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.effective import (
+    AS_CONFIGURED,
     SHORTENED,
     EffectiveConfig,
     effective_config,
@@ -42,9 +45,10 @@ from fencepost.model.configuration.known import (
     DYNAMIC_QUORUM,
     GROUP_PROTOCOLS,
     KAFKA_VERSION,
+    RELEASES,
     TRANSACTION_VERSION,
 )
-from fencepost.model.configuration.releases import Release, named_release, release_in
+from fencepost.model.configuration.releases import Release, listed_release, named_release, release_in
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.procedures.steps import Procedure
@@ -57,7 +61,8 @@ from fencepost.nemesis.generators.themes import LEAST_NODES, PERIOD, Theme, is_s
 from fencepost.nemesis.kinds.store import STORE_KINDS
 from fencepost.nemesis.schedule.reading import parse_fault
 
-VERSION = 1
+#: Version 1 lacks `whole_kafka`, `further_settings` and `expects_failure`. A spec without them is stored as that.
+VERSION = 2
 #: The kinds of generated workload.
 PLAIN, TRANSACTIONS, SHARE, TIERED = "plain", "transactions", "share", "tiered"
 WORKLOADS = (PLAIN, TRANSACTIONS, SHARE, TIERED)
@@ -110,6 +115,9 @@ class RunSpec:
     kafka_code: the classes of Kafka that take the place of some parts of the model. Set it with `with_kafka_code`.
     coordinator_hash: the formula for the partition of a group or a transactional id. Only a stored spec needs "masked".
     keeps_theme: the seed has its theme even without `draws_cluster`, if the cluster allows it. Not stored.
+    whole_kafka: unmodified Kafka in virtual time performs the run, in place of the model. Set it with `on_whole_kafka`.
+    further: the user's settings beside those that the model has.
+    expects_failure: the schedule has failed on the other engine, so a run without a violation is UNKNOWN.
     """
 
     seed: int
@@ -143,6 +151,9 @@ class RunSpec:
     kafka_code: KafkaCode | None = None
     coordinator_hash: CoordinatorHash = ABSOLUTE
     keeps_theme: bool = False
+    whole_kafka: WholeKafka | None = None
+    further: FurtherSettings = field(default_factory=FurtherSettings)
+    expects_failure: bool = False
 
     def __post_init__(self) -> None:
         if self.plugins:
@@ -186,14 +197,41 @@ class RunSpec:
             if refactoring:
                 raise InputError("--refactoring: needs --kafka-code")
             return self
-        require_kraft(self)
+        if self.whole_kafka is None:
+            require_kraft(self)
+        elif parts is not None:
+            raise InputError("--kafka-parts: cannot be used with whole Kafka, in which all parts are Kafka's own")
         if not isinstance(code, KafkaCode):
             from fencepost.harness.kafka_code.builds import load_code
 
             other, version = (None if one is None else str(one) for one in (baseline, version))
-            named = None if parts is None else parts_in(parts)
+            named = () if self.whole_kafka else None if parts is None else parts_in(parts)
             code = load_code(str(code), other, excluded, version, self.kafka_code, named, refactoring)
-        return replace(self.with_release(code.release), kafka_code=code)
+        if self.whole_kafka is None:
+            return replace(self.with_release(code.release), kafka_code=code)
+        whole = replace(self.whole_kafka, release=code.release, is_local_build=False, home=None)
+        return replace(self.on_whole_kafka(whole), kafka_code=code)
+
+    def on_whole_kafka(self, kafka: WholeKafka | str) -> "RunSpec":
+        """Return the spec that unmodified Kafka performs in virtual time, such as "4.4.0". Raises InputError."""
+        kafka = WholeKafka(kafka) if isinstance(kafka, str) else kafka
+        if numbers_of(kafka.release) < numbers_of(RELEASES[0]):
+            raise InputError(f"Kafka {kafka.release} is too old for virtual time; use {RELEASES[0]} or later")
+        name, patch = modelled_release(kafka.release)
+        if self.mode == "zk" and name != RELEASES[0]:
+            raise InputError(f"--mode zk: Kafka {kafka.release} cannot run on ZooKeeper; use {RELEASES[0]}")
+        return replace(self.with_release(f"{name}.{patch}"), whole_kafka=kafka)
+
+    def with_kafka_home(self, home: Path | None) -> "RunSpec":
+        """Return the spec whose whole Kafka is the build in this folder; unchanged for None."""
+        if home is None or self.whole_kafka is None:
+            return self
+        return replace(self, whole_kafka=replace(self.whole_kafka, is_local_build=True, home=home))
+
+    @property
+    def followed(self) -> Followed | None:
+        """The simulated failure that whole Kafka follows, if any."""
+        return self.whole_kafka.followed if self.whole_kafka else None
 
     @property
     def has_patch(self) -> bool:
@@ -216,7 +254,7 @@ class RunSpec:
         """`workload` as objects, read once; none if it is yet to be generated. Raises InputError."""
         if isinstance(self.workload, StoredList):
             return self.workload.objects
-        return tuple(map(Op.from_data, read_operations(self.workload or (), "the spec")))
+        return tuple(map(Op.from_data, read_operations(self.workload or (), "the spec", None, bool(self.whole_kafka))))
 
     def with_operations(self, operations: Sequence[Op]) -> "RunSpec":
         """Return the spec with this workload in place of its own."""
@@ -237,8 +275,14 @@ class RunSpec:
             own["kafka_code"] = self.kafka_code.to_data()
         if self.user_rules:
             own["user_rules"] = [rule.to_data() for rule in self.user_rules]
+        added = {
+            "whole_kafka": self.whole_kafka and self.whole_kafka.to_data(),
+            "further_settings": self.further.to_data(),
+            "expects_failure": self.expects_failure,
+        }
+        own |= {name: value for name, value in added.items() if value}
         return {
-            "version": VERSION,
+            "version": VERSION if any(added.values()) else 1,
             "mode": self.mode,
             "seed": self.seed,
             "profile": self.profile,
@@ -270,7 +314,7 @@ class RunSpec:
     @property
     def name(self) -> str:
         """The run's name in the store."""
-        return "-".join([self.mode, *self.bugs, str(self.seed)])
+        return "-".join([f"virtual-{self.mode}" if self.whole_kafka else self.mode, *self.bugs, str(self.seed)])
 
     @property
     def release(self) -> Release | None:
@@ -300,6 +344,13 @@ class RunSpec:
         return shape_words(self.mode, self.shape)
 
 
+def modelled_release(version: str) -> tuple[str, int]:
+    """Return the release whose settings stand for a version of Kafka, with its patch number. A later has the newest."""
+    if (listed := listed_release(version)) is None:
+        return RELEASES[-1], 0
+    return listed.name, (*numbers_of(version), 0)[2]
+
+
 def require_kraft(spec: RunSpec) -> None:
     """Raise InputError unless the spec's mode can have Kafka's own code."""
     if spec.mode != "kraft":
@@ -317,8 +368,24 @@ def default_duration_us(spec: RunSpec) -> int:
     if spec.procedure is not None:
         return _PROCEDURE_LIMIT_US
     is_generated = spec.faults is None and spec.workload is None
-    is_short = is_generated and spec.mode != "migration" and spec.profile in _SHORT_TIMES
+    is_short = is_generated and spec.mode != "migration" and has_short_timeouts(spec)
     return GENERATED_DURATION_US if is_short else DEFAULT_DURATION_US
+
+
+def is_own_build(spec: RunSpec) -> bool:
+    """Return whether whole Kafka is the user's build with no release behind it, whose flaws are not known."""
+    kafka, code = spec.whole_kafka, spec.kafka_code
+    return kafka is not None and (kafka.is_local_build or (code is not None and code.build.release is None))
+
+
+def has_own_files(spec: RunSpec) -> bool:
+    """Return whether the user's files describe the cluster, so that what they leave out has Kafka's default."""
+    return spec.profile in (AS_CONFIGURED, SHORTENED)
+
+
+def has_short_timeouts(spec: RunSpec) -> bool:
+    """Return whether the timeouts are a tenth of Kafka's, or of those in the user's files."""
+    return spec.profile in _SHORT_TIMES
 
 
 def names_own_workload(spec: RunSpec) -> bool:

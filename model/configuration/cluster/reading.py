@@ -27,6 +27,7 @@ class GivenCluster:
     racks, controller_racks: as in `Shape`. Empty unless there is a file for every broker or isolated controller.
     zookeepers: the number of servers in zookeeper.connect.
     preconditions: in ZooKeeper mode, the unmet preconditions of a migration. Blocking ones come first.
+    nodes: each file as it was read.
     """
 
     given: GivenProperties = field(default_factory=GivenProperties)
@@ -39,6 +40,7 @@ class GivenCluster:
     controller_racks: tuple[str | None, ...] = ()
     zookeepers: int | None = None
     preconditions: tuple[Precondition, ...] = ()
+    nodes: tuple[Node, ...] = field(default=(), compare=False, repr=False)
 
     @property
     def replicas(self) -> int:
@@ -68,7 +70,7 @@ def read_cluster(
         given.remarks += _missing_properties(source, given, shape)
     shapes = [shape for _, _, shape in nodes]
     cluster = _with_node_counts(applied_properties(nodes, mode, version, are_reported), shapes, mode)
-    cluster = _with_ensemble(_with_racks(cluster, shapes), nodes)
+    cluster = replace(_with_ensemble(_with_racks(cluster, shapes), nodes), nodes=tuple(nodes))
     _note_log_directories(cluster.given, [node for node in nodes if node[2].roles != {"controller"}])
     return replace(cluster, preconditions=_preconditions(nodes)) if mode == "zk" else cluster
 

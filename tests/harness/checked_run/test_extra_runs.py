@@ -13,10 +13,11 @@ from source_edits import Edit
 
 from fencepost import RunResult, RunSpec, run
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.checked_run import checking, trials
 from fencepost.harness.checked_run.explanation import explain
-from fencepost.harness.checked_run.run import SpecRun
+from fencepost.harness.checked_run.run import examined
 from fencepost.harness.checked_run.trials import Trials, fewest
+from fencepost.harness.engines.model import checked_execution, engine
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.property.cluster.fixture import run_for_test
 from fencepost.harness.results.analysis.flaw_lines import flaw_lines
 from fencepost.harness.results.runs.run_report import report_of
@@ -110,7 +111,7 @@ def test_a_doubted_flaw_is_unknown_everywhere_unless_it_is_accepted() -> None:
 def test_a_campaign_checks_determinism_in_a_sample(position: int, is_repeated: bool) -> None:
     source = "import time\nclass Mine(Partition):\n def on_isr_committed(self):\n"
     spec = run_with(f"{source}  self.host.set_timer(time.time_ns() % 99_991 + 1, self.observe_derived_state)").spec
-    gaps = SpecRun(spec, is_search=True).result(position).gaps
+    gaps = examined(CheckedExecution(spec, is_search=True), position).gaps
     assert any(gap.kind is GapKind.NOT_DETERMINISTIC for gap in gaps) == is_repeated
 
 
@@ -122,7 +123,7 @@ def test_a_failure_repeats_only_its_own_run_and_keeps_no_other_history(monkeypat
         specs.append(json.dumps(spec.to_data()))
         return Execution(spec, *others)
 
-    for module in (checking, trials):
+    for module in (checked_execution, engine):
         monkeypatch.setattr(module, "Execution", recorded)
     write(
         "class Mine(Partition):\n def on_isr_committed(self): self.observe_derived_state(); super().on_isr_committed()"

@@ -40,6 +40,7 @@ STORES = {"--store", "--kafka-coverage"}
 OUTPUTS = {"--junit", "--output", "--report", "--plot", "--log"}
 #: Command lines, which must run through `ShellCommand`.
 COMMAND_LINES = {
+    "--command",
     "--setup",
     "--verify",
     "--output-ids",

@@ -19,8 +19,9 @@ from prerequisites import providing
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.plugin_claims import plugin_claims
 from fencepost.harness.checked_run.questions.controller_flaws import FlawSearch
-from fencepost.harness.checked_run.run import SpecRun, run
+from fencepost.harness.checked_run.run import run
 from fencepost.harness.checked_run.trials import Trials
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.java.programs import compile_java
 from fencepost.harness.kafka_code import builds, class_files, jvm
@@ -166,7 +167,7 @@ def test_a_flaw_of_kafkas_code_is_accepted_only_by_its_own_name(flaw):
 
 @needs_java
 def test_a_flaw_explains_only_later_violations_of_its_object_that_need_no_patch():
-    stuck = SpecRun(spec_with("4.3.0"))
+    stuck = CheckedExecution(spec_with("4.3.0"))
     result = stuck.concluded()
     stuck.execution.recorder.events = result.events
     subject = "ReassignmentEnds", "orders-0"
@@ -255,7 +256,7 @@ def test_a_stored_failure_needs_its_path_again_and_shows_its_fix(fencepost, monk
 
 @needs_java
 def test_a_copy_of_a_run_goes_on_as_the_original():
-    execution, checkpoints = SpecRun(spec_with("4.3.0")).execution, Checkpoints()
+    execution, checkpoints = CheckedExecution(spec_with("4.3.0")).execution, Checkpoints()
     execution.run_until(2_200_000)
     checkpoints.offer(execution)
     execution.run_to_end()

@@ -83,9 +83,14 @@ def test_one_option_changes_only_its_own_part(tmp_path_factory: pytest.TempPathF
     assert ("changed from the stored run" in notes) == (before.get(part) != value)
 
 
-@pytest.mark.parametrize("options", ["", "--brokers=4", "--mode=kraft", "--producer-property=linger.ms=5"])
+@pytest.mark.parametrize("options", ["", "--brokers=4", "--mode=kraft"])
 def test_an_option_without_effect_leaves_the_same_run(tmp_path: Path, options: str) -> None:
     assert repeated(tmp_path, CARELESS, options) == (stored(CARELESS), "")
+
+
+def test_a_setting_that_the_model_lacks_is_kept_for_whole_kafka(tmp_path: Path) -> None:
+    spec, _ = repeated(tmp_path, CARELESS, "--producer-property=linger.ms=5")
+    assert spec == stored(CARELESS) | {"version": 2, "further_settings": {"producers": {"linger.ms": "5"}}}
 
 
 def test_another_mode_keeps_the_settings_and_the_operations(tmp_path: Path) -> None:

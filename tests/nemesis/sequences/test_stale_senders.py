@@ -8,7 +8,8 @@ from dataclasses import replace
 import pytest
 from steady_workload import with_steady_workload
 
-from fencepost.harness.checked_run.run import SpecRun, run
+from fencepost.harness.checked_run.run import run
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.simulation.execution.execution import fault_timing_of
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.timing import phases
@@ -67,7 +68,7 @@ def dead_leader(rng: RandomSource, timing: FaultTiming, partition: str, at_us: i
 
 def assert_detected(spec: RunSpec, bug: str, rule: str) -> None:
     assert run(spec).verdict == "valid"
-    assert SpecRun(replace(spec, bugs=(bug,)), [rule]).breaks(rule)
+    assert CheckedExecution(replace(spec, bugs=(bug,)), [rule]).breaks(rule)
 
 
 @pytest.mark.parametrize(
@@ -85,7 +86,7 @@ def test_a_cluster_without_the_check_is_detected(
     assert run(spec).verdict == "valid"
     monkeypatch.setattr(owner, guard, lambda *_: False)
     rule = "LiveSessionKept" if guard == "is_duplicate_registration" else "EpochFencing"
-    assert SpecRun(spec, [rule]).breaks(rule)
+    assert CheckedExecution(spec, [rule]).breaks(rule)
 
 
 def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -121,7 +122,7 @@ def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: p
     )
     assert run(spec).verdict == "valid"
     monkeypatch.setattr(GroupMembership, "is_other_generation", lambda *_: False)
-    assert SpecRun(spec, ["EpochFencing"]).breaks("EpochFencing")
+    assert CheckedExecution(spec, ["EpochFencing"]).breaks("EpochFencing")
 
 
 @pytest.mark.parametrize(

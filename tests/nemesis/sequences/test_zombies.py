@@ -5,7 +5,8 @@ from dataclasses import replace
 import pytest
 from steady_workload import with_steady_workload
 
-from fencepost.harness.checked_run.run import SpecRun, run
+from fencepost.harness.checked_run.run import run
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.simulation.execution.execution import Execution, fault_timing_of
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.model.kernel.randomness import Stream
@@ -64,7 +65,9 @@ OPENINGS = [
 )
 @pytest.mark.soak
 def test_a_missing_fence_is_found_by_a_few_openings_alone(bug, rule):
-    tried = ((spec, SpecRun(replace(spec, bugs=(bug,)), [rule]).breaks(rule, TIMING.end_us)) for spec in OPENINGS)
+    tried = (
+        (spec, CheckedExecution(replace(spec, bugs=(bug,)), [rule]).breaks(rule, TIMING.end_us)) for spec in OPENINGS
+    )
     found = next((spec for spec, is_broken in tried if is_broken), None)
     assert found is not None
     assert run(found).verdict == "valid"

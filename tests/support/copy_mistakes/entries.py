@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 from unittest.mock import patch
 
 from copy_mistakes.scenarios import SCENARIOS
-from fencepost.harness.checked_run.run import SpecRun
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.model.metadata import records
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.raft import CONTROL_RECORDS
@@ -63,7 +63,7 @@ def correct_run(scenario: str) -> CorrectRun:
         store(tree, path, znode)
 
     with patch.object(MetadataImage, "apply", apply_and_note), patch.object(DataTree, "_store", store_and_note):
-        execution = SpecRun(SCENARIOS[scenario].spec()).execution
+        execution = CheckedExecution(SCENARIOS[scenario].spec()).execution
         execution.run_until(SCENARIOS[scenario].quiet_us)
     cluster = execution.cluster
     roles = {**cluster.roles(), "broker": [1]}

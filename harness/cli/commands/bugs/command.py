@@ -115,6 +115,7 @@ def replay_bug(options: BugOptions) -> int:
     from fencepost.harness.cli.commands.runs.run import run_and_print
     from fencepost.harness.run_options.run_spec import RunOptions
     from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+    from fencepost.harness.simulation.spec.further_settings import FurtherSettings
 
     bug = _known(options.bug_id)
     if not bug.rules:
@@ -125,7 +126,7 @@ def replay_bug(options: BugOptions) -> int:
     spec = reproduction.run_without_bug if options.without else reproduction.run
     if options.kafka_code is not None:
         spec = _with_classes(reproduction.run_without_bug, bug, options)
-    return run_and_print(RunOptions(spec, [], {}, []), options)
+    return run_and_print(RunOptions(spec, [], {}, FurtherSettings()), options)
 
 
 def _with_classes(spec: "RunSpec", bug: "KnownBug", options: BugOptions) -> "RunSpec":

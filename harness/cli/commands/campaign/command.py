@@ -57,7 +57,7 @@ class CampaignOptions(SearchOptions, SimulationOptions):
 @Option(
     "--accept",
     Text("ID"),
-    "With --as-released or --kafka-code, do not count the runs that fail only because of this flaw. "
+    "With --as-released, --real-kafka or --kafka-code, do not count the runs that fail only because of this flaw. "
     "`known` accepts all.",
     multiple=True,
 )
@@ -73,7 +73,13 @@ def campaign(options: CampaignOptions) -> int:
     fencepost campaign --bug KAFKA-1211 --until-failure
     fencepost campaign --sweep --mode zk
     fencepost campaign --as-released --kafka-version 4.4 --accept known
+    fencepost campaign --real-kafka --kafka-version 4.4 --runs 20
     """
+    return run_seeds(options)
+
+
+def run_seeds(options: CampaignOptions) -> int:
+    """Run the campaign that the options describe, and return the exit code. Raises InputError."""
     from fencepost.harness.cli.commands.campaign import export as campaign_export
     from fencepost.harness.cli.commands.campaign import output as campaign_output
     from fencepost.harness.cli.commands.campaign import page as campaign_page
@@ -88,6 +94,9 @@ def campaign(options: CampaignOptions) -> int:
     from fencepost.harness.search.shrinking.acceptance import accepted_flaws
     from fencepost.model.bugs.catalogue import all_entries
 
+    if options.real_kafka:
+        shared.refuse(["sweep", "branches", "guide"], "it traces the model's failovers; leave it or --real-kafka out")
+        options = options if shared.typed_parameters(["budget"]) else replace(options, budget=shared.REAL_BUDGET_US)
     run_options, subject, seeds = _sweep(options) if options.sweep else _seeds(options)
     config = campaign_config(
         subject,
@@ -146,6 +155,10 @@ def _seeds(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", i
         option = f"--guide {options.guide}" if options.guide else f"--branches {branches}"
         raise InputError(f"{option}: cannot be used with --schedule, because branches add faults of their own")
     seeds = options.runs or (None if options.time_limit else _SEEDS)
+    if (spec := run_options.spec).whole_kafka is not None:
+        from fencepost.harness.engines.choice import engine_of
+
+        engine_of(spec).fingerprint(spec)  # downloads and compiles once, or raises InputError
     is_breadth_first = branches and options.branches is None
     plain_seeds = default_plain_seeds(seeds, (options.time_limit or 0) / 1e6) if is_breadth_first else 0
     return run_options, SimulatedSeeds(run_options.spec, branches, plain_seeds), seeds

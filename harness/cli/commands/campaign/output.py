@@ -58,7 +58,7 @@ from fencepost.nemesis.generators.selection import ALL
 
 #: The options to repeat in the command that reruns a seed. Mode, bugs and faults come from the spec.
 _RUN_OPTIONS = (
-    *(option.name for option in (shared.PLUGIN, *shared.KAFKA_CODE)),
+    *(option.name for option in (shared.PLUGIN, *shared.KAFKA_CODE, *shared.REAL_KAFKA)),
     *(option.name for option in shared.SIMULATED_CLUSTER if option.name != "mode"),
     *("duration", "fault", "schedule", "no_excuses", "workload_kind", "transaction_version", "as_released"),
 )
@@ -149,7 +149,7 @@ def print_campaign(
         _add_coverage(screen, campaign)
     add_last_details(screen, campaign)
     crashed = [one for one in campaign.outcomes.values() if has_crashed(one.gaps)]
-    if (campaign.verdict == "invalid" or crashed) and is_all_generated(campaign.config.spec, cluster):
+    if (campaign.verdict == "invalid" or crashed) and cluster.model and is_all_generated(campaign.config.spec, cluster):
         minimal = next((one.run_directory for one in smallest.values() if one.run_directory), None)
         add_own_failure(screen, minimal or next((one.run_directory for one in campaign.found() or crashed), None))
     _add_next(screen, campaign)
@@ -173,7 +173,8 @@ def _add_coverage(screen: Screen, campaign: Campaign) -> None:
         first, *others = coverage_words(campaign.coverage.to_data(), *coverable(campaign))
         screen.listed("coverage", [first], Shown.VERBOSE)
         screen.listed("coverage", others, Shown.VERBOSE)
-        _add_untested(screen, campaign)
+        if cluster.model is not None:  # it counts the parts of the model
+            _add_untested(screen, campaign)
         output.add_downtime(screen, campaign.downtime.summary(), cluster.times_divided_by)
     output.add_model(screen, cluster, campaign.verdict)
 
@@ -459,7 +460,7 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
     config = campaign.config
     if campaign.verdict != "valid" and any(outcome.verdict != "valid" for outcome in campaign.outcomes.values()):
         return
-    if config.accepted:
+    if config.accepted or config.spec.whole_kafka:
         return
     if not config.seeds or ((config.plugins or config.kafka_code) and not config.spec.bugs):
         return
@@ -488,7 +489,8 @@ def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
     spec = campaign.config.spec
     bugs = "".join(f" --bug {bug}" for bug in spec.bugs)
     faults = f" --faults {spec.draw_from}" if spec.draw_from != ALL else ""
-    return f"fencepost run --mode {spec.mode} --seed {outcome.seed}{bugs}{faults}{typed_options(_RUN_OPTIONS)}"
+    command = "real kafka --virtual-time" if shared.typed_parameters(["virtual_time"]) else "run"
+    return f"fencepost {command} --mode {spec.mode} --seed {outcome.seed}{bugs}{faults}{typed_options(_RUN_OPTIONS)}"
 
 
 def _rerun(campaign: Campaign, seed: int) -> str:

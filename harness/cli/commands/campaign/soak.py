@@ -1,7 +1,6 @@
 """`fencepost soak`: a campaign over new seeds that keeps a log."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -13,13 +12,10 @@ from fencepost.harness.cli.options import (
     pools,
 )
 from fencepost.harness.cli.values import PATH, IntRange
-from fencepost.harness.run_options.given import ModelOptions, VerdictOptions, reads
+from fencepost.harness.run_options.given import ModelOptions, SimulationOptions, VerdictOptions, reads
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_CODES
 from fencepost.histories.modes import Mode
-
-if TYPE_CHECKING:
-    pass
 
 
 class SoakOptions(VerdictOptions, ModelOptions):
@@ -32,6 +28,9 @@ class SoakOptions(VerdictOptions, ModelOptions):
     jobs: int
     dask: str | None = None
     ledger: Path
+    real_kafka: bool = False
+    rate: int | None = None
+    kafka_home: Path | None = None
 
 
 @click.command(
@@ -46,7 +45,15 @@ class SoakOptions(VerdictOptions, ModelOptions):
     IntRange(0, 7),
     "Start at this seed, or later if that would repeat a logged seed. By default, new logs start at the same seed.",
 )
-@declared(*shared.MODEL, shared.DURATION.here(default="30s"), shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
+@declared(
+    *shared.REAL_KAFKA,
+    *shared.MODEL,
+    shared.DURATION.here(default="30s"),
+    shared.JOBS,
+    shared.DASK,
+    shared.STORE,
+    shared.JSON,
+)
 @Option(
     "--log --ledger ledger",
     PATH,
@@ -65,28 +72,20 @@ def soak(options: SoakOptions) -> int:
     from fencepost.harness.cli.commands.campaign import soak_output
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
-    from fencepost.harness.run_options.chosen_model import with_chosen_model
-    from fencepost.harness.run_options.plugin_option import with_plugins
+    from fencepost.harness.run_options.run_spec import build_spec
     from fencepost.harness.search import soak as soaks
     from fencepost.harness.search.results import CampaignConfig
     from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-    from fencepost.harness.simulation.spec.spec import RunSpec
-    from fencepost.harness.simulation.spec_validation import check_duration, check_spec
-    from fencepost.harness.simulation.workload.own_workload import with_workload_file
+    from fencepost.harness.simulation.spec_validation import check_duration
 
     check_duration(options.duration, "--duration")
     # The ledger is the log, with a line for each batch of seeds. `torn` locates a line that was only partly written.
     known = soaks.read_ledger(options.ledger)
     if known.torn is not None:
         remark(f"{known.torn}: this line is incomplete and is ignored; its seeds are run again")
-    # With `draws_cluster`, each seed chooses its own cluster.
-    spec = RunSpec(
-        0, options.mode, duration_us=options.duration, draws_cluster=True, workload_kind=options.workload_kind
-    )
-    spec, notes = with_plugins(with_chosen_model(spec.with_release(options.kafka_version), options), options.plugins)
-    remark(*notes)
-    spec = with_workload_file(spec)
-    check_spec(spec, "options")
+    shared_options = {name: value for name, value in vars(options).items() if name in vars(SimulationOptions())}
+    # No option describes the cluster, so each seed chooses its own.
+    spec = build_spec(0, SimulationOptions(**shared_options)).spec
     config = CampaignConfig(
         SimulatedSeeds(spec),
         soaks.next_seed(known, options.mode, options.first, options.runs),

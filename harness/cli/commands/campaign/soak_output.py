@@ -6,11 +6,11 @@ from functools import partial
 
 from fencepost.harness.cli.commands.campaign.output import print_campaign, replay_of
 from fencepost.harness.cli.commands.common.flaw_output import flaw_rows
+from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import output
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.soak import SeedRange, Total
-from fencepost.harness.simulation.spec.as_released import model_of
 
 
 def print_soak(campaign: Campaign, unlogged: SeedRange | None, totals: Sequence[Total], as_json: bool) -> None:
@@ -19,17 +19,22 @@ def print_soak(campaign: Campaign, unlogged: SeedRange | None, totals: Sequence[
     unlogged: the seeds that the log lacks.
     """
     config, page = campaign.config, Printer()
+    cluster = cluster_under_test(config.spec)
     logged = campaign.done - (0 if unlogged is None else unlogged.seeds)
     if as_json:
         ended = {"done": logged, "interrupted": unlogged and asdict(unlogged), "unstored": campaign.unstored}
-        tested = {"model": asdict(model_of(config.spec)), "flaws": flaw_rows(campaign, partial(replay_of, campaign))}
+        tested = {
+            "model": cluster.model and asdict(cluster.model),
+            "judged": cluster.to_data(),
+            "flaws": flaw_rows(campaign, partial(replay_of, campaign)),
+        }
         ledger = [total.to_data() for total in totals]
         output.print_json({"mode": config.spec.mode, "first": config.first, **ended, **tested, "ledger": ledger})
         return
     if campaign.done and (unlogged is not None or campaign.verdict != "valid"):
         print_campaign(campaign)
     elif config.spec.release is not None:
-        page.line(model_of(config.spec).words())
+        page.line(cluster.model.words() if cluster.model else cluster.about)
     for total in totals:
         page.line(total.words(), hang=7)
     if logged < config.seeds:

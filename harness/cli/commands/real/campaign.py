@@ -16,10 +16,9 @@ from fencepost.harness.cli.commands.campaign import output as campaign_output
 from fencepost.harness.cli.commands.campaign import page as campaign_page
 from fencepost.harness.cli.commands.campaign.command import campaign_config, run_with_progress
 from fencepost.harness.cli.commands.common.ending import Writers, end_command
-from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
 from fencepost.harness.cli.commands.common.reduced_output import with_reduced
 from fencepost.harness.cli.commands.real.servers import RealKafkaOptions
-from fencepost.harness.real.run.lifecycle import ExactTarget, RealTarget, RunRequest
+from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
@@ -33,24 +32,17 @@ from fencepost.histories.text.durations import clock
 
 
 def run_and_print(
-    make_target: "partial[Any]",
-    request: RunRequest,
-    options: RealKafkaOptions,
-    starts_servers: bool,
-    accepted: tuple[str, ...] = (),
+    make_target: "partial[Any]", request: RunRequest, options: RealKafkaOptions, starts_servers: bool
 ) -> int:
     """Run the campaign, print its verdict, write --junit, and return the exit code. Raises InputError."""
     target = make_target()
     # As one of many, a run need not inject every kind of fault that --faults names. The campaign as a whole must.
-    request, is_virtual = request._replace(is_one_of_many=True), isinstance(target, ExactTarget)
-    job = RealJob(make_target, starts_servers, request, options.store, is_virtual=is_virtual, accepted=accepted)
+    job = RealJob(make_target, starts_servers, request._replace(is_one_of_many=True), options.store)
     class_paths = [path for name in ("class_path", "upgrade") if (path := make_target.keywords.get(name))]
-    code = make_target.keywords.get("kafka_code")
-    subject = RealSubject(job, repr(make_target.keywords), target.kinds_mode, class_paths, code)
+    subject = RealSubject(job, repr(make_target.keywords), target.kinds_mode, class_paths)
     shared = replace(options, first=request.seed)
-    config = campaign_config(subject, options.runs, shared, accepted=accepted)
+    config = campaign_config(subject, options.runs, shared)
     done, shrunk = run_with_progress(config, shared), dict[str, RealReducer]()
-    write_coverage(options.kafka_coverage, code, (one.kafka_probes for one in done.all_outcomes(with_claims=False)))
 
     def shrink() -> None:
         shrunk.update(_shrink(done, subject, options.budget / 1_000_000, options.shrinks))
@@ -59,12 +51,9 @@ def run_and_print(
         campaign_page.store_page(done, _smallest(done, shrunk), setup=[f"Real servers: {target.name}, {target.nodes}"])
 
     def data() -> dict[str, Any]:
-        of_code = {"kafka_code": code.to_data(), "kafka_findings": done.patch.to_data()} if code else {}
-        return (
-            campaign_export.runs_data(done)
-            | of_code
-            | {"shrunk": {rule: one.result.to_data() for rule, one in shrunk.items()}}
-        )
+        return campaign_export.runs_data(done) | {
+            "shrunk": {rule: one.result.to_data() for rule, one in shrunk.items()}
+        }
 
     add_rows, junit_cases = partial(_add_rows, done, target, shrunk), partial(campaign_export.junit_cases, done, {})
     writers = Writers(data, add_rows, junit_cases, store_page=store_page)

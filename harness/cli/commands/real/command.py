@@ -137,11 +137,10 @@ def require_packages(*packages: str) -> None:
             raise InputError(f"this command needs {package}, which is not installed; {install_hint('real')}")
 
 
-def request_of(options: WorkloadOptions, lines: Sequence[str] = (), has_points: bool = False) -> "RunRequest":
+def request_of(options: WorkloadOptions, lines: Sequence[str] = ()) -> "RunRequest":
     """Return what the options of `REAL_RUN` ask of a run. Raises InputError.
 
     lines: the values of --fault.
-    has_points: faults may wait for points.
     """
     from fencepost.harness.real.run.lifecycle import requested
     from fencepost.harness.results.runs.store import check_store
@@ -156,20 +155,16 @@ def request_of(options: WorkloadOptions, lines: Sequence[str] = (), has_points: 
         shared.refuse(["faults"], "cannot be used with --fault, which lists all faults; use one of them")
         schedule = schedule_of(list(lines), "--fault", ready=_READY)
     remark(*schedule.notes if schedule else ())
-    request = requested(schedule, options.seed, options.duration, has_points)
+    request = requested(schedule, options.seed, options.duration)
     return request._replace(selection=options.faults, excuses=not options.no_excuses)
 
 
-def run_and_report(
-    target: "RealTarget", options: WorkloadOptions, request: "RunRequest | None" = None, coverage: Path | None = None
-) -> int:
+def run_and_report(target: "RealTarget", options: WorkloadOptions, request: "RunRequest | None" = None) -> int:
     """Run the test, store it and print the verdict. Return the exit code.
 
     request: instead of the one that the options make.
-    coverage: the folder of --kafka-coverage.
     """
-    from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
-    from fencepost.harness.real.run.lifecycle import ComparedTarget, real_run
+    from fencepost.harness.real.run.lifecycle import real_run
     from fencepost.harness.results.runs.report import StoredAt
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
@@ -190,9 +185,6 @@ def run_and_report(
                 path = f"Kafka {result.header.release} to {result.header.upgrade_to}"
                 setup.listed("upgrade", [path, *(phase.words for phase in real.phases)], hang=2)
             output.print_run(result, report, options.verbose, warnings=real.notes, setup=setup, figures=real.figures)
-    write_coverage(
-        coverage, target.kafka_code if isinstance(target, ComparedTarget) else None, [result.header.kafka_probes]
-    )
     case = case_of(result.spec.name, report, replay, time.monotonic() - began)
     write_junit(options.junit, "real", lambda: [case], summary_of(report))
     return EXIT_CODES[report.verdict]
@@ -204,7 +196,6 @@ def stored_setup() -> dict[str, Any]:
 
     context, setup = click.get_current_context(), dict[str, Any]()
     of_run = {option.name for option in (*REAL_RUN, shared.FAULT, *REAL_CAMPAIGN)} - {shared.STRICT.name}
-    of_run |= {"accept", "kafka_coverage"}
     for option in typed_parameters(context.params.keys() - of_run):
         name, value = setup_name(option.opts[0]), context.params[str(option.name)]
         if isinstance(value, tuple):

@@ -4,6 +4,8 @@ The options choose one of four targets: brokers that are started here (`_managed
 workload (`_written`), a cluster that runs already (`_existing`, with `--bootstrap-server`), or the scripted
 reproduction of a flaw (`--flaw`). The first three are returned as a function that makes the target, because a campaign
 makes a new one for each run, in another process.
+
+With `--virtual-time`, the command is `run` or `campaign` with `--real-kafka`.
 """
 
 import os
@@ -27,11 +29,9 @@ from fencepost.harness.cli.commands.real.command import (
     stored_setup,
 )
 from fencepost.harness.cli.commands.real.servers import (
-    RELEASES,
     RealKafkaOptions,
     class_path_for,
     described_cluster,
-    with_patch,
 )
 from fencepost.harness.cli.commands.real.stored_setup import RealCommand
 from fencepost.harness.cli.options import (
@@ -40,7 +40,8 @@ from fencepost.harness.cli.options import (
     refuse,
 )
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Text
-from fencepost.harness.run_options.given import reads
+from fencepost.harness.run_options.given import DEFAULT_SEED, reads
+from fencepost.harness.run_options.real_releases import RELEASES, with_patch
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
@@ -81,15 +82,16 @@ _MANAGED = (
         "--upgrade-to", Text("VERSION"), "Upgrade the running cluster to this release, or to the build in a folder."
     ),
 )
-#: The options for a patch, which need --virtual-time.
-_OF_PATCH = (
+_OF_VIRTUAL_TIME = (
     shared.KAFKA_CODE[0].here("With --virtual-time, the patch can be of any module."),
     *(option for option in shared.KAFKA_CODE[1:] if option.name != "kafka_parts"),
     shared.KAFKA_COVERAGE,
+    shared.PLUGIN,
     Option(
         "--accept",
-        Choice(["known"]),
-        "In virtual time, do not fail for a recognised flaw of the release, or for one of a patch's baseline.",
+        Text("ID"),
+        "In virtual time, do not fail for this recognised flaw. `known` accepts all, and those of a patch's baseline.",
+        multiple=True,
     ),
 )
 _OWN = {
@@ -128,7 +130,7 @@ class _KafkaCommand(RealCommand):
 )
 @declared(*_MANAGED, shared.CLIENTS, shared.WORKLOAD.here(unset="plain, without a transactional.id"))
 @Option("--rate", IntRange(0, 100), "Writes and reads per second, in addition to the random operations.", default=100)
-@declared(*shared.CLIENT_SETTINGS, *_OF_PATCH)
+@declared(*shared.CLIENT_SETTINGS, *_OF_VIRTUAL_TIME)
 @Option(
     "--flaw scenario",  # stored runs have it under this name
     Choice(_FLAWS),
@@ -159,33 +161,41 @@ def kafka(options: RealKafkaOptions) -> int:
     Acknowledged records must survive, in one order. Commits, settings and topics must survive, too. After the faults,
     all clients must be served again.
     """
+    is_campaign = options.until_failure or (options.runs, options.time_limit) != (None, None)
+    if not is_campaign and options.scenario is None:
+        refuse(["accept", *(option.name for option in REAL_CAMPAIGN)], "use it with --runs or --time-limit")
     if options.virtual_time:
-        refuse(_NOT_IN_VIRTUAL_TIME, "cannot be used with --virtual-time")
-    else:
-        refuse([option.name for option in _OF_PATCH], "use it with --virtual-time")
-        require_packages("kafka-python", "kio", "kazoo")
+        refuse((*_NOT_IN_VIRTUAL_TIME, "control"), "cannot be used with --virtual-time")
+        return _in_virtual_time(options, is_campaign)
+    refuse([option.name for option in _OF_VIRTUAL_TIME], "use it with --virtual-time")
+    require_packages("kafka-python", "kio", "kazoo")
     if options.scenario is not None:
         return _reproduce(options.scenario, options)
     refuse(["control"], "use it with --flaw")
-    is_campaign = options.until_failure or (options.runs, options.time_limit) != (None, None)
+    make_target, request = _planned(options)
     if not is_campaign:
-        refuse(["accept", *(option.name for option in REAL_CAMPAIGN)], "use it with --runs or --time-limit")
-    if options.virtual_time:
-        from fencepost.harness.cli.commands.real.virtual import planned_in_virtual_time
-
-        make_target, request = planned_in_virtual_time(options, is_campaign)
-    else:
-        make_target, request = _planned(options)
-    if not is_campaign:
-        return run_and_report(make_target(), options, request, options.kafka_coverage)
+        return run_and_report(make_target(), options, request)
     from fencepost.harness.cli.commands.real.campaign import run_and_print
 
     remark(*request.notes)
     if request.written is not None:  # without one of its faults, it would be another simulation
         options = replace(options, shrinks=False)
-    return run_and_print(
-        make_target, request, options, options.bootstrap_server is None, (options.accept,) if options.accept else ()
-    )
+    return run_and_print(make_target, request, options, options.bootstrap_server is None)
+
+
+def _in_virtual_time(options: RealKafkaOptions, is_campaign: bool) -> int:
+    """Be `run --real-kafka` or `campaign --real-kafka`, with the defaults of this command."""
+    from fencepost.harness.cli.commands.campaign.command import CampaignOptions, run_seeds
+    from fencepost.harness.cli.commands.runs.run import run_once
+
+    given = {name: value for name, value in vars(options).items() if name in vars(CampaignOptions())}
+    given |= dict.fromkeys(name for name in ("rate", "clients") if not shared.typed_parameters([name]))
+    given |= {
+        "real_kafka": True,
+        "has_real_defaults": True,
+        "first": DEFAULT_SEED if options.seed is None else options.seed,
+    }
+    return run_seeds(CampaignOptions.of(given)) if is_campaign else run_once(CampaignOptions.of(given))
 
 
 def _planned(options: RealKafkaOptions) -> "tuple[partial[Any], RunRequest]":

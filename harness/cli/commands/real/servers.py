@@ -1,12 +1,12 @@
 """The options of `fencepost real kafka`, and which servers they ask for: their release, mode and number."""
 
 import os
-import re
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fencepost.harness.run_options.given import ClusterOptions, CodeOptions, SearchOptions, WorkloadOptions
+from fencepost.harness.run_options.real_releases import RELEASES, with_patch
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 
@@ -14,13 +14,10 @@ if TYPE_CHECKING:
     from fencepost.harness.run_options.configuration_files import Configuration
     from fencepost.model.configuration.shape import Shape
 
-#: The default release for each mode.
-RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
-
 
 class RealKafkaOptions(SearchOptions, WorkloadOptions, ClusterOptions, CodeOptions):
     kafka_coverage: Path | None = None
-    accept: str | None = None
+    accept: tuple[str, ...] = ()
     upgrade_to: str | None = None
     virtual_time: bool
     fault: tuple[str, ...]
@@ -69,13 +66,6 @@ def _mode_of_release(options: ClusterOptions) -> Mode | None:
     if is_before(release, "2.4"):
         raise InputError(f"Kafka {release} is too old; use 2.4.0 or later")
     return mode or ("zk" if is_before(release, "3.3") else None)
-
-
-def with_patch(version: str) -> str:
-    """Complete a release such as 4.1, which is how the simulated cluster names it."""
-    if not re.fullmatch(r"\d+\.\d+", version):
-        return version
-    return next((release for release in RELEASES.values() if release.startswith(f"{version}.")), f"{version}.0")
 
 
 def class_path_for(options: ClusterOptions, mode: Mode) -> str:

@@ -12,7 +12,7 @@ from fencepost.histories.errors import InputError
 #: Each of these says which servers run, so a typed one replaces the others.
 _OF_SERVERS = ("--kafka-version", "--kafka-home", "--zookeeper-version", "--zookeeper-home", "--bootstrap-server")
 #: A stored run may be someone else's, so it never chooses a program to execute or a cluster to connect to.
-_MUST_BE_TYPED = ("--kafka-home", "--kafka-code", "--kafka-baseline", "--zookeeper-home", "--bootstrap-server")
+_MUST_BE_TYPED = ("--kafka-home", "--zookeeper-home", "--bootstrap-server")
 _OF_RUNNING_CLUSTER = ("--command-config", "--kill", "--stop", "--start", "--pause", "--unpause")
 #: These apply to a running cluster too.
 _OF_CLIENTS = ("--client", "--producer", "--consumer", "--spring", "--workload", "--rate", "--strict")
@@ -64,6 +64,8 @@ def _stored_options(run: Path, target: str) -> dict[str, list[Any]]:
 
     file = run / SPEC if run.is_dir() else run
     data = read_json(file) if file.is_file() else None
+    if target == "kafka" and isinstance(data, dict) and not data.keys().isdisjoint(("whole_kafka", "virtual_time")):
+        return {"--virtual-time": [True]}  # its spec has all else
     setup = data.get("setup") if isinstance(data, dict) and data.get("target") == target else None
     if not isinstance(setup, dict) or "scenario" in setup:  # a reproduction gives only its faults
         return {}

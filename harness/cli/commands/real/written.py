@@ -3,7 +3,6 @@
 The result is the spec that is simulated first, and that real brokers then follow.
 """
 
-from collections.abc import Sequence
 from dataclasses import fields, replace
 from enum import Enum, auto
 from pathlib import Path
@@ -20,7 +19,7 @@ from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.simulation.schedules import bug_reproductions
 from fencepost.harness.simulation.schedules.real_obstacles import for_real_brokers, real_obstacles
 from fencepost.harness.simulation.schedules.schedule_file import examples, is_spec
-from fencepost.harness.simulation.schedules.virtual_obstacles import virtual_obstacles
+from fencepost.harness.simulation.schedules.virtual_obstacles import some_of
 from fencepost.harness.simulation.spec.generated_cluster import given_producer_properties, given_properties
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
@@ -35,7 +34,6 @@ from fencepost.model.configuration.releases import listed_release
 _OF_GENERATED = ("workload_kind", "rate", "upgrade_to", "topic_config", "bootstrap_server")
 #: A stored run and a bug's scenario fix these too.
 _OF_FILES = ("fault", "duration", "clients", "zookeepers")
-_MOST_NAMED = 4
 
 
 class Origin(Enum):
@@ -65,7 +63,6 @@ class WrittenSchedule(NamedTuple):
     path: Path
     data: dict[str, Any]
     name: str
-    is_virtual: bool = False
 
     def check_options(self) -> None:
         """Raise `CannotFollow` for an option that asks for another workload."""
@@ -75,10 +72,10 @@ class WrittenSchedule(NamedTuple):
             remedy = f"take out workload, or leave out {flag}" if self.origin is Origin.FILE else f"leave out {flag}"
             raise CannotFollow(self.name, f"with {flag}, real clients run a generated workload", remedy)
 
-    def spec(self, options: SimulationOptions, may_have_obstacles: bool = False) -> tuple[RunSpec, dict[str, str]]:
+    def spec(self, options: SimulationOptions) -> tuple[RunSpec, dict[str, str]]:
         """Return the spec with the changes from the options, and the given server settings that the model lacks.
 
-        Raises InputError; `CannotFollow` if the spec has obstacles on any release, unless it may have them.
+        Raises InputError; `CannotFollow` if the spec has obstacles on any release.
         """
         if self.origin is Origin.FILE:
             built = build_spec(DEFAULT_SEED if options.seed is None else options.seed, options, any_release=True)
@@ -86,14 +83,13 @@ class WrittenSchedule(NamedTuple):
             assert configuration is not None
         else:
             spec = bug_reproductions.without_bugs(self._stored_spec())
-            if not may_have_obstacles or spec.mode == "migration":
-                self.refuse_obstacles(replace(spec, mode=options.mode or spec.mode))
+            self.refuse_obstacles(replace(spec, mode=options.mode or spec.mode))
             configuration = read_configuration(options, describe_cluster(options), spec.mode)
             stored, spec = spec, _with_options(spec, options, configuration)
             remark(*changes_from(stored, spec, self.name))
         dropped = [*configuration.producers.not_modelled, *configuration.consumers.not_modelled]
         self.refuse_obstacles(
-            None if may_have_obstacles else spec,
+            spec,
             [*dropped, *configuration.topics.without_effect, *configuration.old_consumers.items],
         )
         given = configuration.cluster.given.items
@@ -143,17 +139,11 @@ class WrittenSchedule(NamedTuple):
         data = written_data(self.data) if self.origin is Origin.REAL_RUN else self.data
         return spec_from_data(data, str(self.path))
 
-    def refuse_obstacles(self, spec: RunSpec | None, settings: list[str] | None = None) -> None:
-        obstacles = [] if spec is None else virtual_obstacles(spec) if self.is_virtual else real_obstacles(spec)
+    def refuse_obstacles(self, spec: RunSpec, settings: list[str] | None = None) -> None:
+        obstacles = real_obstacles(spec)
         if found := [*obstacles, *(f"the setting {name}" for name in settings or ())]:
             why = f"real brokers cannot follow {some_of(found)}"
             raise CannotFollow(self.name, why, "take that out, or simulate it with `fencepost run`")
-
-
-def some_of(obstacles: Sequence[str]) -> str:
-    """Name the first few, and count the others."""
-    more = f" and {len(obstacles) - _MOST_NAMED} more" if len(obstacles) > _MOST_NAMED else ""
-    return f"{', '.join(obstacles[:_MOST_NAMED])}{more}"
 
 
 def written_schedule(given: Path | None) -> WrittenSchedule | None:
@@ -180,7 +170,7 @@ def written_schedule(given: Path | None) -> WrittenSchedule | None:
 def as_simulated(options: WorkloadOptions, lines: tuple[str, ...]) -> SimulationOptions:
     """Return the options that a real run shares with `fencepost run`."""
     shared = [field.name for kind in (WorkloadOptions, ClusterOptions) for field in fields(kind)]
-    return SimulationOptions(**{name: getattr(options, name) for name in shared}, fault=lines)
+    return SimulationOptions(**{name: getattr(options, name) for name in shared if name != "kafka_home"}, fault=lines)
 
 
 def _with_options(spec: RunSpec, options: SimulationOptions, configuration: Configuration) -> RunSpec:

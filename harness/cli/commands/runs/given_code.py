@@ -1,11 +1,12 @@
-"""Applies --kafka-code and --java-debugger to a stored run."""
+"""Applies --kafka-code, --kafka-home and --java-debugger to a stored run."""
 
 from dataclasses import replace
 from pathlib import Path
 
+from fencepost.harness.cli.options import refuse
 from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.results.runs.loading import stored_report
-from fencepost.harness.results.runs.replay import stored_spec
+from fencepost.harness.results.runs.replay import is_of_whole_kafka, stored_spec
 from fencepost.harness.run_options.given import CodeOptions
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
@@ -17,14 +18,30 @@ def given_code(run_directory: Path, options: CodeOptions, debug_port: int | None
     if arguments == (None, None, ()) and options.kafka_parts is None and debug_port is None and not options.refactoring:
         return None
     report = stored_report(run_directory)
-    if report.kafka_code is not None and not report.kafka_code.parts and debug_port is None:
-        return None  # the debugger shows the stored history of whole Kafka, and runs no code
     if report.application is not None:
         raise InputError(f"{run_directory}: the run of an application cannot have Kafka's code; take the option out")
-    spec = stored_spec(run_directory).with_kafka_code(*arguments, None, options.kafka_parts, options.refactoring)
+    spec, version = stored_spec(run_directory), None
+    if (kafka := spec.whole_kafka) is not None:
+        refuse(["java_debugger"], "cannot be used with a run of whole Kafka")
+        refuse(
+            ["kafka_home"], "cannot be used with --kafka-code; name the build without your patch in --kafka-baseline"
+        )
+        version = None if spec.kafka_code or kafka.is_local_build else kafka.release
+    spec = spec.with_kafka_code(*arguments, version, options.kafka_parts, options.refactoring)
+    if kafka and spec.kafka_code and spec.kafka_code.release != kafka.release.partition("-")[0]:
+        raise InputError(
+            f"{run_directory}: this run used Kafka {kafka.release}, not {spec.kafka_code.release}; give a patch of that"
+        )
     if (code := spec.kafka_code) is None:
         raise InputError("--java-debugger: this run has no code of Kafka; add --kafka-code")
     code.require_paths()
     if debug_port is not None:
         remark(f"waiting for a Java debugger, such as `jdb -attach 127.0.0.1:{debug_port}`")
     return replace(code, debug_port=debug_port)
+
+
+def given_home(run_directory: Path, home: Path | None) -> Path | None:
+    """Return the value of --kafka-home. Raises InputError unless the stored run is one of whole Kafka."""
+    if home is not None and not is_of_whole_kafka(run_directory):
+        raise InputError("--kafka-home: use it with a run of whole Kafka")
+    return home

@@ -51,11 +51,16 @@ def edits_since(run_directory: Path, plugins: Sequence[Plugin], code: KafkaCode 
 
 
 def replay_edited(
-    run_directory: Path, plugins: Sequence[Plugin], code: KafkaCode | None, as_json: bool, verbose: bool
+    run_directory: Path,
+    plugins: Sequence[Plugin],
+    code: KafkaCode | None,
+    as_json: bool,
+    verbose: bool,
+    home: Path | None = None,
 ) -> int:
     """Run and check the stored spec with these plugins, print what became of its failure, and return the exit code."""
     edits = edits_since(run_directory, plugins, code)
-    spec = stored_spec(run_directory).with_plugins(plugins).with_kafka_code(code)
+    spec = stored_spec(run_directory).with_kafka_home(home).with_plugins(plugins).with_kafka_code(code)
     require_code(spec.user_rules, str(run_directory))
     stored_rules = {violation.rule for violation in stored_report(run_directory).violations}
     with ProgressDisplay() as watch:
@@ -92,8 +97,10 @@ def replay_edited(
         screen.listed("note", ["other timing alone can hide a failure, so run a campaign too"])
     if functions_in(plugins, "fault") or functions_in(plugins, "workload"):
         screen.listed("note", ["the faults and operations are the stored ones, and were not generated again"])
+    engine = " --real-kafka" if spec.whole_kafka else ""
     screen.command(
-        "store it", f"fencepost run --schedule {shlex.quote(str(run_directory))}{plugin_options(plugins, code)}"
+        "store it",
+        f"fencepost run{engine} --schedule {shlex.quote(str(run_directory))}{plugin_options(plugins, code)}",
     )
     screen.show()
     return EXIT_CODES[verdict]

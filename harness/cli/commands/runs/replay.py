@@ -1,7 +1,6 @@
 """`fencepost replay`: run a stored run again, or show its cluster at one moment."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -20,12 +19,10 @@ from fencepost.harness.run_options.given import (
     VerdictOptions,
     reads,
 )
+from fencepost.harness.runtime.signals import interruptible
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.text.durations import read_duration
-
-if TYPE_CHECKING:
-    pass
 
 
 class ReplayOptions(VerdictOptions, CodeOptions, ProgramOptions):
@@ -61,8 +58,8 @@ def replay(options: ReplayOptions) -> int:
     Exit code 0 means identical. With a patch of Kafka it means that the run passes, and 1 that it still fails. Your
     program is rerun only if the run used --virtual-time.
     """
-    from fencepost.harness.cli.commands.runs.given_code import given_code
-    from fencepost.harness.cli.commands.runs.whole_kafka import replay_whole_kafka, run_of_whole_kafka
+    from fencepost.harness.cli.commands.runs.given_code import given_code, given_home
+    from fencepost.harness.results.runs import replay as replays
 
     if options.pdb and (options.interactive or options.as_json):
         raise InputError(f"--pdb: cannot be used with {'--json' if options.as_json else '--interactive'}")
@@ -70,9 +67,12 @@ def replay(options: ReplayOptions) -> int:
         raise InputError(
             f"--interactive: cannot be used with {'--json' if options.as_json else '--at; use `goto` instead'}"
         )
+    at_us = None if options.at in (None, "violation") else read_duration(options.at)
     run_dir = chosen_run(options.run_dir, options.store)
-    if options.at is None and not options.interactive and (whole_kafka := run_of_whole_kafka(run_dir)) is not None:
-        return replay_whole_kafka(whole_kafka, run_dir, options.kafka_home, options, options.as_json, options.verbose)
+    home, is_whole = given_home(run_dir, options.kafka_home), replays.is_of_whole_kafka(run_dir)
+    if is_whole:
+        shared.refuse(["pdb", "runs_application", "command"], "cannot be used with a run of whole Kafka")
+        click.get_current_context().with_resource(interruptible())
     kafka_code = given_code(run_dir, options, options.java_debugger)
     if options.interactive:
         return open_session(run_dir, options.plugins, kafka_code)
@@ -81,9 +81,8 @@ def replay(options: ReplayOptions) -> int:
 
         shared.refuse(["pdb", "runs_application", "command"], "cannot be used with --plugin or --kafka-code")
         if (edits := edits_since(run_dir, options.plugins, kafka_code)) and options.at is None:
-            return replay_edited(run_dir, options.plugins, kafka_code, options.as_json, options.verbose)
+            return replay_edited(run_dir, options.plugins, kafka_code, options.as_json, options.verbose, home)
         remark(*(f"{edit}; this is the state with the new code" for edit in edits))
-    from fencepost.harness.results.runs import replay as replays
     from fencepost.harness.results.terminal import output, replay_output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
 
@@ -98,7 +97,7 @@ def replay(options: ReplayOptions) -> int:
             moment = replays.moment(
                 run_dir,
                 options.at,
-                None if options.at == "violation" else read_duration(options.at),
+                at_us,
                 watch,
                 options.plugins,
                 kafka_code,
@@ -109,7 +108,13 @@ def replay(options: ReplayOptions) -> int:
             replay_output.print_moment(moment)
         return EXIT_VALID
     with ProgressDisplay() as watch:
-        result = replays.replay(run_dir, watch, plugins=options.plugins, kafka_code=kafka_code)
+        if is_whole:
+            from fencepost.harness.checked_run.replay import replay_in_fresh_jvm
+
+            spec = replays.stored_spec(run_dir).with_kafka_home(home).with_kafka_code(kafka_code)
+            result = replay_in_fresh_jvm(run_dir, spec, watch)
+        else:
+            result = replays.replay(run_dir, watch, plugins=options.plugins, kafka_code=kafka_code)
     if options.as_json:
         output.print_json(replay_output.replay_data(result))
     else:

@@ -1,9 +1,10 @@
 """`fencepost run`: simulate one cluster under one schedule of faults."""
 
 import time
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -22,9 +23,11 @@ from fencepost.harness.run_options.given import (
     VerdictOptions,
     reads,
 )
+from fencepost.harness.runtime.signals import interruptible
 from fencepost.histories.errors import EXIT_CODES, EXIT_CRASH, StoreError
 
 if TYPE_CHECKING:
+    from fencepost.harness.results.runs.result import RunResult
     from fencepost.harness.run_options.run_spec import RunOptions
 
 
@@ -45,14 +48,29 @@ def run(options: SimulationOptions) -> int:
     fencepost run --fault "partition broker 1 from controllers"
     fencepost run --fault "kill 2 controllers at 3s for 1s..4s"
     fencepost run --fault "delay from leader orders-0 to brokers 2,3 by 300ms"
+    fencepost run --real-kafka --fault "kill leader orders-0 for 3s"
     fencepost run --schedule zombie-controller --bug ZOMBIE-CTRL
     """
+    return run_once(options)
+
+
+def run_once(options: SimulationOptions) -> int:
+    """Perform the run that the options describe, and return the exit code. Raises InputError."""
+    from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.run_options.run_spec import build_spec
 
     seed = DEFAULT_SEED if options.seed is None else options.seed
     if options.schedule or options.fault:
         shared.refuse(["faults"], BESIDE_SCHEDULE)
     run_options = build_spec(seed, options, has_seed=options.seed is not None, is_single_run=True)
+    if run_options.spec.followed is not None and options.seed is None and options.kafka_code is None:
+        from fencepost.harness.checked_run.confirmation import with_best_seed
+        from fencepost.harness.results.terminal.progress import ProgressDisplay
+
+        check_store(options.store)
+        with interruptible(), ProgressDisplay() as watch:
+            spec, notes = with_best_seed(run_options.spec, watch)
+        run_options = run_options._replace(spec=spec, search_notes=tuple(notes))
     return run_and_print(run_options, options, options.kafka_coverage)
 
 
@@ -81,7 +99,7 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions, coverage_f
     check_store(options.store)
     remove_junit(options.junit)
     started = time.monotonic()
-    with ProgressDisplay() as watch:
+    with interruptible() if spec.whole_kafka else nullcontext(), ProgressDisplay() as watch:
         result = runs.run(spec, watch=watch)
         click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
         name_flaws(result, watch=watch)
@@ -94,20 +112,28 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions, coverage_f
         report.stored_at = StoredAt(directory, replay, report_failure(result, report))
     except StoreError as error:
         report.stored_at = StoredAt(None, replay := typed_command(), str(error))
-    cluster = cluster_under_test(replace(with_generated_cluster(spec), draws_cluster=False))
+    generated = result.spec if spec.whole_kafka else with_generated_cluster(spec)
+    cluster, figures = cluster_under_test(replace(generated, draws_cluster=False)), _figures(result)
     if options.as_json:
-        own = {"may_decide": run_options.may_decide, "fault_effects": [effect._asdict() for effect in effects]}
+        own: dict[str, Any] = {
+            "may_decide": run_options.may_decide,
+            "fault_effects": [effect._asdict() for effect in effects],
+        }
+        own |= {"caveats": run_options.caveats}
+        if spec.whole_kafka is not None:
+            own |= {"figures": figures, "schedule_notes": [*run_options.search_notes], "phases": [], "left_behind": []}
         output.print_json(report_to_data(report) | own)
     else:
         shown = effects if run_options.has_written_faults else None
-        is_generated = is_all_generated(spec, cluster)
+        is_generated = spec.whole_kafka is None and is_all_generated(spec, cluster)
         output.print_run(
             result,
             report,
             options.verbose,
             cluster,
-            run_options.caveats,
+            [*run_options.search_notes, *run_options.caveats],
             effects=shown,
+            figures=figures,
             is_generated=is_generated,
             given=spec,
         )
@@ -118,3 +144,13 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions, coverage_f
     write_junit(options.junit, "run", lambda: [case], summary_of(report))
     has_crashed = result.crash is not None and not result.crash.is_of_plugin
     return EXIT_CRASH if has_crashed and report.verdict != "invalid" else EXIT_CODES[report.verdict]
+
+
+def _figures(result: "RunResult") -> dict[str, list[str]]:
+    """Return what whole Kafka's clients have achieved, and how the run compares with the simulation that it follows."""
+    if result.spec.whole_kafka is None:
+        return {}
+    from fencepost.harness.engines.kafka.following import compared
+    from fencepost.harness.real.kafka.observation.figures import figures
+
+    return compared(result) | figures(result.header, result.events)

@@ -1,5 +1,6 @@
 """`fencepost shrink`: remove the faults and operations that a failure does not need."""
 
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -20,6 +21,7 @@ from fencepost.harness.run_options.given import (
     CodeOptions,
     reads,
 )
+from fencepost.harness.runtime.signals import interruptible
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_VALID
 
@@ -57,9 +59,8 @@ class ShrinkOptions(CodeOptions, ProgramOptions):
 def shrink(options: ShrinkOptions) -> int:
     """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time."""
     from fencepost.harness.cli.commands.common import shrink_output
-    from fencepost.harness.cli.commands.runs.given_code import given_code
-    from fencepost.harness.cli.commands.runs.whole_kafka import run_of_whole_kafka, shrink_whole_kafka
-    from fencepost.harness.results.runs.replay import is_virtual
+    from fencepost.harness.cli.commands.runs.given_code import given_code, given_home
+    from fencepost.harness.results.runs.replay import is_of_whole_kafka, is_virtual
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
@@ -71,18 +72,9 @@ def shrink(options: ShrinkOptions) -> int:
         store = run_dir.resolve().parent
         store = store.relative_to(Path.cwd()) if store.is_relative_to(Path.cwd()) else store
     check_store(store)
-    if (whole_kafka := run_of_whole_kafka(run_dir)) is not None:
-        return shrink_whole_kafka(
-            whole_kafka,
-            run_dir,
-            home=options.kafka_home,
-            given=options,
-            store=store,
-            rule=options.rule,
-            budget_us=options.budget,
-            as_json=options.as_json,
-            verbose=options.verbose,
-        )
+    home = given_home(run_dir, options.kafka_home)
+    if is_of_whole_kafka(run_dir) and not shared.typed_parameters(["budget"]):
+        options = replace(options, budget=shared.REAL_BUDGET_US)
     kafka_code = given_code(run_dir, options)
     if is_virtual(run_dir):
         from fencepost.harness.cli.commands.runs.virtual_runs import shrink_application
@@ -96,7 +88,7 @@ def shrink(options: ShrinkOptions) -> int:
         from fencepost.harness.cli.commands.runs.plugin_replay import edits_since
 
         remark(*edits_since(run_dir, options.plugins, kafka_code))
-    with ProgressDisplay() as watch:
+    with interruptible(), ProgressDisplay() as watch:
         shrunk = shrink_run(
             run_dir,
             store,
@@ -106,6 +98,7 @@ def shrink(options: ShrinkOptions) -> int:
             options.jobs,
             options.plugins,
             kafka_code=kafka_code,
+            kafka_home=home,
         )
     if options.as_json:
         output.print_json(shrunk.to_data())

@@ -12,7 +12,6 @@ from importlib.util import find_spec
 from typing import Any
 
 from fencepost.harness.java.class_paths import is_before
-from fencepost.harness.real.kafka.clients.transactions_workload import LEAST_CLIENTS
 from fencepost.harness.real.kafka.connection.consumer_settings import (
     AUTO_COMMIT,
     ISOLATION,
@@ -22,6 +21,7 @@ from fencepost.harness.real.kafka.connection.consumer_settings import (
 )
 from fencepost.harness.real.kafka.connection.tls import allows_tls_1_2
 from fencepost.harness.runtime.extras import install_hint
+from fencepost.harness.simulation.schedules.real_obstacles import LEAST_CLIENTS
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.model.client.operation import READ_COMMITTED

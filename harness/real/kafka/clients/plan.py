@@ -21,6 +21,7 @@ from fencepost.harness.real.kafka.clients.workload import (
 from fencepost.harness.real.kafka.connection.codecs import installed_codecs
 from fencepost.harness.real.kafka.connection.consumer_settings import ISOLATION
 from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec.timing import Phases
 from fencepost.harness.simulation.workload.clients import Operations, generate_workload, sent_as_configured
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -49,7 +50,7 @@ class WorkloadPlan:
     codecs: the compressions that the clients have. The default is those of kafka-python.
     """
 
-    spec: RealRunSpec
+    spec: RealRunSpec | RunSpec
     shape: Shape
     config: EffectiveConfig
     topic_config: dict[str, str]

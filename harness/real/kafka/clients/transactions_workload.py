@@ -32,8 +32,6 @@ from fencepost.histories.workload import Op
 from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.kernel.randomness import Stream
 
-#: One client writes the input, one transforms it, and one runs the other transactions.
-LEAST_CLIENTS = 3
 #: The operation at which a client waits until all others have reached it.
 BARRIER = "await-others"
 UNREPLICATED_TOPIC = "audit"

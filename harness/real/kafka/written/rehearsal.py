@@ -10,13 +10,16 @@ an internal topic, with its placement, and a periodic preferred election.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
+from functools import partial
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE, is_read_committed, polls_of
 from fencepost.checkers.core.verdict import VALID
-from fencepost.harness.checked_run.run import SpecRun
+from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.real.kafka.written.cluster_state import Aspect, Fact, MetadataFacts, State
 from fencepost.harness.results.runs.on_real_brokers import checked_rules
+from fencepost.harness.results.runs.result import RunResult, finish, gap_of_crash
+from fencepost.harness.simulation.execution.crash import drive
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories import vocabulary as ev
@@ -173,17 +176,18 @@ class Rehearsal(NamedTuple):
 
 def rehearse(spec: RunSpec) -> Rehearsal:
     """Simulate and check a spec with a workload. Raises InputError if it cannot be run."""
-    run = SpecRun(spec)
-    path = _Path(run.execution)
-    run.execution.recorder.subscribe(path.take)
-    result = run.result()
+    execution = Execution(spec)
+    path = _Path(execution)
+    execution.recorder.subscribe(path.take)
+    gaps = [] if (crash := drive(execution)) is None else [gap_of_crash(crash)]
+    result = finish(partial(RunResult, spec), with_claims(execution.header), execution.recorder.events, gaps)
     violations = [violation for checked in result.results for violation in checked.violations]
     broken = dict.fromkeys(str(violation.rule) for violation in violations)
     objections = path.objections
     if result.verdict != VALID and not broken:
         why = "; ".join(gap.message for gap in result.gaps[:3])
         objections = [f"the simulation of this release is UNKNOWN: {why}", *objections]
-    return Rehearsal(path.finish(), objections, list(broken), checked_rules(violations, run.execution.recorder.events))
+    return Rehearsal(path.finish(), objections, list(broken), checked_rules(violations, result.events))
 
 
 class _Path:

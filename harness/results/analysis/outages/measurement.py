@@ -115,7 +115,7 @@ def outages(header: Header, events: Sequence[Event], shortest_us: int = SHORTEST
     """Return every outage of a history that has at least this length, ordered by end time."""
     timeline = Timeline.of(header, events)
     found = availability(timeline, events[-1].time_us if events else 0, shortest_us).outages
-    if header.target is None and header.application is None and header.clients:
+    if (header.target is None or header.virtual_time) and header.application is None and header.clients:
         found += list(_observed(timeline, events, found, shortest_us))
     return sorted(found, key=lambda outage: outage.until_us)
 

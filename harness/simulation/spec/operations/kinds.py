@@ -12,7 +12,7 @@ that still goes on, and a *service test* is an operation that shows whether the 
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -438,3 +438,13 @@ KINDS: dict[str, OperationKind] = {
     "add-controller": OperationKind("Add a voter to a dynamic quorum.", _VOTER, _VOTER_OPTIONS),
     "remove-controller": OperationKind("Remove a voter from a dynamic quorum.", _VOTER, _VOTER_OPTIONS),
 }
+
+#: The fields that whole Kafka's generator adds. Only its stored specs have them.
+OF_JAVA = (
+    OperationField("latest_us", time_from(0), "It is skipped if it cannot begin by this time."),
+    OperationField("insist", FLAG, "It is repeated until it succeeds, or is refused for good."),
+    OperationField("until_output_after_us", time_from(0), "It is repeated until the pipeline commits after this time."),
+    OperationField("sizes", values.list_of(plain_int(0, 2**20), "a list of sizes"), "The bytes in each record."),
+    OperationField("codec", any_case("none", "gzip", "lz4", "snappy", "zstd"), "`compression.type`."),
+)
+JAVA_KINDS = {f: replace(kind, may=(*kind.may, *OF_JAVA)) for f, kind in KINDS.items()}

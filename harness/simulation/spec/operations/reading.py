@@ -13,6 +13,7 @@ from typing import Any
 from fencepost.harness.simulation.spec.operations.kinds import (
     ASKED,
     COMMON,
+    JAVA_KINDS,
     KINDS,
     REPETITION,
     OperationField,
@@ -50,12 +51,16 @@ _OTHER_WORDS = {
 }
 
 
-def read_operation(written: Any, where: str, clients: int | None = None) -> dict[str, Any]:
+def read_operation(written: Any, where: str, clients: int | None = None, of_java: bool = False) -> dict[str, Any]:
     """Return an operation in the form of `spec.json`. Its fields keep their order.
 
-    clients: their number, if it is known. Raises InputError, which begins with `where` and names the field.
+    clients: their number, if it is known.
+    of_java: it is for the Java clients of whole Kafka, which have further fields.
+    Raises InputError, which begins with `where` and names the field.
     """
     kind = _kind_of(written, where)
+    if of_java:
+        kind = JAVA_KINDS[written["f"]]
     fields, operation = kind.fields, {}
     for name, value in _with_stored_times(written, kind, where).items():
         operation[name] = value if name == "f" else _read(fields[name], value, where)
@@ -66,14 +71,16 @@ def read_operation(written: Any, where: str, clients: int | None = None) -> dict
         raise InputError(f"{where}: client is {operation['client']}; it must be a whole number from 0 to {clients - 1}")
     if (conflict := kind.conflict(operation)) is not None:
         raise InputError(f"{where}: {conflict}")
-    if "queue" in operation and Op.from_data(operation).uses_consumer:
+    if "queue" in operation and not of_java and Op.from_data(operation).uses_consumer:
         raise InputError(f"{where}: this {operation['f']} uses a consumer, which has no queue of its own; remove queue")
     return operation
 
 
-def read_operations(written: Any, where: str, clients: int | None = None) -> list[dict[str, Any]]:
+def read_operations(
+    written: Any, where: str, clients: int | None = None, of_java: bool = False
+) -> list[dict[str, Any]]:
     """Read the workload of a spec. Raises InputError, which names the operation and the field."""
-    return [read_operation(one, place, clients) for place, one in _placed(written, where)]
+    return [read_operation(one, place, clients, of_java) for place, one in _placed(written, where)]
 
 
 def read_written(written: Any, where: str, clients: int | None = None) -> list[dict[str, Any]]:

@@ -2,17 +2,17 @@
 
 import json
 from ast import literal_eval
+from collections.abc import Sequence
 from dataclasses import replace
 from io import StringIO
 
 import pytest
 
 from fencepost.checkers.core.findings import Violation
-from fencepost.harness.engines.kafka.following import Followed, following
-from fencepost.harness.engines.kafka.from_spec import setup_of
-from fencepost.harness.engines.kafka.setup import WRITTEN, VirtualSetup
-from fencepost.harness.real.run.spec import RealRunSpec
-from fencepost.harness.results.report.regression_test import write_test_of_whole_kafka
+from fencepost.harness.engines.kafka.following import agreement, following, harm
+from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.kafka_code.choice import Build, KafkaCode
+from fencepost.harness.results.report.regression_test import write_regression_test
 from fencepost.harness.results.runs.on_real_brokers import (
     Failure,
     Simulated,
@@ -23,6 +23,8 @@ from fencepost.harness.results.runs.on_real_brokers import (
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.schedules.virtual_obstacles import virtual_obstacles
 from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.whole_kafka import Followed, WholeKafka
+from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, OK
 from fencepost.histories.workload import Op
@@ -33,6 +35,12 @@ TORN = Failure(["TxnAtomicity"])
 
 def simulated(spec: RunSpec, failure: Failure = TORN) -> Simulated:
     return simulated_failure(spec, "4.4.0", failure, None)
+
+
+def followed_by(run: Simulated) -> tuple[Followed, list[Fault], Sequence[Op]]:
+    spec = following(run, (), WholeKafka("4.4.0"))
+    assert spec.followed is not None
+    return spec.followed, list(spec.schedule), spec.operations
 
 
 @pytest.fixture(scope="module")
@@ -48,7 +56,7 @@ def test_only_some_acknowledged_metadata_writes_are_checked(torn: Simulated, req
 
 
 def test_topics_get_the_replicas_of_the_simulation(torn: Simulated) -> None:
-    followed, faults, operations = following(torn, ())
+    followed, faults, operations = followed_by(torn)
     placed = {one.key: one.assignments for one in operations if one.f == "create-topic"}
     (stopped,) = (event.nodes for event in torn.events if event.f == "shutdown")
     assert (placed["payments"], sorted(placed["orders"][0])) == ([list(stopped)], [1, 2, 3])
@@ -62,7 +70,7 @@ def test_a_controller_is_named_by_its_role_after_a_failover() -> None:
     spec = RunSpec(1, duration_us=5_000_000, workload=[]).with_schedule([kill, *pauses])
     run = simulated(spec)
     first, second = (event.node for event in run.events if isinstance(event, ev.ControllerClaimed))
-    followed, (killed, *paused), _ = following(run, ())
+    followed, (killed, *paused), _ = followed_by(run)
     by_node = dict(zip((101, 102, 103), (fault.target for fault in paused), strict=True))
     assert followed.controller == first
     assert by_node.pop(first) == {"role": "struck", "name": killed.name}
@@ -74,7 +82,7 @@ def test_the_pinned_faults_have_the_nodes_and_times_of_the_simulation(torn: Simu
     at_append = Fault("pause", at_point=Trigger("broker.appended", from_us=2_000_000), duration="10ms", target="here")
     held = Fault("hold-message", at_point=Trigger("sent:EndTxnRequest"), duration="10ms")
     run = simulated(torn.spec.with_schedule([*torn.spec.schedule, at_append, held]))
-    followed, faults, _ = following(run, ())
+    followed, faults, _ = followed_by(run)
     hits = {event.fault: event for event in run.events if isinstance(event, ev.Injected)}
     assert (faults, followed.pinned[2].at_point) == (list(run.spec.schedule), held.at_point)
     for position, fault in enumerate(followed.pinned[:2]):
@@ -85,13 +93,13 @@ def test_the_pinned_faults_have_the_nodes_and_times_of_the_simulation(torn: Simu
 @pytest.mark.parametrize("from_us", [0, 500_000])
 def test_a_run_is_timed_from_the_start_if_a_fault_has_hit_that(torn: Simulated, from_us: int) -> None:
     fault = Fault("pause", at_point=Trigger("raft.leader-appended", from_us=from_us), duration="10ms", target="here")
-    followed = following(simulated(replace(torn.spec, seed=7).with_schedule([fault])), ())[0]
+    followed = followed_by(simulated(replace(torn.spec, seed=7).with_schedule([fault])))[0]
     assert (followed.hits_start, followed.seed) == (from_us == 0, 7)
 
 
 def test_a_creation_waits_as_long_as_a_fault_has_delayed_it(torn: Simulated) -> None:
     pause = Fault("pause", at="550ms", duration="600ms", target="active-controller")
-    operations = following(simulated(torn.spec.with_schedule([pause])), ())[2]
+    operations = followed_by(simulated(torn.spec.with_schedule([pause])))[2]
     orders_us, payments_us, next_us = (one.at_us for one in operations[:3])
     assert (orders_us, next_us) == (500_000, payments_us)
     assert 1_100_000 < payments_us < 1_300_000
@@ -99,15 +107,15 @@ def test_a_creation_waits_as_long_as_a_fault_has_delayed_it(torn: Simulated) -> 
 
 def test_a_consumer_has_the_shortened_times_of_the_simulation(torn: Simulated) -> None:
     spec = replace(torn.spec, consumer_properties={"max.poll.interval.ms": "10000", "max.poll.records": "7"})
-    consumer = setup_of(spec, "4.4.0", WRITTEN, {}).consumer
+    consumer = VirtualSetup(spec.on_whole_kafka("4.4.0")).consumer
     assert (consumer["max.poll.interval.ms"], consumer["max.poll.records"]) == ("1000", "7")
 
 
 def test_agreement_names_the_first_write_with_another_outcome(torn: Simulated) -> None:
-    followed, shape = following(torn, ())[0], torn.spec.shape
-    assert followed.agreement(torn.events, shape) == (6, "on the outcomes of the simulation's 6 steps")
+    followed, shape = followed_by(torn)[0], torn.spec.shape
+    assert agreement(followed, torn.events, shape) == (6, "on the outcomes of the simulation's 6 steps")
     changed = [event._replace(type=INFO) if (event.f, event.type) == ("txn", OK) else event for event in torn.events]
-    steps, words = followed.agreement(changed, shape)
+    steps, words = agreement(followed, changed, shape)
     assert (steps, words.partition(" s, ")[2]) == (4, "client 0's txn of app succeeded there, but failed here")
 
 
@@ -120,7 +128,7 @@ def test_agreement_names_the_first_write_with_another_outcome(torn: Simulated) -
     ],
 )
 def test_the_harm_is_the_same_if_it_refutes_the_same_claim(broken: str, words: str) -> None:
-    assert Followed(["OnlyExpiredPrefixDeleted"], None, (), ()).harm([broken]).startswith(words)
+    assert harm(Followed(["OnlyExpiredPrefixDeleted"], None, (), ()), [broken]).startswith(words)
 
 
 def test_an_obstacle_is_left_out_only_if_the_failure_remains(torn: Simulated) -> None:
@@ -132,12 +140,9 @@ def test_an_obstacle_is_left_out_only_if_the_failure_remains(torn: Simulated) ->
     assert virtual_obstacles(simulated(needed).spec) == ["at_point transaction.partitions-appended"]
 
 
-def test_a_run_with_the_classes_of_a_release_has_no_obstacle_but_one_with_a_path_has(torn: Simulated) -> None:
-    from fencepost.harness.kafka_code.choice import Build, KafkaCode
-
-    release, path = (replace(torn.spec, kafka_code=KafkaCode(Build(name, ""), "4.4.0")) for name in ("4.4.0", "build"))
-    assert (simulated(release).spec.kafka_code, simulated(release).rules) == (None, TORN.rules)
-    assert virtual_obstacles(simulated(path).spec) == ["--kafka-code"]
+def test_a_run_with_the_classes_of_a_release_is_followed_without_a_simulation(torn: Simulated) -> None:
+    release = simulated(replace(torn.spec, kafka_code=KafkaCode(Build("4.4.0", ""), "4.4.0")))
+    assert (release.spec.kafka_code, release.rules, release.events) == (None, TORN.rules, [])
 
 
 def test_a_known_bug_runs_on_the_newest_release_that_has_it() -> None:
@@ -146,24 +151,9 @@ def test_a_known_bug_runs_on_the_newest_release_that_has_it() -> None:
     assert release_for(RunSpec(1, "zk")) == "3.9.1"
 
 
-def test_a_converted_test_has_the_whole_stored_run(torn: Simulated) -> None:
-    setup = replace(setup_of(torn.spec, "4.4.0", WRITTEN, {}), followed=following(torn, ())[0])
-    data = RealRunSpec("kafka", "kraft", "", 1, 9, list(torn.spec.schedule), virtual_time=setup.to_data()).to_data()
-    write_test_of_whole_kafka(data, False, source := StringIO())
-    assert "real_kafka='4.4.0'" in source.getvalue()
-    assert literal_eval(source.getvalue().partition("\nRUN = ")[2]) == data
-
-
-def test_a_stored_setup_has_the_same_server_settings_but_no_folder(torn: Simulated) -> None:
-    setup = setup_of(torn.spec, "4.4.0", WRITTEN, {})
-    data = json.loads(json.dumps(setup.to_data()))
-    data["servers"]["log.dirs"] = "/elsewhere"
-    assert list(VirtualSetup.from_data(data, "spec.json").servers.items()) == list(setup.servers.items())
-
-
-def test_a_setup_is_stored_with_what_it_follows_and_version_1_still_opens(torn: Simulated) -> None:
-    setup = replace(setup_of(torn.spec, "4.4.0", WRITTEN, {}), followed=following(torn, ())[0])
-    data = json.loads(json.dumps(setup.to_data()))
-    assert VirtualSetup.from_data(data, "spec.json").followed == setup.followed
-    old = {name: value for name, value in data.items() if name not in ("followed", "selection")} | {"version": 1}
-    assert VirtualSetup.from_data(old, "spec.json").operations == list(torn.spec.operations)
+def test_a_stored_run_and_a_converted_test_have_what_the_run_follows(torn: Simulated) -> None:
+    spec = following(torn, (), WholeKafka("4.4.0"))
+    assert spec_from_data(json.loads(json.dumps(spec.to_data())), "spec.json").followed == spec.followed
+    write_regression_test(spec, source := StringIO())
+    converted = spec_from_data(literal_eval(source.getvalue().partition("\nRUN = ")[2]), "test.py")
+    assert (converted.whole_kafka, converted.operations) == (spec.whole_kafka, spec.operations)

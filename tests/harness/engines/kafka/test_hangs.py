@@ -80,7 +80,8 @@ def test_a_controller_must_answer_unless_it_or_its_quorum_is_gone(outside: tuple
 
 @pytest.mark.parametrize(("brokers", "buffer_mb", "heap_mb"), [(5, 2, 2_048), (10, 128, 4_096), (30, 2, 4_096)])
 def test_the_heap_grows_with_the_cluster(brokers: int, buffer_mb: int, heap_mb: int) -> None:
-    setup = Mock(shape=Shape(brokers=brokers), servers={"log.cleaner.dedupe.buffer.size": str(buffer_mb << 20)})
+    setup = Mock(spec=["spec", "servers"], servers=lambda: {"log.cleaner.dedupe.buffer.size": str(buffer_mb << 20)})
+    setup.spec.shape = Shape(brokers=brokers)
     assert jvms.heap_mb_for(setup) == heap_mb
 
 

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from written_history import WrittenHistory
 
-from fencepost.harness.engines.kafka.known_flaws import known_flaws_in
+from fencepost.harness.checked_run.questions.recognised_flaws import known_flaws_in
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.modes import Mode
 

@@ -8,17 +8,12 @@ import pytest
 from command_line import Command, in_process
 from kafka_patches import build
 
-from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.plugin_claims import NO_CHANGED_CODE, NO_DIFFERENCE, plugin_claims
-from fencepost.harness.cli.commands.common.reduced_output import print_shrunk
-from fencepost.harness.cli.commands.runs.whole_kafka import restores_baseline
+from fencepost.checkers.core.plugin_claims import plugin_claims
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.engines.kafka.exceptions import logged_exceptions, new_exceptions
 from fencepost.harness.jvm.trace import first_difference
 from fencepost.harness.kafka_code.coverage.changes import Change
 from fencepost.harness.kafka_code.coverage.hits import Place
-from fencepost.harness.real.run import lifecycle
-from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.header import Header
 
 needs_java = pytest.mark.needs("jdk25", "maven")
@@ -102,21 +97,6 @@ def test_a_logged_exception_is_new_if_the_patch_causes_it_and_the_baseline_lacks
 
 
 @pytest.mark.parametrize(
-    ("stored", "again", "gaps", "passes"),
-    [
-        ("invalid", "unknown", [NO_DIFFERENCE, NO_CHANGED_CODE], True),
-        ("valid", "unknown", [NO_DIFFERENCE], False),
-        ("invalid", "invalid", [NO_DIFFERENCE], False),
-        ("invalid", "unknown", [NO_DIFFERENCE, Gap(GapKind.NOT_CHECKED, "a line never ran")], False),
-    ],
-)
-def test_a_replay_needs_no_difference_once_its_failure_is_gone(
-    stored: str, again: str, gaps: list[Gap], passes: bool
-) -> None:
-    assert restores_baseline(stored, again, gaps) is passes
-
-
-@pytest.mark.parametrize(
     ("arguments", "words"),
     [
         (("real", "kafka", "--kafka-code=4.3.0"), "use it with --virtual-time"),
@@ -131,26 +111,22 @@ def test_an_option_of_a_patch_is_refused_where_it_has_no_effect(
 
 
 @needs_java
-def test_a_repair_is_valid_and_is_no_refactoring(fencepost: Command, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_repair_is_valid_and_is_no_refactoring(fencepost: Command) -> None:
     build(*REPAIR, package="metadata")
     code, out, error = fencepost(*PATCH)
     assert code == 0, out + error
     report = json.loads(out)
     assert "TxnAtomicity" in report["kafka_findings"]["fixed"]
     assert fencepost("check", report["run_directory"])[0] == 0
-    print_shrunk(Reduced("TxnAtomicity", 1, 0, [], report["run_directory"]), print, as_json=False, verbose=False)
-    assert f"replay {report['run_directory']} --kafka-code classes" in " ".join(capsys.readouterr().out.split())
-    assert fencepost("convert", report["run_directory"], "--to=pytest")[0] == 254
+    assert report["replay"] == f"fencepost replay {report['run_directory']} --kafka-code classes"
+    assert "KAFKA_CODE = ('classes'" in fencepost("convert", report["run_directory"], "--to=pytest")[1]
     assert "add --kafka-code classes" in " ".join(fencepost("replay", report["run_directory"])[2].split())
     code, out, _ = fencepost("replay", report["run_directory"], "--kafka-code=classes", "--refactoring")
     assert (code, "no refactoring" in " ".join(out.split()), "first different" in out) == (2, True, True), out
 
 
 @needs_java
-def test_a_failure_before_any_difference_belongs_to_the_baseline(
-    fencepost: Command, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(lifecycle, "_confirmed", lambda _, result: result)
+def test_a_failure_before_any_difference_belongs_to_the_baseline(fencepost: Command) -> None:
     build(REFACTORING, package="metadata")
     code, out, error = fencepost(*PATCH[:-1], "--refactoring", "--accept=known", "--runs=1", "--no-shrink")
     told = " ".join(out.split())

@@ -13,9 +13,10 @@ from documents import DOCS, assert_as_shown
 from prerequisites import providing
 
 from docs.transcripts import follow
+from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.engines.kafka.engine import KafkaEngine
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.real.run import lifecycle
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.history import read_history
@@ -39,6 +40,24 @@ LEADERLESS_MARKER = {
         | {"steps": [["send", "orders", 0], ["send", "audit", 0], ["flush"]]},
     ],
 }
+
+RULE = '''
+from fencepost import user_rule
+
+@user_rule
+def isr_has_three(events, check):
+    """The ISR of orders-0 always has three members."""
+    for event in events:
+        if event.f in ("isr-changed", "leader-start") and event.key == "orders-0":
+            check(len(event.isr) >= 3, event, f"The ISR is {event.isr}.")
+'''
+CHANGE = """
+from fencepost.plugin import Partition
+
+class Lazy(Partition):
+    def counts_for_high_watermark(self, replica: int) -> bool:
+        return False
+"""
 
 
 @pytest.fixture
@@ -113,8 +132,8 @@ def test_that_failure_shrinks_and_an_earlier_release_lacks_it(fencepost: Command
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
     stored = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")[0]["run_directory"]
     code, out, _ = fencepost("shrink", "--json", "--budget", "10m")
-    assert (code, [fault["kind"] for fault in json.loads(out)["faults"]]) == (0, ["shutdown"])
-    assert json.loads(out)["part"] == "4 of 5 operations"
+    before, after = (json.loads(out)[size] for size in ("before", "after"))
+    assert (code, after["faults"], after["nodes"] < before["nodes"]) == (0, 1, True)
     assert_replays(fencepost)
     assert fencepost("convert", "--to", "pytest", "-o", "test_stored.py")[0] == 0
     tested = subprocess.run([sys.executable, "-m", "pytest", "test_stored.py"], capture_output=True, text=True)
@@ -225,7 +244,7 @@ def test_the_guide_shows_what_is_printed(tmp_path: Path) -> None:
 @pytest.mark.conformance
 def test_a_failure_that_does_not_repeat_is_unknown(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
-    monkeypatch.setattr(lifecycle, "first_difference", lambda *_: 0)
+    monkeypatch.setattr(KafkaEngine, "repeat", lambda *_: Repetition(()))
     report, _ = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
     assert report["verdict"] == "unknown"
     assert "in a fresh JVM, it differs from event 0 on" in json.dumps(report["gaps"])
@@ -244,31 +263,64 @@ def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Co
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        (("--workload", "share"), "--workload share: cannot be used with --virtual-time"),
+        (("--workload", "share"), "whole Kafka cannot follow --workload share"),
         (("--upgrade-to", "4.4.0"), "--upgrade-to: cannot be used with --virtual-time"),
         (("--bootstrap-server", "localhost:1"), "--bootstrap-server: cannot be used with --virtual-time"),
-        (("--kafka-version", "3.8.1"), "Kafka 3.8.1 is too old; use 3.9 or later"),
+        (("--kafka-version", "3.8.1"), "is too old for virtual time; use 3.9 or later"),
         (("--kafka-version", "3.9.1", "--consumer-property", "group.protocol=consumer"), "needs Kafka 4.0 or later"),
         (("--mode", "zk", "--runs", "2", "--accept", "known"), "no flaw of ZooKeeper mode is recognised"),
-        (("--fault", "full-disk broker 1 for 1s"), "cannot inject full-disk"),
-        (("--faults", "kill,torn-tail"), "cannot inject torn-tail"),
-        (("--fault", "kill broker 1 for 1s", "--faults", "kill"), "--faults: cannot be used with --fault"),
-        (("--server-properties", "server.properties"), "would store my.plugin.token"),
-        (("--broker-property", "fencepost.raft.prevote=false"), "fencepost.raft.prevote has no effect"),
-        (("--mode", "zk", "--consumer-property", "offsets.storage=zookeeper"), "offsets.storage has no effect"),
-        (("--schedule", "faults.json", "--topic-config", "compression.type=gzip"), "the setting compression.type"),
+        (("--fault", "full-disk broker 1 for 1s"), "the fault full-disk (writes cannot fail"),
+        (("--faults", "kill,torn-tail"), "the fault torn-tail"),
+        (
+            ("--fault", "kill broker 1 for 1s", "--faults", "kill"),
+            "--faults: cannot be used with --schedule or --fault",
+        ),
+        (("--broker-property", "log.segment.bytes=452"), "log.segment.bytes=452, which is outside Kafka's range"),
+        (("--duration", "0s"), "at least 1s"),
+        (("--broker-property", "fencepost.raft.prevote=false"), "the setting fencepost.raft.prevote"),
+        (("--mode", "zk", "--consumer-property", "offsets.storage=zookeeper"), "consumers before Kafka 0.9"),
         (("--workload", "transactions", "--clients", "2"), "transactions need at least 3"),
     ],
 )
 def test_what_it_cannot_do_is_refused_by_name(fencepost: Command, arguments: tuple[str, ...], words: str) -> None:
     release("4.4.0")
     release("3.9.1")
-    Path("faults.json").write_text('["kill broker 1 at 1s for 1s"]')
-    Path("server.properties").write_text("min.insync.replicas=2\nmy.plugin.token=sesame-1\n")
     code, out, err = fencepost(*REAL, *arguments)
-    assert (code, out, words in err.splitlines()[-1], "sesame" in err) == (254, "", True, False), err
+    assert (code, out, words in err.splitlines()[-1]) == (254, "", True), err
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        (("run", "--bug", "KAFKA-1211"), "--bug: changes the model's code"),
+        (("run", "--repaired"), "--repaired: changes the model's code"),
+        (("run", "--mode", "migration"), "--mode migration: only the model has it"),
+        (("run", "--rate", "100000000"), "must be at most 10,000"),
+        (("run", "--schedule", "rolling-restart"), "whole Kafka cannot follow a procedure"),
+        (("campaign", "--sweep"), "--sweep: it traces the model's failovers"),
+        (("campaign", "--plugin", "change.py"), "the change Lazy of a plugin"),
+    ],
+)
+def test_what_only_the_model_has_is_refused_by_name(fencepost: Command, arguments: tuple[str, ...], words: str) -> None:
+    Path("change.py").write_text(CHANGE)
+    code, _, err = fencepost(*arguments, "--real-kafka")
+    assert (code, words in " ".join(err.split())) == (254, True), err
+
+
+@pytest.mark.conformance
+def test_a_campaign_finds_shrinks_and_replays_a_failure_of_a_users_rule(fencepost: Command) -> None:
+    Path("rules.py").write_text(RULE)
+    options = "--real-kafka", *release("4.4.0"), "--plugin", "rules.py", "--until-failure", "--jobs", "1", "--json"
+    code, out, _ = fencepost("campaign", *options)
+    shrunk = json.loads(out)["shrunk"]["isr_has_three"]
+    assert code == 1
+    assert all(
+        shrunk["after"][part] < shrunk["before"][part] for part in ("faults", "operations", "nodes", "duration_us")
+    )
+    code, out, _ = fencepost("replay", shrunk["run_directory"])
+    assert (code, out.split()[0], "isr_has_three" in out) == (0, "identical", True)
 
 
 def test_it_needs_no_client_library_for_python() -> None:
     hidden = "import sys; sys.modules.update(kafka=None, confluent_kafka=None, kazoo=None)"
-    subprocess.run([sys.executable, "-c", f"{hidden}; import fencepost.harness.cli.commands.real.virtual"], check=True)
+    subprocess.run([sys.executable, "-c", f"{hidden}; import fencepost.harness.engines.kafka.engine"], check=True)

@@ -11,7 +11,8 @@ from command_line import in_process
 from kafka_patches import build
 from prerequisites import providing
 
-from fencepost.harness.checked_run.run import SpecRun, run
+from fencepost.harness.checked_run.run import run
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.kafka_code import jvm
 from fencepost.harness.kafka_code.choice import Part
@@ -135,7 +136,7 @@ def test_a_seed_that_would_choose_share_groups_does_not():
 
 def test_a_copy_of_a_run_goes_on_as_the_original():
     spec = with_coordinator(bug_reproduction("DOWNGRADE-FORGETS-REBALANCE").run_without_bug)
-    execution, checkpoints = SpecRun(spec).execution, Checkpoints()
+    execution, checkpoints = CheckedExecution(spec).execution, Checkpoints()
     execution.run_until(3_000_000)
     checkpoints.offer(execution)
     execution.run_to_end()
@@ -176,7 +177,7 @@ def test_a_patch_adds_this_part_and_is_blamed_although_a_known_flaw_breaks_the_s
     assert re.search(r"first different decision.* ConsumerGroupHeartbeat of group billing.*FENCED_MEMBER_EPOCH", out)
     spec = RunSpec(1).with_kafka_code("classes", "4.3.0")
     assert spec.kafka_code.parts == (Part.COORDINATOR,)
-    assert SpecRun(replace(spec, workload_kind="share")).spec.kafka_code.parts == (Part.CONTROLLER,)
+    assert CheckedExecution(replace(spec, workload_kind="share")).spec.kafka_code.parts == (Part.CONTROLLER,)
 
 
 def test_a_clock_that_goes_back_to_before_the_run_causes_no_exception(fencepost):

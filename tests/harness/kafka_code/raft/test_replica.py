@@ -11,7 +11,8 @@ from command_line import in_process
 from kafka_patches import build
 from prerequisites import providing
 
-from fencepost.harness.checked_run.run import SpecRun, run
+from fencepost.harness.checked_run.run import run
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.kafka_code import jvm
 from fencepost.harness.kafka_code.measurement import Measurement
@@ -116,7 +117,7 @@ def test_what_only_the_model_can_do_is_refused(fencepost, option, words):
 
 
 def test_a_copy_of_a_run_goes_on_as_the_original():
-    execution, checkpoints = SpecRun(with_raft(snapshots())).execution, Checkpoints()
+    execution, checkpoints = CheckedExecution(with_raft(snapshots())).execution, Checkpoints()
     execution.run_until(2_000_000)
     checkpoints.offer(execution)
     execution.run_to_end()
@@ -138,9 +139,9 @@ def test_a_jvm_holds_only_so_many_replicas_and_rebuilds_one_that_is_needed_again
     monkeypatch.setattr(jvm, "MOST_OBJECTS", 8)
     spec = with_raft(replace(snapshots(), duration_us=1_000_000, faults=()))
     Measurement(spec.kafka_code).own.jvm.close()
-    first = SpecRun(spec).execution
+    first = CheckedExecution(spec).execution
     first.run_until(500_000)
-    second = SpecRun(spec).execution
+    second = CheckedExecution(spec).execution
     for execution in (second, first):
         execution.run_until(1_000_000)
     assert first.recorder.events == second.recorder.events
@@ -151,7 +152,7 @@ def test_no_log_outlives_its_run_and_no_folder_its_jvm():
     spec = with_raft(snapshots())
     run(spec)
     gc.collect()
-    execution = SpecRun(spec).execution
+    execution = CheckedExecution(spec).execution
     running = Measurement(spec.kafka_code).own.jvm
     folder = Path(running._folder)
     assert len(list(folder.glob("*/__cluster_metadata-0"))) == len(execution.cluster.servers)

@@ -4,7 +4,7 @@ from pathlib import Path
 from unittest.mock import Mock
 
 from fencepost.harness.real.kafka.managed.target import KafkaTarget
-from fencepost.harness.real.run.execution import store_logs
+from fencepost.harness.real.run.execution import logs_of
 from fencepost.harness.real.run.redaction import RedactedError
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
@@ -23,10 +23,9 @@ def test_neither_header_nor_logs_hold_the_secrets_of_a_servers_file(tmp_path: Pa
     target = KafkaTarget("kraft", Shape(), f"{tmp_path}/*", _OWN, {}, {}, 0, {})
     log = tmp_path / "1.log"
     log.write_text(f"true {_OWN}\nthe password marked-3 is wrong\n")
-    cluster = Mock(controllers=(101,), hosts={1: Mock(log_text=log.read_text)})
+    cluster = Mock(controllers=(101,), hosts={1: Mock(log_text=log.read_text)}, secrets=target.secrets, stacks={})
     header = target.header(cluster)
-    store_logs(cluster, tmp_path, target.secrets)
-    kept = (tmp_path / "logs" / "1.log").read_text()
+    kept = logs_of(cluster)["1.log"]
     assert "marked" not in f"{header}{kept}"
     assert (header["properties"]["min.insync.replicas"], kept[:4]) == ("1", "true")
     error = RedactedError(InputError("Invalid value marked-1"), target.secrets)

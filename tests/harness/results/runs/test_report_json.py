@@ -49,7 +49,8 @@ def test_only_the_word_valid_is_loaded_as_valid(verdict):
 
 def test_the_servers_of_a_real_run_are_written_as_they_were_stored(stored):
     real = stored | {"judged": {"release": "4.1.0", "times_divided_by": 1}}
-    assert as_json(report_from_data(real, "results.json")) == real
+    named = real | {"judged": real["judged"] | {"engine": "real servers in real time"}}
+    assert as_json(report_from_data(real, "results.json")) == named
 
 
 def test_the_generated_settings_of_a_damaged_report_are_texts_or_left_out(stored):

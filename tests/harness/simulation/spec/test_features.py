@@ -6,7 +6,7 @@ from itertools import combinations
 import pytest
 from source_edits import Edit
 
-from fencepost.harness.checked_run.run import SpecRun
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.features import Feature, features_of
 from fencepost.harness.simulation.spec.generated_cluster import expires_offsets, with_generated_cluster
@@ -95,7 +95,7 @@ def test_default_seeds_deliver_a_commit_after_its_member_has_lost_and_regained_t
     specs = [spec for spec in specs if "group.protocol" in with_generated_cluster(spec).consumer_properties]
     with Edit("broker.groups.consumer.groups:ConsumerGroups.is_stale_epoch", " or one > epoch", "").applied():
         assert any(
-            SpecRun(spec, ["CommittedOffsetNeverOverwrittenByStaleGeneration"]).breaks(
+            CheckedExecution(spec, ["CommittedOffsetNeverOverwrittenByStaleGeneration"]).breaks(
                 "CommittedOffsetNeverOverwrittenByStaleGeneration"
             )
             for spec in specs

@@ -5,7 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from fencepost.harness.checked_run.run import SpecRun
+from fencepost.harness.checked_run.run import examined
+from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.run_options.run_spec import build_spec
@@ -107,7 +108,7 @@ def test_a_theme_alone_finds_that_a_fence_is_missing(mode, theme, check, monkeyp
     remove_fences(monkeypatch, [check, *backups])
     if backups and mode != "kraft":
         write_whatever_the_version(monkeypatch)
-    assert report_of(SpecRun(spec.with_schedule(own), is_search=True).result()).violations
+    assert report_of(examined(CheckedExecution(spec.with_schedule(own), is_search=True))).violations
 
 
 @pytest.mark.slow
@@ -136,7 +137,7 @@ def test_a_commit_arrives_after_its_member_was_removed(mode):
 )
 def test_the_seed_with_the_theme_finds_a_removed_fence(bug, mode, theme, turn):
     rules = all_bugs()[bug].rules
-    result = SpecRun(themed(theme, mode, turn, bugs=(bug,)), rules, is_search=True).result()
+    result = examined(CheckedExecution(themed(theme, mode, turn, bugs=(bug,)), rules, is_search=True))
     assert any(violation.rule in rules for violation in report_of(result).violations)
 
 

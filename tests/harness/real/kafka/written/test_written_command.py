@@ -53,9 +53,7 @@ def planned(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     monkeypatch.setattr(
         "fencepost.harness.java.class_paths.release_of", lambda path: path.rpartition("-")[2].removesuffix(".jar")
     )
-    monkeypatch.setattr(
-        command, "run_and_report", lambda _target, _options, request, _repeat: requests.append(request) or 0
-    )
+    monkeypatch.setattr(command, "run_and_report", lambda _target, _options, request: requests.append(request) or 0)
     return requests
 
 

@@ -1,0 +1,14 @@
+"""Finds the engine that a spec names."""
+
+from fencepost.harness.engines.engine import Engine
+from fencepost.harness.engines.model.engine import ModelEngine
+from fencepost.harness.simulation.spec.spec import RunSpec
+
+
+def engine_of(spec: RunSpec) -> Engine:
+    """Return whole Kafka if the spec asks for it, and otherwise the model."""
+    if spec.whole_kafka is None:
+        return ModelEngine()
+    from fencepost.harness.engines.kafka.engine import KafkaEngine  # it takes long to import
+
+    return KafkaEngine()

@@ -1,0 +1,159 @@
+"""What an engine offers: it says which parts of a spec it cannot follow, and performs and checks the others."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Sequence
+from functools import partial
+from typing import NamedTuple, Protocol
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.harness.kafka_code.findings import CodeFindings
+from fencepost.harness.kafka_code.part import Act
+from fencepost.harness.results.analysis.causes.trace import Trace
+from fencepost.harness.results.analysis.outages.measurement import outages
+from fencepost.harness.results.analysis.outages.totals import OutageStats
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.execution.crash import Crash
+from fencepost.harness.simulation.spec.further_settings import Fate
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
+
+
+class EngineRun(ABC):
+    """One run with its checkers, and without any extra run. `advance`, `breaks` or `concluded` starts it.
+
+    spec: complete, with the generated cluster, faults and operations.
+    header: complete once the run has ended. Extra runs add what they have shown.
+    crash: an exception of the model or of a plugin.
+    """
+
+    spec: RunSpec
+    header: Header
+    crash: Crash | None = None
+
+    @abstractmethod
+    def advance(self, until_us: int | None = None) -> None:
+        """Run to the end. An engine that can do so stops at this time, and at a violation that it was to stop at."""
+
+    @property
+    @abstractmethod
+    def events(self) -> Sequence[Event]:
+        """The history so far."""
+
+    @property
+    @abstractmethod
+    def is_finished(self) -> bool:
+        """Whether the run has reached its end."""
+
+    @property
+    @abstractmethod
+    def results(self) -> list[Result]:
+        """What the checkers have found. Read it after the run has ended."""
+
+    @property
+    @abstractmethod
+    def findings(self) -> CodeFindings | None:
+        """What the code of `--kafka-code` has done, or None without that."""
+
+    @abstractmethod
+    def concluded(self, until_us: int | None = None) -> RunResult:
+        """Advance, and return the verdict on the history and its header. Call it once."""
+
+    @property
+    def has_stopped(self) -> bool:
+        """Whether a violation has ended the run early."""
+        return False
+
+    @property
+    def acted_flaws(self) -> tuple[str, ...]:
+        """The spec's flaws whose code has made a difference."""
+        return ()
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether the run, which has ended, has broken a rule."""
+        return any(result.violations for result in self.results)
+
+    def breaks(self, rule: str, until_us: int | None = None) -> bool:
+        """Run, and return whether the rule is violated; False after a crash. This is cheaper than a result.
+
+        until_us: the virtual time at which to give up. Use None for a rule that is checked only at the end of a run.
+        """
+        self.advance(until_us)
+        if self.crash is not None or not (self.has_stopped or self.is_finished):
+            return False
+        return any(violation.rule == rule for result in self.results for violation in result.violations)
+
+    def compare_with(self, baseline: "EngineRun") -> None:  # noqa: B027  The model asks a baseline at each decision.
+        """Note in the header and in `findings` where a patch has differed from its baseline. Both runs have ended."""
+
+    def leave_open(self, kind: GapKind, why: str) -> None:
+        """Note in the header why a run with a plugin or with Kafka's code cannot be VALID."""
+        self.header.plugin_gaps = [*self.header.plugin_gaps, [kind, why]]
+
+
+class Repetition(NamedTuple):
+    """A run that was performed again, and not checked.
+
+    crash: why it has ended early.
+    acts: those of the known flaws in Kafka's code, if they were traced.
+    trace_for: returns the messages that have led to a violation, if the engine cannot trace them later.
+    """
+
+    events: Sequence[Event]
+    crash: str | None = None
+    acts: Sequence[Act] = ()
+    trace_for: Callable[[ReportedViolation], Trace | None] | None = None
+
+
+class Engine(Protocol):
+    """The model, or whole Kafka. With either, a run is a pure function of its spec."""
+
+    def obstacles(self, spec: RunSpec) -> list[str]:
+        """Name the parts of a spec that it cannot follow: faults, points, operations, settings and their ranges."""
+
+    def without_obstacles(self, spec: RunSpec) -> RunSpec:
+        """Return the spec without those parts, as far as they can be left out."""
+
+    def fates(self, spec: RunSpec) -> list[Fate]:
+        """Return which of the user's settings it replaces, and which it leaves out."""
+
+    def fingerprint(self, spec: RunSpec) -> str:
+        """Return a hash of all code that decides a run. Raises InputError if some of it is missing."""
+
+    def begin(
+        self,
+        spec: RunSpec,
+        stops_at: Collection[str] | None = None,
+        *,
+        is_one_of_many: bool = False,
+        is_search: bool = False,
+        watch: ProgressListener = NO_PROGRESS,
+    ) -> EngineRun:
+        """Return the run of a spec. Raises InputError if it cannot be run.
+
+        stops_at: it may stop at a violation of one of these rules, or of any rule if this is empty.
+        is_one_of_many: other runs may inject the kinds of fault that `draw_from` names, and test a plugin or a patch.
+        is_search: it is one of a campaign's, which count the refusals of each fencing check.
+        """
+
+    def repeat(self, spec: RunSpec, until_us: int | None = None, watch: ProgressListener = NO_PROGRESS) -> Repetition:
+        """Perform a complete spec with nothing that an earlier run has left behind. Raises InputError."""
+
+
+def downtime_of(header: Header, events: Sequence[Event]) -> partial[OutageStats]:
+    """Return the downtime of the services that the clients have used, to be measured when it is needed."""
+    return partial(_downtime, header, events)
+
+
+def _downtime(header: Header, events: Sequence[Event]) -> OutageStats:
+    written = [event.key for event in events if isinstance(event, ev.Produce)]
+    written += [
+        send[0] for event in events if isinstance(event, ev.Txn) and event.type != INVOKE for send in event.sends
+    ]
+    return OutageStats.of(outages(header, events), set(map(topic_of, written)))

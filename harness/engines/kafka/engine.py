@@ -1,0 +1,51 @@
+"""What whole Kafka can do, and how it repeats a run."""
+
+from collections.abc import Collection
+
+from fencepost.harness.engines.engine import Repetition
+from fencepost.harness.engines.kafka.classes import class_path_for, hash_of_code
+from fencepost.harness.engines.kafka.generation import completed
+from fencepost.harness.engines.kafka.run import KafkaRun
+from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.schedules.virtual_obstacles import (
+    refuse_obstacles,
+    virtual_obstacles,
+    without_obstacles,
+)
+from fencepost.harness.simulation.spec.further_settings import Fate
+from fencepost.harness.simulation.spec.spec import RunSpec
+
+
+class KafkaEngine:
+    """Implements `Engine`. Its runs cannot stop early."""
+
+    def obstacles(self, spec: RunSpec) -> list[str]:
+        return virtual_obstacles(spec)
+
+    def without_obstacles(self, spec: RunSpec) -> RunSpec:
+        return without_obstacles(spec)
+
+    def fates(self, spec: RunSpec) -> list[Fate]:
+        return spec.further.fates(VirtualSetup(spec).replaced)
+
+    def fingerprint(self, spec: RunSpec) -> str:
+        return hash_of_code(class_path_for(spec), VirtualSetup(spec).kafka.is_local_build)
+
+    def begin(
+        self,
+        spec: RunSpec,
+        stops_at: Collection[str] | None = None,
+        *,
+        is_one_of_many: bool = False,
+        is_search: bool = False,
+        watch: ProgressListener = NO_PROGRESS,
+    ) -> KafkaRun:
+        refuse_obstacles(spec, "the spec")
+        return KafkaRun(completed(spec), spec, is_one_of_many or is_search, watch)
+
+    def repeat(self, spec: RunSpec, until_us: int | None = None, watch: ProgressListener = NO_PROGRESS) -> Repetition:
+        refuse_obstacles(spec, "the spec")
+        run = KafkaRun(completed(spec), spec, watch=watch, is_fresh=True)
+        run.advance()
+        return Repetition(run.events, next(iter(run.header.doubts), None), trace_for=run.trace_for)

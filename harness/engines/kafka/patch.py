@@ -1,0 +1,111 @@
+"""Measures the classes of `--kafka-code` in whole Kafka, and compares a patch with its baseline in a second JVM.
+
+Both runs have the same seed, faults and operations, so they are equal until the patch sends or writes something else.
+"""
+
+import json
+from collections.abc import Sequence
+from itertools import chain, zip_longest
+from weakref import WeakKeyDictionary
+
+from fencepost.harness.engines.kafka.cluster import VirtualCluster
+from fencepost.harness.engines.kafka.exceptions import Logged, logged_exceptions, new_exceptions
+from fencepost.harness.engines.kafka.jvms import Agent
+from fencepost.harness.jvm.trace import Difference, Output, first_difference
+from fencepost.harness.jvm.virtual_jvm import VirtualJvm
+from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.kafka_code.class_files import was_rebuilt
+from fencepost.harness.kafka_code.coverage.changes import changes_of
+from fencepost.harness.kafka_code.coverage.hits import Accounts, Hits
+from fencepost.harness.kafka_code.coverage.tools import agent_option, tools_class_path
+from fencepost.harness.kafka_code.findings import CodeFindings, DifferentDecision, JavaException
+from fencepost.harness.kafka_code.measurement import coverage_header, measured_classes
+from fencepost.harness.kafka_code.parts import reported_packages
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+from fencepost.histories.recorder import event_line
+from fencepost.histories.text.durations import seconds
+
+_accounts = WeakKeyDictionary[VirtualJvm, Accounts]()
+
+
+class MeasuredBuild:
+    """The build that one run uses, with JaCoCo's probes in its changed classes. Raises InputError.
+
+    agent: sets up its JVM.
+    findings: where it has differed from its baseline, after `compare`.
+    """
+
+    def __init__(self, code: KafkaCode) -> None:
+        self._code, build, is_baseline = code, code.running_build, code.running_build is not code.build
+        # Whole Kafka performs its syncs, so their lines are like any other.
+        self._changes = [one for one in changes_of(code.build, code.baseline) if not one.is_sync]
+        reported = reported_packages(()).values() if code.reports_coverage and not is_baseline else ()
+        classes = (*chain.from_iterable(reported), *measured_classes(self._changes, is_baseline))
+        options = agent_option(classes), "-Dfencepost.instrument=true"
+        self.agent = Agent(options, tools_class_path(), build.digest + build.stamp, is_baseline)
+        self.findings = CodeFindings()
+        self._hits, self._trace, self._exceptions = Hits(), list[str](), list[Logged]()
+        #: The JVM's time at the beginning of the history.
+        self._origin_us = 0
+
+    def begin(self, jvm: VirtualJvm) -> None:
+        """Begin to measure a run."""
+        _hits_in(jvm)  # those of the last run's end
+        jvm.begin_trace()
+
+    def end(self, cluster: VirtualCluster) -> Header:
+        """Take what the run has done, and return the header's entries about its code."""
+        jvm, build = cluster.clock.jvm, self._code.running_build
+        self._hits, self._trace, self._origin_us = _hits_in(jvm), jvm.trace(), cluster.clock.origin_us or 0
+        self._exceptions = [one for node in cluster.hosts for one in logged_exceptions(node, jvm.log_of(node))]
+        if was_rebuilt(build):
+            cluster.distrust(f"{build.name} was rebuilt or removed during the test; repeat the command")
+        if self.agent.is_of_baseline:
+            return Header()
+        return Header(kafka_code=self._code.to_data()).updated(coverage_header(self._code, (), self._hits, None))
+
+    def compare(self, events: Sequence[Event], baseline: "MeasuredBuild", usual_events: Sequence[Event]) -> Header:
+        """Note the first difference and the new exceptions in `findings`, and return the header's entries on them."""
+        difference = first_difference(self._trace, baseline._trace)
+        first = difference and self._decision(difference, events, usual_events)
+        thrown = map(self._described, new_exceptions(self._exceptions, baseline._exceptions, self._changes))
+        self.findings = CodeFindings(first, list(thrown))
+        header = coverage_header(self._code, self._changes, self._hits, baseline._hits)
+        header.different_decisions = int(first is not None)
+        header.may_differ_by_stall = difference is not None and difference.may_be_stall
+        return header
+
+    def _decision(self, difference: Difference, own: Sequence[Event], usual: Sequence[Event]) -> DifferentDecision:
+        """Describe the first different message or write, with the first different event after it."""
+        outputs = difference.outputs
+        earliest = min(filter(None, outputs))
+        events = next((pair for pair in zip_longest(own, usual) if pair[0] != pair[1]), (None, None))
+
+        def lines(side: int) -> list[str]:
+            output, event = outputs[side], events[side]
+            later = f" at {seconds(self._since(output))}" if output and output.time_us > earliest.time_us else ""
+            return [*([output.words + later] if output else []), *([f"then {event_line(event):.300}"] if event else [])]
+
+        what = "a message" if earliest.kind == "SENT" else "a write"
+        what += ", while the servers started" if earliest.time_us < self._origin_us else ""
+        what += ", possibly only because one build takes more locks" if difference.may_be_stall else ""
+        return DifferentDecision(self._since(earliest), earliest.host, what, lines(0), lines(1), role="node")
+
+    def _described(self, logged: Logged) -> JavaException:
+        frames = [f"{place.class_name.rpartition('/')[2]}.{place.method}:{place.line}" for place in logged.places]
+        when = self._since(logged), logged.node
+        return JavaException(*when, "", logged.message, frames, "logged an exception", is_new=True, role="node")
+
+    def _since(self, output: Output | Logged) -> int:
+        return max(0, output.time_us - self._origin_us)
+
+
+def _hits_in(jvm: VirtualJvm) -> Hits:
+    """Return what has run since the last call, with all initialisers. After an escape, nothing counts."""
+    accounts, hits = _accounts.setdefault(jvm, Accounts()), Hits()
+    if (measurements := jvm.measurements()) is None:
+        return hits
+    accounts.current = hits
+    accounts.book(json.loads(measurements))
+    return accounts.with_initialisers(hits)

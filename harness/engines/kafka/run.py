@@ -1,0 +1,170 @@
+"""One run of whole Kafka: it starts the servers and clients, injects the faults and checks the history."""
+
+import signal
+import threading
+from collections.abc import Sequence
+from contextlib import nullcontext
+from functools import cached_property, partial
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.suite.requested import with_claims
+from fencepost.harness.engines.engine import EngineRun, downtime_of
+from fencepost.harness.engines.kafka.classes import class_path_for, hash_of_code
+from fencepost.harness.engines.kafka.clients import VirtualClients
+from fencepost.harness.engines.kafka.cluster import VirtualCluster
+from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
+from fencepost.harness.engines.kafka.jvms import NO_AGENT, borrowed_jvm, heap_mb_for
+from fencepost.harness.engines.kafka.operations import workload_header
+from fencepost.harness.engines.kafka.patch import MeasuredBuild
+from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.kafka_code.findings import CodeFindings
+from fencepost.harness.real.run.execution import execute, logs_of, recorded_history, start_servers
+from fencepost.harness.results.analysis.causes.trace import Trace
+from fencepost.harness.results.runs.result import RunResult, check_events, finish
+from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.runtime.signals import deferred
+from fencepost.harness.simulation.execution.plugin_use import check_plugins, plugins_in_header
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY
+from fencepost.model.kernel.change_activity import ChangeActivity
+from fencepost.nemesis.generators.selection import named_kinds
+
+_OF_POLLS_AND_CLIENTS = ("leader-seen", "broker-polled", "stale-request", "node-started", "consumer-rebalanced")
+
+
+class KafkaRun(EngineRun):
+    """Raises InputError without JDK 25, and `advance` raises FencepostError if a server does not start.
+
+    given: the spec before it was completed.
+    is_fresh: it gets a new JVM, and keeps the messages for `trace_for`.
+    has_evidence: False leaves the servers' messages and files unobserved, to measure what that costs.
+    build: measures the classes of `--kafka-code`.
+    """
+
+    def __init__(
+        self,
+        spec: RunSpec,
+        given: RunSpec,
+        is_one_of_many: bool = False,
+        watch: ProgressListener = NO_PROGRESS,
+        *,
+        is_fresh: bool = False,
+        has_evidence: bool = True,
+    ) -> None:
+        check_plugins(spec.plugins, spec.schedule)
+        self.spec, self.header = spec, _header_of_spec(spec, given, is_one_of_many)
+        self.build = None if spec.kafka_code is None else MeasuredBuild(spec.kafka_code)
+        self._setup, self._class_path = VirtualSetup(spec), class_path_for(spec)
+        self._watch, self._is_fresh, self._has_evidence = watch, is_fresh, has_evidence
+        self._events: list[Event] | None = None
+        self._logs: dict[str, str] = {}
+        self._evidence: EvidenceCollector | None = None
+
+    def advance(self, until_us: int | None = None) -> None:
+        if self._events is not None:
+            return
+        agent = self.build.agent if self.build else NO_AGENT
+        agent = agent._replace(edition=agent.edition + repr(self._setup.shared_by_jvm))
+        with borrowed_jvm(self._class_path, self._is_fresh, agent, heap_mb_for(self._setup)) as jvm:
+            jvm.begin(self.spec.seed)
+            cluster = VirtualCluster(self._setup, jvm, self._class_path, self._has_evidence)
+            if cluster.evidence is not None and self._is_fresh:
+                self._evidence, cluster.evidence.keeps_messages = cluster.evidence, True
+            if self.build is not None:
+                self.build.begin(jvm)
+            cluster.points.faults = self.spec.schedule
+            clients = VirtualClients(cluster)
+            self._watch.begin("starting the servers")
+            start_servers(cluster, clients)
+            # An exception in the middle of a message to the JVM would leave the run unable to stop its clients.
+            with deferred() if _gets_signals() else nullcontext(threading.Event()) as interrupted:
+                execute(cluster, clients, self.spec, self._setup.recovery_us, self._watch, interrupted)
+            if interrupted.is_set():
+                raise KeyboardInterrupt
+            own = self._header_of(cluster).updated(self.header)
+            cluster.gaps += self.spec.further.doubts(is_real=True)
+            header, self._events = recorded_history(cluster, self.spec)
+            self.header, self._logs = with_claims(header.updated(own)), logs_of(cluster)
+
+    def _header_of(self, cluster: VirtualCluster) -> Header:
+        setup = self._setup
+        evidence = Header() if cluster.evidence is None else cluster.evidence.header()
+        header = Header(
+            observations=[*_OF_POLLS_AND_CLIENTS, "server-examined", *(evidence.observations or ())],
+            voters=list(cluster.first_voters),
+            properties=setup.properties,
+            producer_properties=setup.given_producer,
+        )
+        header = evidence.updated(header).updated(workload_header(setup))
+        return header if self.build is None else header.updated(self.build.end(cluster))
+
+    @property
+    def events(self) -> Sequence[Event]:
+        return self._events or ()
+
+    @property
+    def is_finished(self) -> bool:
+        return self._events is not None and not self.header.doubts
+
+    @cached_property
+    def results(self) -> list[Result]:
+        return check_events(self.header, self.events, self._watch, self.spec.user_rules)
+
+    @property
+    def findings(self) -> CodeFindings | None:
+        return self.build.findings if self.build and self.spec.has_patch else None
+
+    def compare_with(self, baseline: EngineRun) -> None:
+        if isinstance(baseline, KafkaRun) and baseline.is_finished and self.build and baseline.build:
+            self.header.update(self.build.compare(self.events, baseline.build, baseline.events))
+
+    def trace_for(self, violation: ReportedViolation) -> Trace | None:
+        """Return the messages of a fresh run up to a violation."""
+        return self._evidence.trace(violation.time_us, [violation.key or ""]) if self._evidence else None
+
+    def concluded(self, until_us: int | None = None) -> RunResult:
+        self.advance()
+        make = partial(
+            RunResult,
+            self.spec,
+            end_us=round(self.events[-1].time_us, -5),
+            away=downtime_of(self.header, self.events),
+            logs=self._logs,
+            fingerprint=hash_of_code(self._class_path, self._setup.kafka.is_local_build),
+        )
+        return finish(make, self.header, self.events, results=self.results)
+
+
+def _gets_signals() -> bool:
+    """A worker of a campaign leaves signals to its parent."""
+    is_main = threading.current_thread() is threading.main_thread()
+    return is_main and signal.getsignal(signal.SIGINT) is signal.default_int_handler
+
+
+def _header_of_spec(spec: RunSpec, given: RunSpec, is_one_of_many: bool) -> Header:
+    assert spec.whole_kafka is not None
+    header = Header(
+        target="kafka",
+        release=spec.whole_kafka.release,
+        virtual_time=True,
+        excuses=spec.excuses,
+        # It is a patch's baseline that must fail.
+        expects_failure=spec.expects_failure and not spec.has_patch,
+        # A single run is valid only if it has injected each kind that --faults names.
+        named_faults=named_kinds(given.draw_from) if given.faults is None and not is_one_of_many else [],
+        topic_config={**spec.further.topics, **spec.topic_config},
+        retries_without_idempotence=any(operation.retries for operation in spec.operations),
+        times_divided_by=SHORTENED_BY if spec.profile == SHORTENED else 1,
+    )
+    if racks := spec.shape.rack_members():
+        header.racks = {name: list(nodes) for name, nodes in racks.items()}
+    if spec.user_rules:
+        header.user_rules = [rule.to_data() for rule in spec.user_rules]
+    if spec.plugins:
+        header.update(plugins_in_header(given, spec.schedule, ChangeActivity(), is_one_of_many))
+    if spec.has_patch:
+        header.is_one_of_many = is_one_of_many
+    return header
