@@ -8,6 +8,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
@@ -40,6 +41,8 @@ class Host(ServerHost):
         self.log = work / f"{self.node_id}.log"
         self._endpoint = endpoint
         self._process: subprocess.Popen[bytes] | None = None
+        #: --pdeathsig fires when the *thread* ends that has started a process, and the nemesis's ends before the run.
+        self._parent = ThreadPoolExecutor(1)
 
     # --- the server's process -----------------------------------------------------------------------------------------
 
@@ -51,9 +54,16 @@ class Host(ServerHost):
         self.disk.mark_synced()
         self.preload.forget_synced()
         variables = {**os.environ, **JVM_LOCALE, **self.preload.environment(), **(environment or {})}
+        # The server must die with Fencepost. In namespaces, the kernel sees to that.
+        if isinstance(self._endpoint, LoopbackEndpoint) and shutil.which("setpriv"):
+            self._parent.submit(self._spawn, ["setpriv", "--pdeathsig", "KILL", *command], variables).result()
+        else:
+            self._spawn(command, variables)
+
+    def _spawn(self, command: Sequence[str], variables: dict[str, str]) -> None:
         with self.log.open("ab") as log, self._endpoint.entered():
             self._process = subprocess.Popen(
-                [*self._kill_with_parent(), *command],
+                command,
                 cwd=self.folder,
                 env=variables,
                 stdin=subprocess.DEVNULL,
@@ -61,11 +71,6 @@ class Host(ServerHost):
                 stderr=log,
                 start_new_session=True,
             )
-
-    def _kill_with_parent(self) -> list[str]:
-        """Return a prefix that kills the server when Fencepost dies. In namespaces, the kernel does that."""
-        outside = isinstance(self._endpoint, LoopbackEndpoint) and shutil.which("setpriv")
-        return ["setpriv", "--pdeathsig", "KILL"] if outside else []
 
     @property
     def is_running(self) -> bool:
