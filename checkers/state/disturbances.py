@@ -3,6 +3,8 @@
 Example: broker 2 is isolated from 5 s to 8 s, and the run's timeouts let it return within 7 s. A read of a copy that
 begins by 15 s may be as old as 5 s. A fault on a client disturbs only that client's requests, and an election only its
 partition. Disturbances that overlap count as one.
+
+A cluster also settles while one server is away and nothing else happens. That time is a *lull*.
 """
 
 from collections import Counter
@@ -29,6 +31,7 @@ _RESIGNATION_US = 2_000_000
 _PROMPT_RESIGNATION_US = 100_000
 #: Kafka's default of request.timeout.ms and of socket.connection.setup.timeout.max.ms.
 _CONNECTION_US = 30_000_000
+_STOPS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
 #: These can leave a partition or the quorum without a leader, although they have ended.
 _DAMAGES = (
     Trait.WIPES_DISK | Trait.FAILS_LOG_DIRECTORY | Trait.CHANGES_BROKERS | Trait.CHANGES_VOTERS | Trait.FAILS_WRITES
@@ -53,6 +56,17 @@ def merged(spans: Iterable[Span]) -> list[Span]:
             result[-1] = Span(result[-1].from_us, max(span.until_us, result[-1].until_us))
         else:
             result.append(span)
+    return result
+
+
+def _without(spans: Iterable[Span], lulls: Iterable[Span]) -> list[Span]:
+    result = merged(spans)
+    for lull in lulls:
+        parts = (
+            (Span(one.from_us, min(one.until_us, lull.from_us)), Span(max(one.from_us, lull.until_us), one.until_us))
+            for one in result
+        )
+        result = [part for pair in parts for part in pair if part.from_us <= part.until_us]
     return result
 
 
@@ -91,7 +105,8 @@ class Disturbances:
         """When a server may answer from an old state. The history does not say which server has answered."""
         faults = (fault for fault in self._faults if self._hits_server(fault))
         spans = [self._span(fault, self._return_us(fault)) for fault in faults]
-        return merged([*spans, *self._restarts(self._session_us + self.spread_us), *self._slow_work])
+        spans += self._restarts(self._session_us + self.spread_us)
+        return self._slow_work or _without(spans, (lull for _, lull in self._lulls))
 
     def of_coordinator(self, group: str, read: Span) -> list[Span]:
         """Return when a deposed coordinator of the group cannot have known of its successor."""
@@ -108,21 +123,55 @@ class Disturbances:
 
     # --- what can fail ------------------------------------------------------------------------------------------------
 
-    def of_requests(self, client: int | None, needed: Iterable[str]) -> list[Span]:
+    def of_requests(self, client: int | None, needed: Iterable[str], can_spare_broker: bool = False) -> list[Span]:
         """Return when a client's requests may fail, if they need these topics or partitions."""
         own = (fault for fault in self._faults if not self._hits_server(fault) and client in _nodes_of(fault))
         spans = [self._span(fault, self._recovery_us(fault)) for fault in own]
-        return merged([*self._outages, *spans, *(span for name in needed for span in self._moves(name))])
+        lulls = (lull for node, lull in self._lulls if can_spare_broker or node not in self._header.brokers)
+        moves = (span for name in needed for span in self._moves(name))
+        return self._slow_work or merged([*_without(self._outages, lulls), *spans, *moves])
 
     @cached_property
     def _outages(self) -> list[Span]:
-        spans = [Span(0, self._session_us + self.spread_us), *self._restarts(self._recovery_us(None)), *self._slow_work]
+        spans = [Span(0, self._session_us + self.spread_us), *self._restarts(self._recovery_us(None))]
         for fault in filter(self._hits_server, self._faults):
             does_damage = fault.asked or fault.beyond or fault.log is not None or has_trait(fault.f, _DAMAGES)
             spans.append(self._span(fault, NEVER if does_damage else self._recovery_us(fault)))
         changes = self._calls.of(ev.UnregisterBroker, ev.AddController, ev.RemoveController)
         spans += [self._until_recovered(call.asked.time_us, NEVER) for call in changes if not call.has_failed]
-        return merged(spans)
+        return spans
+
+    @cached_property
+    def _lulls(self) -> list[tuple[int, Span]]:
+        """Each server that a fault has taken out of a calm cluster, and the time in which the others have settled."""
+        lulls = []
+        for fault in self._faults:
+            if (node := self._spared_by(fault)) is None:
+                continue
+            stop = next(self._events.later(fault.index, ev.NodeStopped, node=node), None)
+            own_us = fault.time_us, stop.time_us if stop and has_trait(fault.f, _STOPS) else fault.time_us
+            others = [span for span in self._outages if span.from_us not in own_us]
+            is_alone = sum(one.time_us in own_us for one in self._faults) == 1
+            if is_alone and not any(span.has(fault.time_us) for span in others):
+                from_us = fault.time_us + self._return_us(fault) + self._lag_us * (node in self._header.brokers)
+                ends_us = [
+                    self._span(fault, 0).until_us,
+                    *(one.from_us for one in others if one.from_us > fault.time_us),
+                ]
+                ends_us += (start.time_us for start in self._events.later(fault.index, ev.NodeStarted, node=node))
+                lulls += [(node, Span(from_us, min(ends_us)))] * (from_us < min(ends_us))
+        return lulls
+
+    def _spared_by(self, fault: ev.Injected) -> int | None:
+        """Return the one server that a fault silences, if the others can do without it."""
+        header = self._header
+        is_silent = has_trait(fault.f, _STOPS | Trait.PAUSES_PROCESS) or fault.f == "isolate"
+        if not is_silent or len(fault.nodes) != 1 or has_trait(fault.f, _DAMAGES) or header.mode == "migration":
+            return None
+        node, quorum = fault.nodes[0], header.zookeepers or header.voters
+        if node in header.brokers:  # Clients would wait for a broker that keeps its connections.
+            return None if node in quorum or _leaves_connections(fault) else node
+        return node if node in quorum and len(quorum) > 2 else None
 
     # --- the nemesis and the administrators ---------------------------------------------------------------------------
 
@@ -202,8 +251,12 @@ class Disturbances:
         has_timeouts = fault is not None and _leaves_connections(fault)
         if parts := self._header.recovery_us:
             return sum(parts.values()) - (0 if has_timeouts else parts["connections"])
-        lag_us = self.setting_us("replica.lag.time.max.ms", 30_000)
-        return self._session_us + lag_us * 3 // 2 + self.spread_us + _CONNECTION_US * has_timeouts
+        return self._session_us + self._lag_us + self.spread_us + _CONNECTION_US * has_timeouts
+
+    @cached_property
+    def _lag_us(self) -> int:
+        """The time in which a leader drops a silent follower."""
+        return self.setting_us("replica.lag.time.max.ms", 30_000) * 3 // 2
 
     # --- coordinators -------------------------------------------------------------------------------------------------
 

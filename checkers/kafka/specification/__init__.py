@@ -12,5 +12,6 @@ checks rules of other sections, such as CommittedOffsetReadable and NoLastingFai
 
 A *disturbance* is a fault or an administrator's change that can reach the object or the client, and the time to settle
 that the run's timeouts imply. Those that overlap count as one. A change spreads in 0.65 s with the `campaign` profile,
-2.4 s on whole Kafka and 5 s in real time. Procedures, applications and offsets in ZooKeeper are left to other rules.
+2.4 s on whole Kafka and 5 s in real time. A cluster also settles while only one broker is stopped, or only one voter
+is silent. Procedures, applications and offsets in ZooKeeper are left to other rules.
 """

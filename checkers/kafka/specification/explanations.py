@@ -1,15 +1,15 @@
 """When the state of the objects, or a disturbance, explains why a client's requests keep failing."""
 
 from collections.abc import Iterator, Sequence
-from functools import cached_property
 
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE, NEVER, is_read_committed
-from fencepost.checkers.kafka.specification.objects import Offset
+from fencepost.checkers.kafka.specification.objects import Acls, Offset
 from fencepost.checkers.kafka.specification.settings import settings_of
 from fencepost.checkers.state.client_calls import Call
-from fencepost.checkers.state.disturbances import Span, merged
+from fencepost.checkers.state.disturbances import Span
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import split_partition, topic_of
@@ -40,11 +40,13 @@ class Explanations:
         asked, client, needed = calls[0].asked, calls[0].client, list[str]()
         if isinstance(asked, OfPartition | ev.ElectLeader | ev.Reassign):
             needed.append(asked.key)
-        elif isinstance(asked, ev.AlterConfig | ev.DescribeConfig | ev.CreateTopic):
+        elif isinstance(asked, ev.AlterConfig | ev.DescribeConfig):
             yield from self._missing(f"{asked.key}-0")
+        elif isinstance(asked, ev.CreateTopic):  # In ZooKeeper mode, it waits for a deletion and for its leaders.
+            yield from [_ALWAYS] * bool(self._header.zookeepers)
         elif isinstance(asked, OfGroup | OfMember):
             needed.append(OFFSETS_TOPIC)
-            yield from self._transactions if isinstance(asked, ev.OffsetFetch | ev.Poll) else ()
+            yield from self._transactions(OFFSETS_TOPIC) if isinstance(asked, ev.OffsetFetch | ev.Poll) else ()
             yield from self._other_members(key_of(asked), client) if isinstance(asked, OfMember) else ()
         elif isinstance(asked, ev.TransactionalOperation):
             needed.append(TRANSACTIONS_TOPIC)
@@ -59,38 +61,49 @@ class Explanations:
             # No controller makes a change or an internal topic between the two sides of a migration (KIP-866).
             yield from (Span(step.time_us, NEVER) for step in self._state.timeline.all(ev.MigrationStep)[:1])
         yield from (span for name in dict.fromkeys(needed) for span in self._missing(name))
-        yield from self._disturbances.of_requests(client, needed)
+        can_spare_broker = isinstance(asked, ev.Produce | ev.ListOffsets) and self._spare_replicas(asked.key) > 0
+        yield from self._disturbances.of_requests(client, needed, can_spare_broker)
 
     def of_empty_polls(self, own: Offset, poll: Call[ev.Poll]) -> Iterator[Span]:
         """own: a position at which the log has records. poll: one of that consumer."""
         yield from self._disturbances.of_requests(poll.client, (OFFSETS_TOPIC, own.key))
-        yield from (*self._missing(own.key), self._denials)
-        yield from self._transactions if is_read_committed(poll.asked) else ()
+        yield from (*self._missing(own.key), self._denials(own))
+        yield from self._transactions(own.key) if is_read_committed(poll.asked) else ()
         if poll.answer.consumer is None:  # It does not report whether it still has the partition.
             yield from self._other_members(own.group, poll.client)
 
     def _missing(self, name: str) -> Iterator[Span]:
         """A partition or an internal topic may not exist, or may have fewer replicas than min.insync.replicas."""
-        topic, index = (name, "") if name in _INTERNAL else split_partition(name)
-        creations = [call for call in self._calls.of(ev.CreateTopic) if call.asked.key == topic and not call.has_failed]
-        moves = (call.asked for call in self._calls.of(ev.Reassign) if topic_of(call.asked.key) == topic)
-        sizes = [len(move.replicas) for move in moves if move.replicas]
-        sizes += (size for call in creations for size in self._sizes(call.asked))
-        minimums = ("min.insync.replicas", f"{_INTERNAL.get(topic)}.min.isr")
+        if self._spare_replicas(name) < 0:
+            yield _ALWAYS
+        elif name not in _INTERNAL:
+            topic, index = split_partition(name)
+            creations = [call for call in self._calls.of(ev.CreateTopic) if call.asked.key == topic and call.is_ok]
+            deletions = {call.asked.index: call.asked.time_us for call in self._calls.of(ev.DeleteTopic)}
+            since_us = 0
+            for life in self._state.lives.of(topic):
+                own = next((call for call in creations if life.begin <= call.answer.index < life.end), None)
+                if own is not None and index in map(str, range(_partitions_of(own.asked))):
+                    yield Span(since_us, own.answer.time_us + self._disturbances.spread_us)
+                    since_us = deletions.get(life.end, NEVER)
+            yield Span(since_us, NEVER)
+
+    def _spare_replicas(self, name: str) -> int:
+        """Return how many replicas a partition or an internal topic has always had beyond min.insync.replicas."""
+        topic = name if name in _INTERNAL else topic_of(name)
+        calls = (call for call in self._calls.of(ev.CreateTopic, ev.Reassign) if not call.has_failed)
+        sizes: list[int] = []
+        for asked in (call.asked for call in calls):
+            if isinstance(asked, ev.CreateTopic) and asked.key == topic:
+                sizes += self._sizes(asked)
+            elif isinstance(asked, ev.Reassign) and asked.replicas and topic_of(asked.key) == topic:
+                sizes.append(len(asked.replicas))
         if name in _INTERNAL:
-            sizes.append(int(self._header.properties.get(f"{_INTERNAL[name]}.replication.factor", 3)))
-            created_us = 0 if sizes[-1] <= len(self._header.brokers) else NEVER
-        else:
-            done = (call for call in creations if call.is_ok and index in map(str, range(_partitions_of(call.asked))))
-            created_us = min((call.answer.time_us + self._disturbances.spread_us for call in done), default=NEVER)
-        settings = settings_of(self._header, self._calls, topic)
-        needed = max(
-            (int(value) for setting, value in settings if setting in minimums and value.isdecimal()), default=1
-        )
-        yield Span(0, created_us if needed <= min(sizes, default=1) else NEVER)
-        for call in self._calls.of(ev.DeleteTopic):
-            if call.asked.key == topic and not call.has_failed:
-                yield Span(call.asked.time_us, NEVER)
+            factor = int(self._header.properties.get(f"{_INTERNAL[name]}.replication.factor", 3))
+            sizes.append(factor if factor <= len(self._header.brokers) else 0)
+        names = ("min.insync.replicas", f"{_INTERNAL.get(topic)}.min.isr")
+        minimums = (value for setting, value in settings_of(self._header, self._calls, topic) if setting in names)
+        return min(sizes, default=1) - max((int(value) for value in minimums if value.isdecimal()), default=1)
 
     def _sizes(self, creation: ev.CreateTopic) -> list[int]:
         """Return how many replicas the partitions of a new topic have."""
@@ -99,15 +112,22 @@ class Explanations:
         default = int(self._header.properties.get("default.replication.factor", 1))
         return [creation.replication_factor if creation.replication_factor > 0 else default]
 
-    @cached_property
-    def _transactions(self) -> list[Span]:
-        """A transaction may be open. `NoHangingTransaction` limits one that its producer has not ended."""
-        spans = []
+    def _transactions(self, name: str) -> Iterator[Span]:
+        """A transaction may be open there. `NoHangingTransaction` limits one that its producer has not ended."""
+        yield from self._hanging(name) if self._header.has_transactions else ()
         for call in self._calls.of(ev.Txn):
-            is_ended = call.is_ok or (call.answer.end == "abort" and call.answer.error == ABORTED_ON_PURPOSE)
-            until_us = call.answer.time_us + self._disturbances.spread_us if is_ended else NEVER
-            spans.append(Span(call.asked.time_us, until_us))
-        return merged(spans)
+            answer = call.answer
+            written = [name] if answer.type == INVOKE else [key for key, _, _ in answer.sends]
+            if name in written or (name == OFFSETS_TOPIC and answer.group is not None):
+                is_ended = call.is_ok or (answer.end == "abort" and answer.error == ABORTED_ON_PURPOSE)
+                yield Span(call.asked.time_us, answer.time_us + self._disturbances.spread_us if is_ended else NEVER)
+
+    def _hanging(self, name: str) -> list[Span]:
+        """A transaction that its producer has ended stays open if a log has lost its marker or its state."""
+        logs = (
+            log for key, log in self._state.ledger.named.items() if {key, topic_of(key)} & {name, TRANSACTIONS_TOPIC}
+        )
+        return [Span(loss.start.event.time_us, NEVER) for log in logs for loss in log.losses()]
 
     def _other_members(self, group: str | None, client: int | None) -> Iterator[Span]:
         """A member may wait for that of another client, which can be busy for max.poll.interval.ms."""
@@ -117,12 +137,13 @@ class Explanations:
             ):
                 yield Span(call.asked.time_us, NEVER)
 
-    @cached_property
-    def _denials(self) -> Span:
+    def _denials(self, own: Offset) -> Span:
         """An ACL may keep a consumer from its records. Its polls then return none."""
         if self._header.principals and self._header.properties.get("allow.everyone.if.no.acl.found") != "true":
             return _ALWAYS
-        changes = (call.asked for call in self._calls.of(ev.AclChange) if not call.has_failed)
+        resources = Acls(f"topic:{topic_of(own.key)}", is_open=True), Acls(f"group:{own.group}", is_open=True)
+        asked = (call.asked for call in self._calls.of(ev.AclChange) if not call.has_failed)
+        changes = (one for one in asked if any(acls.applies(one.key) for acls in resources))
         return Span(min((one.time_us for one in changes if not _allows_all(one)), default=NEVER), NEVER)
 
 

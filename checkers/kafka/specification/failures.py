@@ -23,6 +23,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.kafka.black_box.refusals import is_denied
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.refusals.exceptions import RETRIABLE
 from fencepost.checkers.kafka.refusals.lasting import LASTING
@@ -144,9 +145,7 @@ class Failures(BaseChecker):
         for (f, key, client, _), calls in series.items():
             self.compared(LASTING)
             asked, longer_us = calls[0].asked, 0
-            attempts = [
-                _Attempt(one.asked, one.answer, one.answer.error in _FAILURES, _is_prompt(one)) for one in calls
-            ]
+            attempts = [_Attempt(one.asked, one.answer, self._has_failed(one), _is_prompt(one)) for one in calls]
             if isinstance(asked, OfGroup | OfMember | ev.TransactionalOperation):
                 longer_us = BUSY_US + self._session_us * isinstance(asked, OfMember)
             elif isinstance(asked, ev.Produce):
@@ -154,6 +153,18 @@ class Failures(BaseChecker):
             what = f"no {f'{f} {key}' if key else f} succeeded" + (f" for client {client}" if client else "")
             if key != "":  # An empty name is invalid.
                 yield from self._stalls(what, key, attempts, partial(self._explanations.of_requests, calls), longer_us)
+
+    def _has_failed(self, call: Call[ev.KafkaOperation]) -> bool:
+        """A group that never has a member has no reason to refuse a commit, except for its ACLs."""
+        asked, error = call.asked, call.answer.error
+        if isinstance(asked, ev.CommitOffsets) and not asked.member and asked.key not in self._groups_with_members:
+            return error is not None and not is_denied(error) and (asked.generation or 0) <= 0
+        return error in _FAILURES
+
+    @cached_property
+    def _groups_with_members(self) -> set[str | None]:
+        calls = self.state.calls.of(ev.Poll, ev.Subscribe, ev.Txn, ev.SharePoll)
+        return {call.answer.group if isinstance(call.answer, ev.Txn) else key_of(call.asked) for call in calls}
 
     def _of_polls(self) -> Iterator[_Stall]:
         for own, polls in Polls(self.header, self.state).idle.items():
@@ -227,4 +238,4 @@ def _is_prompt(call: Call[ev.KafkaOperation]) -> bool:
     """Whether a healthy cluster answers at once. Several batches wait for each other."""
     if isinstance(call.answer, ev.Produce):
         return call.is_ok and call.answer.offsets is None
-    return isinstance(call.answer, ev.CommitOffsets | ev.FetchOffsets)
+    return isinstance(call.answer, ev.CommitOffsets | ev.FetchOffsets | ev.AclChange | ev.AlterConfig)

@@ -14,7 +14,8 @@ never stale, and the position after each poll is an indeterminate write of auto-
 final fetch shows an offset that may have expired, or may come from a commit whose offsets were not recorded.
 
 *PollContinuesAtPosition.* A consumer that does not report its rebalances may also begin at the group's offset. Only a
-record that the final read has got counts as skipped. A topic is checked until a client asks to delete it.
+record that the final read has got counts as skipped, or without one an acknowledged record. In a topic that was
+created again, a consumer's first poll is not checked.
 """
 
 from collections.abc import Iterator, Mapping
@@ -240,6 +241,8 @@ class KeptOffsets(ObjectChecker):
         for write in self.writes[subject] if isinstance(read.argument, Resumed) else ():
             if write.began < read.ended and (missed is None or write.ended >= missed.ended or not write.is_certain):
                 yield loss_at(self.state, subject.key, write.argument.offset - 1)
+        if isinstance(read.argument, Resumed) and read.argument.lowest:
+            yield loss_at(self.state, subject.key, read.argument.lowest - 1)
         if subject.consumer is None and (writes := self.writes[subject]):
             since = (missed or writes[0]).began
             yield loss_of_commit(self.header, self.state, subject.group, since, subject.key)

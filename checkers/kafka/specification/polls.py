@@ -6,8 +6,10 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.observations import is_read_committed, polls_of
 from fencepost.checkers.kafka.specification.objects import Offset, Resumed
+from fencepost.checkers.kafka.specification.settings import settings_of
 from fencepost.checkers.state.client_calls import Call
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.topic_lives import Life
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -40,7 +42,8 @@ class Polls:
     """starts: where polls have begun. idle: by consumer and partition, whether each poll left its records waiting."""
 
     def __init__(self, header: Header, state: SharedState) -> None:
-        self._state = state
+        self._header, self._state = header, state
+        self._is_kept: dict[str, bool] = {}
         self._resets_to_start = header.consumer_properties.get("auto.offset.reset", "earliest") == "earliest"
         self.starts: list[Start] = []
         self.idle: dict[Offset, list[tuple[Call[ev.Poll], bool]]] = defaultdict(list)
@@ -60,18 +63,31 @@ class Polls:
         self._follow()
 
     def _visible_offsets(self) -> dict[str, list[int]]:
-        """Return the offsets of the final reads, without records that may have been aborted."""
+        """Return the offsets of the final reads, without records that may have been aborted.
+
+        A partition without a final read has those that were acknowledged, unless it may be compacted or deleted.
+        """
         calls = self._state.calls.of(ev.Produce)
         plain = {record for call in calls for record in call.asked.records}
         visible: dict[str, list[int]] = defaultdict(list)
         for key, read in self._finals.items():
-            visible[key] = sorted(
-                offset for offset, record in read.records if record in plain or is_read_committed(read)
-            )
-        return visible
+            visible[key] = [offset for offset, record in read.records if record in plain or is_read_committed(read)]
+        for write in (call.answer for call in calls if call.is_ok and call.asked.acks == ev.ACKS_ALL):
+            if write.key not in self._finals and self._keeps_records(topic_of(write.key)):
+                visible[write.key] += (write.offset_at(place) or 0 for place in range(len(write.records)))
+        return defaultdict(list, {key: sorted(offsets) for key, offsets in visible.items()})
+
+    def _keeps_records(self, topic: str) -> bool:
+        """Whether the history would show each removal of a topic's record."""
+        if topic not in self._is_kept:
+            settings = settings_of(self._header, self._state.calls, topic)
+            is_compacted = any(name.endswith("cleanup.policy") and "compact" in value for name, value in settings)
+            is_deleted = self._state.lives.of(topic)[0].is_deleted
+            self._is_kept[topic] = self._header.offers(ev.LogStart.F) and not (is_compacted or is_deleted)
+        return self._is_kept[topic]
 
     def _follow(self) -> None:
-        calls = self._state.calls.of(ev.Produce, ev.Poll, ev.Txn, ev.Subscribe)
+        calls = self._state.calls.of(ev.Produce, ev.Poll, ev.Txn, ev.Subscribe, ev.CreateTopic)
         rebalances = list(reversed(self._state.timeline.all(ev.ConsumerRebalanced)))
         for call in calls:
             while rebalances and rebalances[-1].index < call.answer.index:
@@ -79,11 +95,22 @@ class Polls:
             match call.answer:
                 case ev.Produce() as write if call.is_ok and write.acks == ev.ACKS_ALL:
                     self._note_end(write.key, write.offset_at(len(write.records) - 1), write)
+                case ev.CreateTopic() as creation if not self._life_at(creation.key, call.asked):
+                    self._forget(creation.key)
                 case ev.Subscribe() as subscription:
                     self._first.setdefault((call.client, subscription.key), call.asked)
                 case ev.Poll() | ev.Txn() as poll if poll.group is not None and call.client is not None:
                     self._first.setdefault((call.client, poll.group), call.asked)
                     self._take_polls(call, poll.group)  # type: ignore[arg-type]
+
+    def _life_at(self, topic: str, event: Event) -> Life | None:
+        return next((life for life in self._state.lives.of(topic) if life.has(event)), None)
+
+    def _forget(self, topic: str) -> None:
+        """Offsets of a deleted topic say nothing about the next one."""
+        self._positions = {own: position for own, position in self._positions.items() if topic_of(own.key) != topic}
+        for key in (key for key in self._ends if topic_of(key) == topic):
+            self._ends[key].clear()
 
     def _take_rebalance(self, event: ev.ConsumerRebalanced) -> None:
         for partition in event.partitions:
@@ -135,19 +162,27 @@ class Polls:
             subject, since = own, call.asked
         else:  # A consumer that does not report its rebalances may have had one.
             since = position.poll.asked
-        is_first_life = call.answer.index < self._state.lives.of(topic_of(partition))[0].end
-        if since is not None and is_first_life and own not in self._unknown:
-            end = max((end for index, end in self._ends[partition] if index < since.index), default=0)
-            self.starts.append(Start(subject, Resumed(lowest, first, end, call.answer.index), since, call, position))
+        life = self._life_at(topic_of(partition), call.answer)
+        # A group can still have the offset and the epoch of a deleted topic.
+        if since is not None and life and (life.is_first or subject == own) and own not in self._unknown:
+            resumed = Resumed(lowest, first, self._end_before(partition, since), call.answer.index)
+            self.starts.append(Start(subject, resumed, since, call, position))
 
     def _note_idle(self, call: Call[ev.Poll], group: str, consumer: str, has_records: bool) -> None:
         for own, position in self._positions.items():
             if own.consumer == consumer and own.group == group:
                 visible = self._visible[own.key]
                 following = bisect_left(visible, position.offset)
-                ends = (end for index, end in reversed(self._ends[own.key]) if index < call.asked.index)
-                is_behind = not has_records and following < len(visible) and visible[following] < next(ends, 0)
+                waiting = visible[following : following + 1]
+                is_behind = not has_records and any(
+                    offset < self._end_before(own.key, call.asked) for offset in waiting
+                )
                 self.idle[own].append((call, is_behind))
+
+    def _end_before(self, partition: str, event: Event) -> int:
+        ends = self._ends[partition]
+        known = bisect_left(ends, (event.index,))
+        return ends[known - 1][1] if known else 0
 
     def _note_end(self, partition: str, last: int | None, event: Event) -> None:
         ends = self._ends[partition]

@@ -90,3 +90,42 @@ def test_a_fatal_exception_needs_a_documented_cause_even_during_a_fault(error: s
     history.recorder.fault(history.now_us, "pause", 2, {"nodes": [2], "duration_us": 9_000_000})
     history.ask("poll", None, {"group": "g"}, {}, type_=FAIL, error=error)
     assert rules(history) == expected
+
+
+def test_a_topic_that_is_created_again_must_be_served() -> None:
+    history = started()
+    history.ask("delete-topic", "orders", {}, {})
+    history.ask("create-topic", "orders", {"replication_factor": 3}, {})
+    history.wait(2)
+    assert rules(fail(history)) == LASTING
+
+
+@pytest.mark.parametrize(
+    ("faults", "minimum", "waited_s", "expected"),
+    [
+        ([("kill", 101)], "3", 12, LASTING),
+        ([("kill", 101)], "3", 6, []),
+        ([("kill", 101), ("kill", 102)], "2", 20, []),
+        ([("kill", 2)], "2", 13, LASTING),
+        ([("kill", 2)], "3", 20, []),
+        ([("pause", 2)], "2", 50, []),
+    ],
+)
+def test_a_cluster_settles_while_one_server_is_away(
+    faults: list[tuple[str, int]], minimum: str, waited_s: int, expected: list[str]
+) -> None:
+    properties = {"min.insync.replicas": minimum, "replica.lag.time.max.ms": "1000"}
+    history = started(voters=[101, 102, 103], properties=properties)
+    for kind, node in faults:
+        history.recorder.fault(history.now_us, kind, node, {"nodes": [node], "duration_us": 99_000_000})
+    history.wait(waited_s)
+    assert rules(fail(history)) == expected
+
+
+@pytest.mark.parametrize(("has_member", "expected"), [(True, []), (False, LASTING)])
+def test_only_a_group_with_members_may_refuse_a_commit_from_outside(has_member: bool, expected: list[str]) -> None:
+    history = started()
+    history.ask("poll", None, {"group": "g" if has_member else "other"}, {"records": {}}, process=1)
+    for _ in range(5):
+        history.ask("commit-offsets", "g", {"offsets": {KEY: 3}}, {}, type_=FAIL, error="UNKNOWN_MEMBER_ID")
+    assert rules(history) == expected
