@@ -11,8 +11,10 @@ from fencepost.harness.java.exceptions import first_exception
 from fencepost.harness.java.properties import write_properties
 from fencepost.harness.real.hosts.server_host import ServerHost
 from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES
+from fencepost.harness.real.kafka.node_settings import FEW_THREADS, NEEDED
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.simulation.schedules.real_obstacles import NOT_ON_BROKERS
+from fencepost.harness.simulation.spec.further_settings import Reason
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
@@ -30,10 +32,8 @@ _SMALL_CLUSTER = {
     "log.segment.bytes": "1048576",
     "log.roll.ms": "5000",
     "replica.fetch.max.bytes": str(FETCH_BYTES),
-    "num.network.threads": "1",
-    "num.io.threads": "2",
-    "log.cleaner.dedupe.buffer.size": "2097152",
-    "auto.create.topics.enable": "false",
+    **FEW_THREADS,
+    **NEEDED,
 }
 #: In real time, a run cannot wait for Kafka's own timeouts.
 QUICK_FAILOVER = {
@@ -51,6 +51,7 @@ QUICK_FAILOVER = {
     "zookeeper.session.timeout.ms": "3000",
     "zookeeper.connection.timeout.ms": "18000",
 }
+REPLACED_IN_REAL_TIME = dict.fromkeys(QUICK_FAILOVER, Reason.TIMEOUTS) | dict.fromkeys(NEEDED, Reason.SMALL_CLUSTER)
 #: Properties that describe the user's own hosts. They are ignored, and Fencepost sets those that it needs.
 _HOST_SPECIFIC = re.compile(
     r"(process\.roles|node\.id|broker\.id|controller\.quorum\.(voters|bootstrap\.servers)|log\.dirs?"
@@ -85,11 +86,13 @@ NOT_ON_ZOOKEEPER = {
 }
 
 
-def settings_for(shape: Shape, own: Mapping[str, str], is_quick: bool = True) -> dict[str, str]:
-    """Return the settings that all nodes share: the user's (`own`) on top of Fencepost's defaults.
+def settings_for(shape: Shape, own: Mapping[str, str], has_own_files: bool = False) -> dict[str, str]:
+    """Return the settings that all nodes share in real time: the user's (`own`) on top of Fencepost's defaults.
 
-    is_quick: the timeouts are short, and not Kafka's own.
+    has_own_files: what `own` leaves out has Kafka's default, except for `REPLACED_IN_REAL_TIME`.
     """
+    if has_own_files:
+        return NEEDED | QUICK_FAILOVER | without_host_settings(own)
     replicas = str(min(3, shape.brokers))
     min_isr = str(min(2, shape.brokers))
     of_share_topic = {
@@ -102,7 +105,7 @@ def settings_for(shape: Shape, own: Mapping[str, str], is_quick: bool = True) ->
     }
     return {
         **small,
-        **(QUICK_FAILOVER if is_quick else {}),
+        **QUICK_FAILOVER,
         "default.replication.factor": replicas,
         "offsets.topic.replication.factor": replicas,
         "transaction.state.log.replication.factor": replicas,

@@ -29,6 +29,7 @@ from fencepost.harness.cli.commands.real.command import (
     stored_setup,
 )
 from fencepost.harness.cli.commands.real.servers import (
+    DescribedCluster,
     RealKafkaOptions,
     class_path_for,
     described_cluster,
@@ -213,8 +214,10 @@ def _planned(options: RealKafkaOptions) -> "tuple[partial[Any], RunRequest]":
             why = refusal.why if isinstance(refusal, CannotFollow) else str(refusal)
             notes = (f"{schedule.name}: only its faults are used, without its workload: {why}",)
     if options.bootstrap_server is None:
-        make_target, duration_us = _managed(options)
-        options = replace(options, duration=duration_us)
+        refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
+        cluster = described_cluster(options)
+        make_target, duration_us = _managed(replace(options, kafka_version=cluster.release), cluster)
+        options, notes = replace(options, duration=duration_us), (*notes, *cluster.notes)
     else:
         make_target = _existing(options, options.bootstrap_server)
     return make_target, request_of(options, options.fault)._replace(notes=notes)
@@ -255,17 +258,15 @@ def _written(options: RealKafkaOptions, schedule: "WrittenSchedule") -> "tuple[p
     return make_target, RunRequest(spec.seed, fault_period_limit_us(spec), [], excuses=spec.excuses, written=spec)
 
 
-def _managed(options: RealKafkaOptions) -> "tuple[partial[Any], int | None]":
+def _managed(options: RealKafkaOptions, cluster: DescribedCluster) -> "tuple[partial[Any], int | None]":
     """Return a factory for the cluster that Fencepost starts, and the fault period. An upgrade has its own default."""
     from fencepost.harness.java.class_paths import release_of
     from fencepost.harness.real.kafka.connection.codecs import require_codec
     from fencepost.harness.real.kafka.managed.target import KafkaTarget
 
-    refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
-    mode, shape, given = described_cluster(options)
-    producer, choice = _clients(options, given)
-    own = {name: item.value for name, item in given.cluster.given.items.items()}  # the user's broker settings
-    topics = {name: item.value for name, item in given.topics.items.items()}
+    spec, own = cluster.spec, cluster.own
+    mode, shape, topics = spec.mode, spec.shape, {**spec.further.topics, **spec.topic_config}
+    producer, choice = _clients(options, cluster.given)
     require_codec(own.get("compression.type"), "--server-properties")
     class_path = class_path_for(options, mode)
     choice.check_release(release_of(class_path))
@@ -287,6 +288,7 @@ def _managed(options: RealKafkaOptions) -> "tuple[partial[Any], int | None]":
         per_second=options.rate,
         setup=setup,
         choice=choice,
+        of_files=spec if options.has_own_cluster else None,
     )
     return make_target, options.duration
 

@@ -3,7 +3,7 @@
 import os
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from fencepost.harness.run_options.given import ClusterOptions, CodeOptions, SearchOptions, WorkloadOptions
 from fencepost.harness.run_options.real_releases import RELEASES, with_patch
@@ -12,7 +12,7 @@ from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
     from fencepost.harness.run_options.configuration_files import Configuration
-    from fencepost.model.configuration.shape import Shape
+    from fencepost.harness.simulation.spec.spec import RunSpec
 
 
 class RealKafkaOptions(SearchOptions, WorkloadOptions, ClusterOptions, CodeOptions):
@@ -31,27 +31,75 @@ class RealKafkaOptions(SearchOptions, WorkloadOptions, ClusterOptions, CodeOptio
     unpause: str | None = None
 
 
-def described_cluster(options: RealKafkaOptions) -> "tuple[Mode, Shape, Configuration]":
-    """Return the mode, the nodes, and the user's settings. Raises InputError."""
-    from fencepost.harness.run_options.configuration_files import (
-        describe_cluster,
-        mode_of,
-        read_configuration,
-        shape_of,
-    )
+class DescribedCluster(NamedTuple):
+    """The cluster that `fencepost run` would derive from the options, for servers in real time.
+
+    release: the one that the user's files name, unless an option does.
+    own: the user's settings of all servers. They may be secret.
+    notes: what is assumed, replaced or left out.
+    """
+
+    spec: "RunSpec"
+    given: "Configuration"
+    release: str | None
+    own: dict[str, str]
+    notes: tuple[str, ...]
+
+
+def described_cluster(options: RealKafkaOptions) -> DescribedCluster:
+    """Read the options that describe the servers. Raises InputError."""
+    from fencepost.harness.cli.commands.real.written import as_simulated
+    from fencepost.harness.kafka_code.choice import is_version
+    from fencepost.harness.real.kafka.node_settings import given_settings, replaced_in
+    from fencepost.harness.real.kafka.servers import REPLACED_IN_REAL_TIME
+    from fencepost.harness.run_options.configuration_files import describe_cluster, mode_of
+    from fencepost.harness.run_options.further_settings import further_settings
+    from fencepost.harness.run_options.run_spec import build_spec
     from fencepost.harness.simulation.schedules.schedule_file import given_schedule
+    from fencepost.harness.simulation.spec.further_settings import Reason
+    from fencepost.model.configuration.known import LOG_DIRECTORIES
 
     description, schedule = describe_cluster(options), options.schedule
+    is_local = options.kafka_version is None and bool(options.kafka_home or os.environ.get("KAFKA_HOME"))
+    in_files = description.release if is_version(description.release or "") and not is_local else None
+    options = replace(options, kafka_version=options.kafka_version or in_files)
     options = replace(options, mode=_mode_of_release(options))
     mode = mode_of(options, description, given_schedule(schedule) if schedule else None)
     if mode not in RELEASES:
         raise InputError(f"--schedule {schedule}: is for --mode {mode}, which is simulated only; use `fencepost run`")
-    release = options.kafka_version or RELEASES[mode]
-    given = read_configuration(replace(options, kafka_version=release), description, mode)
-    if description.topics:
-        raise InputError(f"{description.topics[0].origin}: a real run has its own topics; use --topic-config")
-    shape = replace(shape_of(options, mode, given, options.clients), own_broker_ids=(), own_controller_ids=())
-    return mode, shape, given
+    only_cluster = replace(options, mode=mode, schedule=None, faults="all", duration=None, workload_kind="")
+    simulated = replace(as_simulated(only_cluster, ()), kafka_version=options.kafka_version or RELEASES[mode])
+    built = build_spec(
+        0, replace(simulated, profile="kafka-timeouts"), prints_notes=False, any_release=True, description=description
+    )
+    spec, given = built.spec, built.configuration
+    assert given is not None
+    further = further_settings(given, spec, is_local)
+    # Servers in real time may get secrets and the names of a plugin, because no spec stores their settings.
+    passed = [
+        name for name in given.cluster.given.items if further.withheld.get(name) in (Reason.UNKNOWN, Reason.SECRET)
+    ]
+    withheld = {name: why for name, why in further.withheld.items() if name not in passed or name in further.may_decide}
+    withheld |= dict.fromkeys((*spec.zookeeper_properties, *further.zookeeper), Reason.TIMEOUTS)
+    withheld |= {"log.dirs": Reason.HOSTS} if spec.properties.get(LOG_DIRECTORIES, "1") != "1" else {}
+    # The hosts' addresses follow from the usual ids.
+    shape = replace(spec.shape, own_broker_ids=(), own_controller_ids=())
+    ids = dict(
+        zip(
+            (*spec.shape.broker_ids(), *spec.shape.controller_ids()),
+            (*shape.broker_ids(), *shape.controller_ids()),
+            strict=True,
+        )
+    )
+    withheld |= {"node.id": Reason.HOSTS} if list(ids) != list(ids.values()) else {}
+    of_nodes = {ids[node]: own for node, own in further.of_nodes.items()}
+    spec = replace(spec, shape=shape, further=replace(further, withheld=withheld, of_nodes=of_nodes))
+    own = {name: given.cluster.given.items[name].value for name in passed if name not in withheld} | given_settings(
+        spec
+    )
+    fates = spec.further.fates(replaced_in(spec, REPLACED_IN_REAL_TIME))
+    notes = [note for note in built.notes if note not in (*given.producers.remarks, *given.consumers.remarks)]
+    return DescribedCluster(spec, given, options.kafka_version, own, (*notes, *(fate.words() for fate in fates)))
 
 
 def _mode_of_release(options: ClusterOptions) -> Mode | None:

@@ -89,6 +89,9 @@ class KafkaCluster(PolledCluster):
         self.client_ids = shape.client_ids()
         self._class_path = class_path
         self.settings = dict(settings)
+        #: Where a node's own file differs. None stands for Kafka's default.
+        self.of_nodes: Mapping[int, Mapping[str, str | None]] = {}
+        self.racks = shape.node_racks()
         #: The class path of each node that an upgrade has reached.
         self.class_paths: dict[int, str] = {}
         self._metadata: MetadataLog | None = None
@@ -175,7 +178,10 @@ class KafkaCluster(PolledCluster):
 
     def configure(self, node: int) -> None:
         """Write the node's server.properties."""
-        write_server_properties(self.host(node), self.settings | self.identity(node))
+        own = {**self.settings, **self.of_nodes.get(node, {})}
+        rack = {"broker.rack": self.racks[node]} if node in self.brokers and node in self.racks else {}
+        settings = {name: text for name, text in own.items() if text is not None}
+        write_server_properties(self.host(node), settings | rack | self.identity(node))
 
     def identity(self, node: int) -> dict[str, str]:
         """Return the properties with the node's id, roles and listeners, and the addresses of the voters."""

@@ -28,6 +28,8 @@ from fencepost.harness.real.run.sandbox_cluster import SandboxTarget
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
 from fencepost.harness.runtime.text.words import shape_words
+from fencepost.harness.simulation.spec.further_settings import FurtherSettings
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -57,6 +59,7 @@ class KafkaTarget(SandboxTarget):
     setup: the command's options, which are stored with the run.
     choice: whether the clients use transactions, and the consumers' settings.
     upgrade: the class path of the release to upgrade to.
+    of_files: the spec of the user's files. It has each node's own settings, and those that may decide the verdict.
     """
 
     name = "kafka"
@@ -77,7 +80,9 @@ class KafkaTarget(SandboxTarget):
         setup: dict[str, Any],
         choice: ClientChoice | None = None,
         upgrade: str | None = None,
+        of_files: RunSpec | None = None,
     ) -> None:
+        self._further = FurtherSettings() if of_files is None else of_files.further
         self._choice = choice = choice or ClientChoice()
         if choice.is_tiered:
             if mode == "zk":
@@ -98,7 +103,7 @@ class KafkaTarget(SandboxTarget):
         self._topic_config = topic_config
         self._producer = producer
         self._per_second = per_second
-        self._settings = settings_for(shape, choice.with_server_defaults(own))
+        self._settings = settings_for(shape, choice.with_server_defaults(own), of_files is not None)
         self.secrets = [*secrets_in(own), *secrets_in(producer)]
         #: The header's entries about the clients. `clients` sets them.
         self._load = Header()
@@ -114,7 +119,7 @@ class KafkaTarget(SandboxTarget):
     def cluster(self, sandbox: Sandbox, clock: WallClock) -> KafkaCluster:
         make = KafkaOnZooKeeper if self.mode == "zk" else self.kraft_cluster
         store = store_settings(sandbox.work / "remote") if self._choice.is_tiered else {}
-        return make(
+        cluster = make(
             sandbox=sandbox,
             clock=clock,
             shape=self._shape,
@@ -124,6 +129,9 @@ class KafkaTarget(SandboxTarget):
             producer=self._producer,
             consumer=self._choice.consumer,
         )
+        cluster.of_nodes = self._further.of_nodes
+        cluster.gaps += self._further.doubts(is_real=True)
+        return cluster
 
     def clients(self, cluster: KafkaCluster, spec: RealRunSpec) -> Clients:
         work = WorkloadPlan(
@@ -172,6 +180,8 @@ class KafkaTarget(SandboxTarget):
             topic_config=self._topic_config,
             producer_properties=producer if self._producer else {},
         )
+        if racks := self._shape.rack_members():
+            header.racks = {name: list(nodes) for name, nodes in racks.items()}
         if self._upgrade is not None:
             header.upgrade_to = release_of(self._upgrade)
         return header.updated(self._load)
