@@ -32,6 +32,8 @@ class VoterSets(EventRouter):
         self._by_node: dict[int, dict[int, list[Any]]] = {}
         #: node -> the offset of the record with the voter set that it uses
         self.offsets: dict[int, int] = {}
+        #: node -> the voter set that it used before that
+        self.earlier: dict[int, tuple[int, ...]] = {}
         #: node -> its current log directory and address
         self._own: dict[int, list[Any]] = {}
         #: Whether the last event changed `counted` or `lost`.
@@ -85,6 +87,7 @@ class VoterSets(EventRouter):
             return
         before = self.counted, self.lost
         if isinstance(event, ev.RaftVoters):
+            self.earlier[node] = self.of(node)
             self._by_node[node] = {voter: named for voter, *named in event.voters}
             self._own[node] = list(event.own[1:])
             self.offsets[node] = event.offset

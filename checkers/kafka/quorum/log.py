@@ -394,7 +394,7 @@ class RaftLogRules(BaseChecker):
         epoch = event.leader_epoch
         log = self._ledger.log(node)
         last = log.ending_at_or_after(end)
-        commit = Commit(end, epoch, last, event.index, node, self.state.voters.of(node))
+        commit = Commit(end, epoch, last, event.index, node, self._voters_of_commit(node, end, last))
         reports = self._reports.get(epoch)
         if reports is None or epoch < self._newest_report:
             self._check_order_of_epochs(event, commit)
@@ -414,6 +414,14 @@ class RaftLogRules(BaseChecker):
         self._reports[epoch] = (commit if reports is None else reports[0], commit)
         if self._furthest is None or end > self._furthest.end:
             self._furthest = commit
+
+    def _voters_of_commit(self, node: int, end: int, last: Batch | None) -> tuple[int, ...]:
+        """A real leader shows its high watermark only in a response, and may have appended a new voter set by then."""
+        voters = self.state.voters
+        newest = voters.of(node)
+        if not self.header.is_tapped or last is None or voters.offsets.get(node, -1) < end:
+            return newest
+        return newest if len(self._ledger.holders(last, newest)) > len(newest) // 2 else voters.earlier[node]
 
     def _check_own_epoch(self, event: ev.RaftHighWatermark, last: Batch) -> None:
         self.compared(OWN_EPOCH)
@@ -448,7 +456,7 @@ class RaftLogRules(BaseChecker):
         holders = self._ledger.holders(last, commit.voters)
         # An older history shows only how far the leader itself has synced.
         has_disks = self.header.is_witnessed or self.header.is_tapped
-        synced = dict(event.synced) if has_disks else {commit.node: event.synced_end_offset}
+        synced = {commit.node: event.synced_end_offset} | (dict(event.synced) if has_disks else {})
         unsynced = ""
         for voter, end in synced.items():
             if (

@@ -73,6 +73,19 @@ def test_a_leader_commits_an_earlier_batch_only_with_one_of_its_own(high_waterma
 # --- MajorityReachedHighWatermark -------------------------------------------------------------------------------------
 
 
+@pytest.mark.parametrize(("target", "end", "is_broken"), [("kafka", 1, False), ("kafka", 2, True), (None, 1, True)])
+def test_a_real_leader_may_show_a_commit_of_the_earlier_voters_after_it_has_appended_a_change(target, end, is_broken):
+    observations = ["log-append", "raft-append", "raft-state", "raft-high-watermark", "raft-voters"]
+    history = WrittenHistory(observations=observations, **({"target": target, "virtual_time": True} if target else {}))
+    history.state(1, "leader", 1)
+    for voter in (1, 2):
+        history.append(voter, 1, (0, 1, "a"), (1, 1, "without voter 1"))
+    history.observe("raft-voters", 1, {"offset": 1, "own": [1, "d", "h"], "voters": [[2, "d", "h"], [3, "d", "h"]]})
+    value = {"high_watermark": end, "state": "leader", "synced_end_offset": 2, "synced": [[2, 2], [3, 0]]}
+    history.observe("raft-high-watermark", 1, value, leader_epoch=1)
+    assert ("MajorityReachedHighWatermark" in history.rules()) is is_broken
+
+
 def test_a_high_watermark_without_a_majority():
     history = committed_by_leader_1(holders=(1,))
     (violation,) = history.violations("MajorityReachedHighWatermark")
