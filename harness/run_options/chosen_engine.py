@@ -162,7 +162,8 @@ def _default_release(
 
     if spec.release is None and has_failed(schedule):
         return release_for(spec)
-    if spec.release is None and options.has_real_defaults:
+    # The model's seeds choose between its oldest and its newest release of a mode.
+    if spec.release is None and (options.has_real_defaults or spec.draws_cluster):
         return RELEASES[spec.mode]
     if options.has_real_defaults and in_files and in_files == spec.release.name:  # type: ignore[union-attr]
         return with_patch(in_files)
