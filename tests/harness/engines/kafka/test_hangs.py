@@ -1,6 +1,8 @@
 """Whole Kafka with servers that hang or cannot start, and the size of its JVM."""
 
 import json
+import os
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -21,6 +23,7 @@ from fencepost.model.configuration.shape import Shape
 
 REAL = "real", "kafka", "--virtual-time"
 SHORT = "--duration=5s", "--rate=5", "--clients=2"
+SHORT_RECOVERY = "--consumer-property=max.poll.interval.ms=20000", "--producer-property=delivery.timeout.ms=31000"
 IN_EVENT = "org.apache.kafka.queue.KafkaEventQueue$EventContext.run(KafkaEventQueue.java:134)"
 IN_WORK = "kafka.Server.work(Server.scala:7)"
 IN_MAIN = "kafka.server.KafkaServer.awaitShutdown(KafkaServer.scala:1)"
@@ -112,8 +115,10 @@ def test_standby_controllers_that_hang_are_named_with_their_stacks(fencepost: Co
         "new java.util.concurrent.CompletableFuture<>().join();"
     )
     build(("ClusterControlManager", 555, r"(replay\(RegisterBrokerRecord .*)", rf"\1 {blocks}"))
-    patch = "--kafka-code=classes", "--kafka-version=4.3.0", "--fault=kill broker 1 at 2s for 1s"
-    report = json.loads(fencepost(*REAL, *SHORT, *patch, "--json")[1])
+    shutil.copytree(kafka_artifacts("4.3.0"), "home/libs", copy_function=os.symlink)
+    Path(shutil.make_archive("patch", "zip", "classes")).rename("home/libs/a-patch.jar")
+    fault = "--fault=kill broker 1 at 2s for 1s"
+    report = json.loads(fencepost(*REAL, *SHORT, *SHORT_RECOVERY, "--kafka-home=home", fault, "--json")[1])
     assert [one["rule"] for one in report["violations"]] == ["ServerEventuallyReturns"] * 2
     assert all("ClusterControlManager.replay:555" in one["message"] for one in report["violations"])
     stacks = [file.read_text() for file in Path(report["run_directory"], "logs").glob("10?.threads")]
