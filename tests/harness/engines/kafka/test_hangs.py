@@ -102,9 +102,9 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 @pytest.mark.needs("jdk25")
 def test_a_server_that_cannot_start_names_the_cause(fencepost: Command) -> None:
-    code, _, error = fencepost(*REAL, *SHORT, "--broker-property", "authorizer.class.name=com.acme.Missing")
+    code, _, error = fencepost(*REAL, *SHORT, "--broker-property", "metric.reporters=kafka.Missing")
     assert code in (254, 255)
-    assert error.splitlines()[-1].endswith("java.lang.ClassNotFoundException: com.acme.Missing")
+    assert error.splitlines()[-1].endswith("java.lang.ClassNotFoundException: kafka.Missing")
 
 
 @pytest.mark.conformance
