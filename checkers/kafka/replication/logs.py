@@ -93,6 +93,7 @@ RESUMED = Rule(
     assumes=INTACT_RECORDS,
     kind=MECHANISM,
     layer=Layer.REPLICATION,
+    evidence=MESSAGES_AND_FILES,
 )
 MONOTONIC = Rule(
     "MonotonicHighWatermark",
@@ -157,7 +158,7 @@ class Replication(BaseChecker):
     def _leader_start(self, event: ev.LeaderStart) -> None:
         partition = self.state.ledger.of(event)
         leader = partition.leaders[event.node]
-        if self.header.is_witnessed and self.header.mode in RESUMED.modes:
+        if (self.header.is_witnessed or self.header.is_tapped) and self.header.mode in RESUMED.modes:
             self._check_resumption(partition, event)
         if partition.starts[-1].resumed:
             # The leader restarts from its checkpointed high watermark. Followers copy it within the same epoch.

@@ -1,0 +1,76 @@
+"""Written schedules get the same verdict on both engines, as the same release with the same timeouts.
+
+docs/reference/real-servers.md gives the cause of each difference in `DIFFERENT`.
+"""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+import pytest
+from prerequisites import providing
+
+from fencepost import run
+from fencepost.checkers.core.claims import INVARIANTS, Status
+from fencepost.harness.engines.kafka.jvms import close_kept_jvm
+from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.harness.run_options.given import SimulationOptions
+from fencepost.harness.run_options.run_spec import build_spec
+
+pytestmark = [pytest.mark.conformance, pytest.mark.needs("jdk25")]
+KRAFT = SimulationOptions(mode="kraft", kafka_version="4.4.0", as_released=True, duration=8_000_000)
+ZK = replace(KRAFT, mode="zk", kafka_version="3.9.1")
+ONE_COPY = "min.insync.replicas=1", "default.replication.factor=1"
+UNCLEAN = "min.insync.replicas=1", "unclean.leader.election.enable=true"
+ALONE = "kill broker 2 at 2s for 5s", "kill broker 3 at 2s for 5s"
+SCHEDULES: dict[str, tuple[SimulationOptions, *tuple[str, ...]]] = {
+    "killed-leader": (KRAFT, "kill leader orders-0 for 3s"),
+    "stopped-leader": (KRAFT, "shutdown leader orders-0 for 3s"),
+    "paused-leader": (KRAFT, "pause leader orders-0 for 3s"),
+    "isolated-leader": (KRAFT, "isolate leader orders-0 for 3s"),
+    "leader-without-power": (KRAFT, "power-loss leader orders-0 for 2s"),
+    "wiped-leader": (KRAFT, "wiped-disk leader orders-0 for 2s"),
+    "killed-controller": (KRAFT, "kill active-controller for 2s"),
+    "paused-controller": (KRAFT, "pause active-controller for 3s"),
+    "broker-without-controllers": (KRAFT, "partition broker 1 from controllers for 3s"),
+    "killed-servers": (KRAFT, "kill servers at 3s for 1s"),
+    "combined": (replace(KRAFT, combined=True), "kill active-controller for 3s"),
+    "transactions": (replace(KRAFT, workload_kind="transactions"), "pause broker 1 for 3s"),
+    "one-copy-wiped": (replace(KRAFT, broker_property=ONE_COPY), "wiped-disk leader orders-0 at 5s for 1s"),
+    "all-without-power": (KRAFT, "power-loss brokers at 5s for 1s"),
+    "all-without-power-strict": (replace(KRAFT, no_excuses=True), "power-loss brokers at 5s for 1s"),
+    "last-replica-wiped": (replace(KRAFT, broker_property=UNCLEAN), *ALONE, "wiped-disk broker 1 at 6s for 1s"),
+    "zk-killed-leader": (ZK, "kill leader orders-0 for 3s"),
+    "zk-stopped-leader": (ZK, "shutdown leader orders-0 for 3s"),
+    "zk-isolated-leader": (ZK, "isolate leader orders-0 for 4s"),
+    "zk-paused-controller": (ZK, "pause active-controller for 4s"),
+    "zk-deleted-controller": (ZK, "delete-controller at 3s"),
+    "zk-killed-zookeeper-leader": (ZK, "kill zookeeper-leader for 2s"),
+    "zk-broker-without-zookeeper": (ZK, "partition zookeeper from broker 1 for 4s"),
+    "zk-one-copy-wiped": (replace(ZK, broker_property=ONE_COPY), "wiped-disk leader orders-0 at 4s for 3s"),
+    "zk-all-without-power": (ZK, "power-loss servers at 5s for 500ms"),
+}
+DIFFERENT = {"one-copy-wiped", "zk-killed-zookeeper-leader"}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _shared_jvm() -> Iterator[None]:
+    yield
+    close_kept_jvm()
+
+
+def outcome(options: SimulationOptions) -> tuple[str, set[str]]:
+    """Return the verdict, and the invariants that are broken."""
+    result = run(build_spec(1, options, prints_notes=False, is_single_run=True).spec)
+    return result.verdict, {
+        claim.kind for claim in result.claims if claim.kind in INVARIANTS and claim.status == Status.VIOLATED
+    }
+
+
+@pytest.mark.parametrize("name", SCHEDULES)
+def test_both_engines_agree(name: str) -> None:
+    options, *faults = SCHEDULES[name]
+    with providing("kafka"):
+        kafka_artifacts(options.kafka_version)
+    model, whole = (outcome(replace(options, fault=tuple(faults), real_kafka=real)) for real in (False, True))
+    assert "unknown" not in (model[0], whole[0])
+    assert (model == whole) is (name not in DIFFERENT), (model, whole)
