@@ -38,6 +38,8 @@ def calm_opening(spec: RunSpec, config: EffectiveConfig, timing: FaultTiming) ->
     administrator, denied = spec.shape.clients - 1, spec.shape.clients - 2
     has_coordinator = not config.consumer.is_used
     replicas = min(kafka.default_replication_factor, spec.shape.brokers)
+    # One kind of fetch can send the client to the new coordinator, and so hide what the other would get.
+    is_stable = rng.chance(1, 2)
     first = Op(topic=NAME, partition=0)
     write = Op("produce", count=1, acks=-1, idempotent=False) | first
 
@@ -47,7 +49,7 @@ def calm_opening(spec: RunSpec, config: EffectiveConfig, timing: FaultTiming) ->
             opening.perform(administrator, Op("commit-offsets", group=NAME, offsets=[(NAME, 0, offset)]))
         opening.wait(0, _ROUND_US // 2)
         if has_coordinator:
-            fetch = Op("fetch-offsets", group=NAME, partitions=[(NAME, 0)], require_stable=rng.chance(1, 2))
+            fetch = Op("fetch-offsets", group=NAME, partitions=[(NAME, 0)], require_stable=is_stable)
             opening.perform(denied, fetch)
         opening.perform(denied, write)
         opening.perform(denied, rng.choice((Op("describe-config", key=NAME), Op("list-offsets") | first)))
@@ -64,12 +66,13 @@ def calm_opening(spec: RunSpec, config: EffectiveConfig, timing: FaultTiming) ->
     opening.perform(administrator, allow_all(0, f"topic:{NAME}"))
     work_and_look(1)
     denial = Op(key=f"topic:{NAME}", principal=f"User:client{denied}", operation="WRITE", permission="DENY")
-    opening.perform(administrator, Op("create-acl") | denial)
     opening.perform(administrator, Op("alter-config", key=NAME, name="retention.ms", value="86400000"))
     move(f"{NAME}-0", replicas)
     if has_coordinator:
         home = group_partition(NAME, kafka.offsets_topic_num_partitions, kafka.coordinator_hash)
         move(f"{OFFSETS_TOPIC}-{home}", min(kafka.offsets_topic_replication_factor, spec.shape.brokers))
+    opening.wait(0, _ROUND_US // 4)
+    opening.perform(administrator, Op("create-acl") | denial)
     for offset in range(2, _ROUNDS + 1):
         work_and_look(offset)
     opening.perform(administrator, Op("delete-acl", retry=True) | denial)
