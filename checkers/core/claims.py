@@ -174,6 +174,9 @@ class Count(StrEnum):
     LINEARIZED_OPERATIONS = "linearized_operations"
     LINEARIZED_KEYS = "linearized_keys"
     NOT_LINEARIZABLE = "not_linearizable"
+    #: The clients' reads that the specification has checked, and those among them that it has not let be stale.
+    READS = "reads"
+    STRICT_READS = "strict_reads"
 
 
 @dataclass(slots=True)

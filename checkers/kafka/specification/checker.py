@@ -8,6 +8,7 @@ from functools import cached_property
 from operator import attrgetter
 from typing import Any, ClassVar
 
+from fencepost.checkers.core.claims import Count
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import Rule
@@ -24,7 +25,6 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
-from fencepost.histories.text.plurals import count
 
 
 @dataclass(slots=True)
@@ -84,7 +84,6 @@ class ObjectChecker(SearchingChecker):
         self.reads: dict[Any, list[Read]] = defaultdict(list)
         #: By rule and event, whether a finding of an earlier checker is a violation.
         self._reported: dict[tuple[str, int], bool] = {}
-        self._relaxed = 0
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
@@ -122,8 +121,6 @@ class ObjectChecker(SearchingChecker):
         self.collect()
         for subject, reads in self.reads.items():
             self._check(subject, reads)
-        if total := sum(map(len, self.reads.values())):
-            self.notes.append(f"{total - self._relaxed} of {count(total, 'read')} were checked strictly")
         self.conclude()
         return super().finish()
 
@@ -134,6 +131,9 @@ class ObjectChecker(SearchingChecker):
         """Search for an order. After a read that is no violation, go on without it."""
         writes = self.writes[subject]
         placed = {_operation(read, self._oldest(subject, read, writes), read.ended.index): read for read in reads}
+        for operation, read in placed.items():
+            self.claim_of(read.rule).count(Count.READS)
+            self.claim_of(read.rule).count(Count.STRICT_READS, int(operation.call == read.began.index))
         while placed:
             operations = [
                 _operation(one, one.began.index, one.ended.index if one.is_certain else None) for one in writes
@@ -162,7 +162,6 @@ class ObjectChecker(SearchingChecker):
             found = excuses.recent_fault(about, span.until_us, first.began.index)
         if not self.is_excused(read.rule, found, read.ended, about, began=read.began):
             return read.began.index
-        self._relaxed += 1
         return min(read.began.index, self.moment(since_us - spread_us))
 
     def moment(self, time_us: int) -> int:

@@ -199,6 +199,9 @@ def _add_run(screen: Screen, result: "RunResult", with_nodes: bool) -> None:
     operations = count(sum(coverage.operations.values()), "operation")
     with screen.verbose_if(result.verdict == "valid" and result.header.mode != ENSEMBLE):
         screen.listed("checked", [operations if result.header.mode == ENSEMBLE else checked_words(coverage.checked)])
+    reads, strict = (sum(claim.counts[what] for claim in result.claims) for what in (Count.READS, Count.STRICT_READS))
+    if reads:
+        screen.listed("strict", [f"{strict:,} of {count(reads, 'read')} could not be stale"], Shown.VERBOSE)
     faults = f"{count(sum(coverage.faults.values()), 'fault')} in {duration(spec.duration_us)}"
     if result.header.steps:
         faults = f"{count(len(result.header.steps), 'step')}, {duration(result.end_us)}"

@@ -6,6 +6,7 @@ import pytest
 from checked_history import result_of
 from real_history import ClientHistory
 
+from fencepost.checkers.core.claims import Count
 from fencepost.checkers.kafka.specification.access import Access
 from fencepost.histories.event import FAIL, INFO, OK
 
@@ -123,3 +124,13 @@ def test_super_users_and_brokers_without_an_authorizer_are_not_checked() -> None
     history.ask(*PRODUCE, process=1)
     assert rules(history) == []
     assert "access" not in with_denial(**{"authorizer.class.name": ""}).results()
+
+
+@pytest.mark.parametrize(("has_fault", "strict"), [(False, 1), (True, 0)])
+def test_the_result_counts_the_reads_that_could_not_be_stale(has_fault: bool, strict: int) -> None:
+    history = with_denial()
+    if has_fault:
+        history.recorder.fault(0, "hold", 2, {"nodes": [2], "duration_us": 9_000_000})
+    history.ask(*PRODUCE)
+    (claim,) = result_of(history.header, history.recorder.events, Access).claims
+    assert (claim.counts[Count.READS], claim.counts[Count.STRICT_READS]) == (1, strict)
