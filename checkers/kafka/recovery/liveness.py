@@ -187,6 +187,10 @@ class Liveness(RecoveryChecker):
             message = f"Broker {broker} was unregistered at {seconds(event.time_us)}, as a client had requested"
             self.report(UNFENCED, message, end, (event.index,), cause=Cause(causes.UNREGISTERED))
         self._nodes = {node: read(Server, end.nodes[str(node)]) for node in survivors.among(map(int, end.nodes))}
+        for node in sorted(survivors.unregistered.keys() - self.state.faults.failed):
+            if (server := read(Server, end.nodes.get(str(node), {}))).raft and node in self.header.controllers:
+                # The controller of a combined node goes on without its broker.
+                self._nodes[node] = server._replace(roles=("controller",), broker=None)
         # Brokers may have been added since the header was written.
         added = [node for node, state in sorted(self._nodes.items()) if "broker" in state.roles]
         # A procedure can also take that role from a node.
@@ -243,7 +247,7 @@ class Liveness(RecoveryChecker):
     def _present_voters(self) -> list[int]:
         """Return the surviving voters that have not lost their disks."""
         voters = self.state.voters
-        return self._survivors.among(voter for voter in voters.in_force if voter not in voters.lost)
+        return [one for one in voters.in_force if one not in voters.lost and one not in self.state.faults.failed]
 
     def _check_quorum(self) -> None:
         """Check that all voters follow one leader in the highest epoch, and that this is the active controller."""

@@ -553,6 +553,15 @@ def test_a_broker_that_was_unregistered_on_request_need_not_be_there(asked: bool
     assert (history.excuses() == ["unregistered-on-request"]) is excused
 
 
+def test_a_combined_node_leads_the_quorum_although_its_broker_was_unregistered() -> None:
+    history = healed()
+    history.client("invoke", "unregister-broker", "1", {}, 9)
+    broker = {"broker_id": 1, "broker_epoch": 20}
+    registration = {**broker, "incarnation_id": "of 1", "fenced": True, "in_controlled_shutdown": False}
+    history.applied(1, 22, "twenty", (20, "RegisterBrokerRecord", registration), (21, "UnregisterBrokerRecord", broker))
+    assert (rules(history), history.excuses()) == ([], ["unregistered-on-request"])
+
+
 @pytest.mark.parametrize(("coordinator", "excused"), [(13, True), (12, False)])
 def test_a_client_that_waits_for_a_failed_coordinator_need_not_have_joined(coordinator: int, excused: bool) -> None:
     history = healed(isr=[11, 12], outside=(13,))
