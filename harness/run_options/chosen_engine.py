@@ -17,9 +17,11 @@ from fencepost.harness.run_options.real_releases import RELEASES, with_patch
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec
 from fencepost.harness.simulation.schedules.virtual_obstacles import (
     refuse_obstacles,
+    settings_of_model,
     some_of,
     virtual_obstacles,
     without_obstacles,
+    without_settings,
     written_part,
 )
 from fencepost.harness.simulation.spec.as_released import as_released, exact_release, repaired
@@ -39,6 +41,11 @@ class ChosenKafka(NamedTuple):
     kafka: WholeKafka | None = None
     code: KafkaCode | None = None
     notes: tuple[str, ...] = ()
+
+    @property
+    def has_own_classes(self) -> bool:
+        """Whether the servers may have classes that no release has."""
+        return self.code is not None or (self.kafka is not None and self.kafka.is_local_build)
 
     @property
     def modelled(self) -> str | None:
@@ -61,7 +68,7 @@ def chosen_kafka(options: SimulationOptions, schedule: GivenSchedule | None) -> 
     if options.mode == "migration":
         raise InputError("--mode migration: only the model has it, so it cannot be used with --real-kafka")
     version, home = options.kafka_version, options.kafka_home
-    if version is not None and version.count(".") == 1:
+    if version is not None and is_version(version) and version.count(".") == 1:
         version = with_patch(version) if options.has_real_defaults else f"{version}.0"
     if home is not None and (version or options.kafka_code):
         raise InputError(
@@ -117,6 +124,9 @@ def on_model(stored: RunSpec, schedule: GivenSchedule) -> tuple[RunSpec, list[st
     if (obstacles := engine.obstacles(stored)) and not stored.whole_kafka.has_generated_load:
         raise InputError(f"{schedule.source}: the model cannot follow {some_of(obstacles)}; add --real-kafka")
     spec = replace(engine.without_obstacles(stored), whole_kafka=None, kafka_code=None)
+    if spec.properties.get("authorizer.class.name"):  # whole Kafka's clients are super users
+        users = ["User:admin", *(f"User:client{client}" for client in range(spec.shape.clients))]
+        spec = replace(spec, properties={**spec.properties, "super.users": ";".join(users)})
     spec = as_released(replace(spec, expects_failure=stored.expects_failure or has_failed(schedule)))
     notes = [f"{schedule.source}: it is a run of whole Kafka, and the model takes its place; --real-kafka repeats it"]
     return spec, notes + (
@@ -131,7 +141,7 @@ def on_whole_kafka(
 
     in_files: the release that the user's files name.
     """
-    source, earlier, notes = "options" if schedule is None else schedule.source, spec.whole_kafka, list(chosen.notes)
+    source, earlier, notes = _source(schedule), spec.whole_kafka, list(chosen.notes)
     if spec.kafka_code is not None and chosen.code is None:
         spec.kafka_code.require_paths()
         spec = spec if earlier and chosen.kafka is None else replace(spec, kafka_code=None)
@@ -139,7 +149,7 @@ def on_whole_kafka(
     kafka = replace(earlier or kafka, release=kafka.release, is_local_build=kafka.is_local_build, home=kafka.home)
     if options.rate is not None and options.rate != (earlier and earlier.rate):
         if spec.workload is not None and not kafka.has_generated_load:
-            raise InputError(f"--rate: it adds to a generated workload, but {source} has its own; leave --rate out")
+            raise InputError("--rate: it adds to a generated workload, but the schedule has its own; leave --rate out")
         spec = replace(spec, workload=None) if spec.workload is not None else spec
     usual_rate = earlier.rate if earlier else REAL_RATE if options.has_real_defaults else DEFAULT_RATE
     kafka = replace(kafka, rate=usual_rate if options.rate is None else options.rate)
@@ -148,11 +158,20 @@ def on_whole_kafka(
         notes += remarks
     else:
         spec = spec.on_whole_kafka(kafka)
+        # A release ignores the settings that it lacks.
+        if kafka.release != earlier.release and (lacked := settings_of_model(spec)):
+            spec = without_settings(spec, lacked)
+            notes.append(f"left out, because Kafka {kafka.release} lacks them: {some_of(lacked)}")
     if options.has_real_defaults and options.schedule is None:
         spec = _with_real_defaults(spec, options)
     spec = spec.with_kafka_code(chosen.code)
     refuse_obstacles(spec, source)
     return spec, notes
+
+
+def _source(schedule: GivenSchedule | None) -> str:
+    """Only a stored run has all parts that an error may be about."""
+    return schedule.source if schedule is not None and is_spec(schedule.data) else "--real-kafka"
 
 
 def _default_release(
@@ -171,11 +190,10 @@ def _default_release(
 
 
 def _from_model(spec: RunSpec, kafka: WholeKafka, schedule: GivenSchedule | None) -> tuple[RunSpec, list[str]]:
-    source = "options" if schedule is None else schedule.source
     if schedule is not None and has_failed(schedule) and "target" not in schedule.data:
         return _following(spec, kafka, schedule)
     spec = replace(repaired(spec), steady=False, coordinator_hash=ABSOLUTE).on_whole_kafka(kafka)
-    refuse_obstacles(written_part(spec), source)
+    refuse_obstacles(written_part(spec), _source(schedule))
     if not (obstacles := virtual_obstacles(spec)):
         return spec, []
     return without_obstacles(spec), [f"left out, because whole Kafka cannot follow them: {some_of(obstacles)}"]

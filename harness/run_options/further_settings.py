@@ -6,15 +6,23 @@ from itertools import cycle
 
 from fencepost.harness.run_options.configuration_files import Configuration
 from fencepost.harness.simulation.spec.further_settings import FurtherSettings, Reason, Scope, why_withheld
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files
+from fencepost.histories.errors import InputError
 from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.model.configuration.checked import GivenProperties
 from fencepost.model.configuration.cluster.unmodelled import UNMODELLED, Reach, is_unmodelled
+from fencepost.model.configuration.effective import TIME_UNITS
 from fencepost.model.configuration.key_settings import KEY_SETTINGS
-from fencepost.model.configuration.known import known_zookeeper_names
+from fencepost.model.configuration.known import (
+    RELEASE_OF_MODE,
+    definitions,
+    known_zookeeper_names,
+    server_fields,
+    shown,
+)
 from fencepost.model.configuration.properties_file import Property
 
-_AUTHORIZER = "authorizer.class.name"
+_AUTHORIZER, _TYPED = "authorizer.class.name", "--broker-property"
 _NAMES_CLASSES = re.compile(r".*\.(class(\.name|es)?|reporters)")
 _OF_KAFKA = re.compile(r"(\s*(org\.apache\.)?kafka\.[\w.$]+\s*,?)*")
 
@@ -35,7 +43,12 @@ def further_settings(configuration: Configuration, spec: RunSpec, has_own_classe
         applied[scope] = {name: given.items[name].value for name, reason in reasons.items() if reason is None}
         withheld |= {name: reason for name, reason in reasons.items() if reason is not None}
     if _AUTHORIZER in brokers.modelled and brokers.items[_AUTHORIZER].value and not brokers.modelled[_AUTHORIZER]:
-        withheld[_AUTHORIZER] = Reason.PLUGINS
+        if has_own_classes:
+            applied["servers"][_AUTHORIZER] = brokers.items[_AUTHORIZER].value
+        else:
+            withheld[_AUTHORIZER] = Reason.PLUGINS
+    if configuration.cluster.nodes and not has_own_files(spec):
+        withheld |= dict.fromkeys(_of_profile(spec), Reason.PROFILE)
     described = configuration.described
     of_zookeeper = {item.name: item.value for item in described.zookeeper_properties} if described else {}
     applied["zookeeper"] = {}
@@ -52,6 +65,27 @@ def further_settings(configuration: Configuration, spec: RunSpec, has_own_classe
     shared = brokers.modelled | applied["servers"]
     of_nodes = {node: own for node, own in _of_nodes(configuration, spec, shared, withheld) if own}
     return FurtherSettings(**applied, of_nodes=of_nodes, withheld=withheld, may_decide=may_decide)
+
+
+def refuse_missing_classes(configuration: Configuration, further: FurtherSettings) -> None:
+    """Raise InputError if real servers would lack a class that an option names. That of a file is left out."""
+    for name, item in configuration.cluster.given.items.items():
+        if item.origin == _TYPED and further.withheld.get(name) is Reason.PLUGINS:
+            raise InputError(f"{_TYPED} {shown(item)}: no release of Kafka has that; give your build with --kafka-home")
+
+
+def _of_profile(spec: RunSpec) -> list[str]:
+    """Return the settings, other than times, in which the profile's defaults take the place of Kafka's."""
+    known = definitions("broker", spec.release.name if spec.release else RELEASE_OF_MODE[spec.mode])
+    own = (name for name in server_fields() if name in known and name not in spec.properties)
+    values = config_of(spec).properties
+    return [
+        name
+        for name in own
+        if server_fields()[name].metadata["unit"] not in TIME_UNITS
+        and values[name].isdecimal()
+        and values[name] != known[name].default
+    ]
 
 
 def _why_withheld(scope: Scope, name: str, given: GivenProperties, has_own_classes: bool) -> Reason | None:
@@ -85,7 +119,7 @@ def _of_nodes(
 ) -> Iterator[tuple[int, dict[str, str | None]]]:
     """Yield each node that has a file, with what that sets otherwise than `shared`. Too few files are repeated."""
     cluster, shape = configuration.cluster, spec.shape
-    typed = {name for name, item in cluster.given.items.items() if item.origin == "--broker-property"}
+    typed = {name for name, item in cluster.given.items.items() if item.origin == _TYPED}
     files = sorted(cluster.nodes, key=lambda node: ("controller" not in node[2].roles, node[2].node_id or 0))
     is_isolated = spec.mode == "kraft" and not shape.combined
     of_controllers = [given for _, given, node in files if node.roles == {"controller"} and is_isolated]

@@ -20,7 +20,7 @@ from fencepost.harness.run_options.configuration_files import (
     shape_of,
     simulated_release,
 )
-from fencepost.harness.run_options.further_settings import further_settings
+from fencepost.harness.run_options.further_settings import further_settings, refuse_missing_classes
 from fencepost.harness.run_options.given import BESIDE_SCHEDULE, DEFAULT_CLIENTS, NO_BUG, SimulationOptions
 from fencepost.harness.run_options.option_effects import bug_notes, check_effects
 from fencepost.harness.run_options.plugin_option import read_schedule_option, with_plugins
@@ -52,6 +52,7 @@ from fencepost.histories.modes import Mode
 from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import composer_with
+from fencepost.model.configuration.checked import AboutOneValue
 from fencepost.model.configuration.effective import AS_CONFIGURED, KAFKA_TIMEOUTS, SHORTENED
 from fencepost.model.configuration.key_settings import unmodelled_risks
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, TRANSACTION_VERSION, version_of
@@ -219,7 +220,7 @@ def build_spec(
         is_named = options.kafka_version is not None or listed_release(configuration.release) is not None
         is_implied = is_single_run and is_named and release is not None and is_written(schedule) and not spec.bugs
         spec = with_model(spec, options, stored, is_implied and spec.kafka_code is None and not options.real_kafka)
-    answer = _run_options(spec, configuration, options)
+    answer = _run_options(spec, configuration, options, chosen.has_own_classes)
     if not (each_topic or has_steps or options.has_own_workload):
         earlier = spec.further.for_all_nodes(configuration.cluster.given.items)
         answer = answer._replace(spec=replace(spec, further=earlier | answer.further))
@@ -248,6 +249,8 @@ def build_spec(
             answer, changes = answer._replace(spec=with_reads), changes + remarks
         differences += changes
     if options.real_kafka:
+        refuse_missing_classes(configuration, answer.further)
+        answer = answer._replace(notes=tuple(note for note in answer.notes if not isinstance(note, AboutOneValue)))
         whole, remarks = on_whole_kafka(answer.spec, chosen, options, schedule, configuration.release)
         answer, differences = answer._replace(spec=whole), differences + remarks
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
@@ -317,7 +320,9 @@ def _with_transaction_version(spec: RunSpec, chosen: str | None) -> RunSpec:
     return replace(spec, properties=properties, workload_kind=spec.workload_kind or "transactions")
 
 
-def _run_options(spec: RunSpec, configuration: Configuration, options: SimulationOptions) -> RunOptions:
+def _run_options(
+    spec: RunSpec, configuration: Configuration, options: SimulationOptions, has_own_classes: bool
+) -> RunOptions:
     """Combine the spec with the rest of the information from the files or the running cluster."""
     brokers, consumers = configuration.cluster.given, configuration.consumers
     given = {"broker": brokers, "producer": configuration.producers, "consumer": consumers}
@@ -332,7 +337,7 @@ def _run_options(spec: RunSpec, configuration: Configuration, options: Simulatio
         spec=spec,
         not_modelled=configuration.without_effect,
         may_decide=deciding,
-        further=further_settings(configuration, spec, bool(options.kafka_home or options.kafka_code)),
+        further=further_settings(configuration, spec, has_own_classes),
         release=configuration.release,
         auto_offset_reset=None if options.consumer_properties is None else reset,
         notes=tuple(dict.fromkeys(configuration.remarks)),

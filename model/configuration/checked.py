@@ -80,6 +80,10 @@ class AboutEnsemble(str):
     """A remark on how the ZooKeeper servers were counted from `zookeeper.connect`."""
 
 
+class AboutOneValue(str):
+    """A remark that the model has one value for all nodes. It does not concern real servers."""
+
+
 class AboutRacks(str):
     """A remark that `broker.rack` is not known for all brokers."""
 

@@ -33,7 +33,7 @@ from fencepost.model.configuration.values import check_old_consumer_value, check
 
 AS_CONFIGURED, SHORTENED = "as-configured", "as-configured-shortened"
 KAFKA_TIMEOUTS = "kafka-timeouts"
-_TIME_UNITS = ("ms", "s", "min", "h")
+TIME_UNITS = ("ms", "s", "min", "h")
 PROFILES = ("campaign", "kafka-defaults", KAFKA_TIMEOUTS, AS_CONFIGURED, SHORTENED)
 #: The divisor for shortened times.
 SHORTENED_BY = 10
@@ -162,7 +162,7 @@ def property_text(name: str, value: Any) -> str:
 def _defaults(profile: str, names: "Mapping[str, Field[Any]]") -> dict[str, Any]:
     """Return the profile's value for each property."""
     if profile == KAFKA_TIMEOUTS:
-        times = {name: item.default for name, item in names.items() if item.metadata["unit"] in _TIME_UNITS}
+        times = {name: item.default for name, item in names.items() if item.metadata["unit"] in TIME_UNITS}
         return _defaults("campaign", names) | times
     return {name: item.metadata["campaign"] if profile == "campaign" else item.default for name, item in names.items()}
 
@@ -198,7 +198,7 @@ def _producer_values(profile: str, values: Mapping[str, Any], given: Mapping[str
 
 def _shortened(item: "Field[Any]", value: Any) -> Any:
     """Return a time divided by SHORTENED_BY. Other values, and times that mean "unset" or "never", are unchanged."""
-    is_time = item.metadata["unit"] in _TIME_UNITS and item.metadata["property"] not in _NOT_SHORTENED
+    is_time = item.metadata["unit"] in TIME_UNITS and item.metadata["property"] not in _NOT_SHORTENED
     if not is_time or value is None or value < 0 or value >= NEVER:
         return value
     return value // SHORTENED_BY

@@ -9,7 +9,6 @@ from fencepost.harness.engines.kafka.run import KafkaRun
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.schedules.virtual_obstacles import (
-    refuse_obstacles,
     virtual_obstacles,
     without_obstacles,
 )
@@ -41,11 +40,9 @@ class KafkaEngine:
         is_search: bool = False,
         watch: ProgressListener = NO_PROGRESS,
     ) -> KafkaRun:
-        refuse_obstacles(spec, "the spec")
         return KafkaRun(completed(spec), spec, is_one_of_many or is_search, watch)
 
     def repeat(self, spec: RunSpec, until_us: int | None = None, watch: ProgressListener = NO_PROGRESS) -> Repetition:
-        refuse_obstacles(spec, "the spec")
         run = KafkaRun(completed(spec), spec, watch=watch, is_fresh=True)
         run.advance()
         return Repetition(run.events, next(iter(run.header.doubts), None), trace_for=run.trace_for)

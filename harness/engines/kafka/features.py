@@ -17,7 +17,13 @@ from fencepost.harness.simulation.spec.further_settings import FurtherSettings
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec.setting_ranges import SMALL_RANGES, SNAPSHOT_RANGES, Ranges, random_settings
 from fencepost.harness.simulation.spec.spec import RunSpec, has_short_timeouts, uses_transactions
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, LOG_DIRECTORIES, TRANSACTION_VERSION, server_fields
+from fencepost.model.configuration.known import (
+    DYNAMIC_QUORUM,
+    LOG_DIRECTORIES,
+    TRANSACTION_VERSION,
+    definitions,
+    server_fields,
+)
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.configuration.values import STANDARD_AUTHORIZER
 from fencepost.model.kernel.randomness import Stream
@@ -72,8 +78,10 @@ def with_features(spec: RunSpec) -> RunSpec:
     servers, consumer = _server_settings(spec, features), _consumer_settings(spec, Stream(seed, "groups"))
     producer = dict[str, str]()
     if Stream(seed, "timeouts").chance(1, 2) and not has_short_timeouts(spec):
-        servers |= QUICK_FAILOVER | (_SHORT_SESSION_ON_BROKERS if PROTOCOL in consumer else {})
-        consumer |= _SHORT_SESSION | _SHORT_POLLS
+        assert spec.release is not None
+        servers |= known(QUICK_FAILOVER, definitions("broker", spec.release.name))
+        servers |= _SHORT_SESSION_ON_BROKERS if PROTOCOL in consumer else {}
+        consumer |= _SHORT_POLLS | ({} if PROTOCOL in consumer else _SHORT_SESSION)
         producer = _SHORT_DELIVERY
     sources = dict.fromkeys((*consumer, *producer), GENERATED) | spec.sources
     spec = replace(spec, consumer_properties=consumer, producer_properties=producer, sources=sources)

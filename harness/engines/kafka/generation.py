@@ -11,6 +11,7 @@ from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.simulation.schedules.virtual_obstacles import (
     possible_faults,
     possible_operations,
+    refuse_obstacles,
     unsupported_in,
 )
 from fencepost.harness.simulation.schedules.virtual_points import has_counterpart
@@ -65,6 +66,7 @@ class Generated(NamedTuple):
 def completed(spec: RunSpec) -> RunSpec:
     """Return the spec with its cluster, faults and operations. Those that it lacks are generated. Raises InputError."""
     spec = in_stored_form(with_own_operations(replace(spec, keeps_theme=False)), "the spec")
+    refuse_obstacles(spec, "--real-kafka")
     features, kafka = usable_features(spec), VirtualSetup(spec).kafka
     is_open = spec.draws_cluster and spec.faults is None and spec.workload is None
     spec = with_required_quorum(with_features(spec) if is_open else replace(spec, draws_cluster=False))
@@ -111,7 +113,9 @@ def generated(spec: RunSpec, features: Sequence[Feature] = ()) -> Generated:
     faults += without_excluded(episodes, ",".join((selection, *left_out)))
     if Feature.VOTER_CHANGES in features:  # a server that stays down can become one of the last two voters
         faults = without_dangling(fault for fault in faults if not fault.remains)
-    faults += generate_plugin_faults(spec, rest)
+    if of_plugins := generate_plugin_faults(spec, rest):  # the user has written these, so none is left out
+        refuse_obstacles(spec.with_schedule(of_plugins), "--plugin")
+    faults += of_plugins
     if theme is not None:
         faults = [*theme.faults, *faults_after(faults, theme.now_us - 1, named)]
     faults = sorted_by_time([replace(one, draws=index) for index, one in enumerate(possible_faults(faults, mode))])

@@ -32,8 +32,10 @@ def operations_of(spec: RunSpec, features: Sequence[Feature], theme: Opening | N
     """Return the operations of all clients for a spec with its faults. theme, bursts: those of generated faults."""
     setup = VirtualSetup(spec)
     client, longest_us = setup.config.client, int(spec.duration_us * _LONGEST_EPISODE)
+    of_brokers_us = setup.config.kafka.group_consumer_session_timeout_us
+    session_us = of_brokers_us if client.uses_consumer_protocol else client.session_timeout_us
     planned = (one for of_client in _plan(setup).operations() for one in of_client if one.f != BARRIER)
-    operations = [_without_long_episodes(one, longest_us, client.session_timeout_us) for one in planned]
+    operations = [_without_long_episodes(one, longest_us, session_us) for one in planned]
     operations = [one | Op(count=len(one.sizes)) if one.sizes else one for one in operations]
     if Feature.REGEX_SUBSCRIPTIONS in features and client.uses_consumer_protocol:
         operations = with_regex(operations, Stream(spec.seed, "regex"), may_have_several=True)

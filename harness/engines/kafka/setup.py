@@ -10,7 +10,7 @@ from fencepost.harness.real.kafka.pace import TIME_UNITS, Pace
 from fencepost.harness.real.kafka.servers import known
 from fencepost.harness.simulation.schedules.virtual_obstacles import OF_STORAGE
 from fencepost.harness.simulation.spec.further_settings import Reason
-from fencepost.harness.simulation.spec.generated_cluster import given_producer_properties
+from fencepost.harness.simulation.spec.generated_cluster import GENERATED, given_producer_properties
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files, uses_transactions
 from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.model.client.operation import READ_COMMITTED
@@ -57,7 +57,12 @@ class VirtualSetup:
     @property
     def replaced(self) -> dict[str, Reason]:
         """The settings of which the servers have another value than the user's cluster."""
-        return replaced_in(self.spec, dict.fromkeys(NEEDED, Reason.SMALL_CLUSTER))
+        spec = self.spec
+        replaced = replaced_in(spec, dict.fromkeys(NEEDED, Reason.SMALL_CLUSTER))
+        is_users = has_own_files(spec) or spec.sources.get(_IDLE_INTERVAL, GENERATED) != GENERATED
+        if is_users and self.servers().get(_IDLE_INTERVAL) not in (None, self.config.properties[_IDLE_INTERVAL]):
+            replaced[_IDLE_INTERVAL] = Reason.TIMEOUTS
+        return replaced
 
     @cached_property
     def properties(self) -> dict[str, str]:

@@ -26,7 +26,8 @@ def given_settings(spec: RunSpec, node: int | None = None) -> dict[str, str]:
     settings = {name: text for name, text in merged.items() if text is not None and not name.startswith("fencepost.")}
     if settings.get(AUTHORIZER):
         users = [*filter(None, settings.get(_SUPER_USERS, "").split(";")), _EVERYBODY]
-        settings |= {AUTHORIZER: _AUTHORIZERS[spec.mode], _SUPER_USERS: ";".join(dict.fromkeys(users))}
+        authorizer = spec.further.servers.get(AUTHORIZER, _AUTHORIZERS[spec.mode])
+        settings |= {AUTHORIZER: authorizer, _SUPER_USERS: ";".join(dict.fromkeys(users))}
     if node in spec.shape.broker_ids() and (rack := spec.shape.node_racks().get(node)) is not None:
         settings["broker.rack"] = rack
     return settings
@@ -38,7 +39,8 @@ def replaced_in(spec: RunSpec, defaults: Mapping[str, Reason]) -> dict[str, Reas
     defaults: those of which the run has its own default in place of Kafka's. That matters only beside the user's files.
     """
     given = given_settings(spec)
-    replaced = {name: why for name, why in defaults.items() if has_own_files(spec) and name not in given}
+    has_files = has_own_files(spec) or Reason.PROFILE in spec.further.withheld.values()
+    replaced = {name: why for name, why in defaults.items() if has_files and name not in given}
     if given.get(_SUPER_USERS) != spec.properties.get(_SUPER_USERS) and spec.sources.get(AUTHORIZER) != GENERATED:
         replaced[_SUPER_USERS] = Reason.SECURITY
     return replaced

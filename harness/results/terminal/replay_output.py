@@ -127,7 +127,10 @@ def _add_stored(screen: Screen, result: "Replay") -> None:
         if result.refused is not None
         else f"the replay differs from event {result.difference} on"
     )
-    screen.heading(f"{SINCE[result.model]}; {now}", style="yellow", hang=0)
+    if result.header.virtual_time and result.report.application is None:
+        screen.heading(("UNKNOWN", COLOURS["unknown"]), f"  {result.refused or now}", hang=9)
+    else:
+        screen.heading(f"{SINCE[result.model]}; {now}", style="yellow", hang=0)
     screen.listed("note", result.notes, style="yellow")
     add_verdict(screen, result.report, label="stored   ")
     names = NodeNames(result.header)

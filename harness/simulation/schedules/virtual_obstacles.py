@@ -172,17 +172,19 @@ def some_of(obstacles: Sequence[str]) -> str:
 
 def written_part(spec: RunSpec) -> RunSpec:
     """Return the spec without the faults, operations and settings that a seed has generated."""
-    spec = _without_settings(spec, [name for name, source in spec.sources.items() if source == GENERATED])
+    spec = without_settings(spec, [name for name, source in spec.sources.items() if source == GENERATED])
     if spec.workload is not None and not any(operation.asked for operation in spec.operations):
         spec = spec.with_operations([])
     if spec.faults is None:
         return spec
-    return spec.with_schedule(without_dangling(fault for fault in spec.schedule if not fault.is_generated))
+    return spec.with_schedule(
+        without_dangling(fault for fault in spec.schedule if fault.part_of or not fault.is_generated)
+    )
 
 
 def without_obstacles(spec: RunSpec) -> RunSpec:
     """Return the spec without the faults, operations and settings that a run in virtual time cannot follow."""
-    spec = _without_settings(spec, [*settings_of_model(spec), *_out_of_range(spec)])
+    spec = without_settings(spec, [*settings_of_model(spec), *_out_of_range(spec)])
     if spec.workload is not None:
         operations = possible_operations(one for one in spec.operations if one.name != TIERED_TOPIC)
         spec = spec.with_operations([_without_tiering(operation) for operation in operations])
@@ -194,7 +196,9 @@ def _without_tiering(operation: Op) -> Op:
     return operation | Op(configs=kept) if operation.configs else operation
 
 
-def _without_settings(spec: RunSpec, unfit: Collection[str]) -> RunSpec:
+def without_settings(spec: RunSpec, unfit: Collection[str]) -> RunSpec:
+    """Return the spec without these settings of its servers and clients."""
+
     def fitting(settings: Mapping[str, str]) -> dict[str, str]:
         return {name: value for name, value in settings.items() if name not in unfit}
 

@@ -25,6 +25,7 @@ class Reason(StrEnum):
     CLIENTS = "replaced (the clients' ids and formats)"
     SECURITY = "replaced (security)"
     TIMEOUTS = "replaced (short timeouts)"
+    PROFILE = "replaced (--profile campaign has its own defaults)"
     SMALL_CLUSTER = "replaced (a small cluster that creates its own topics)"
     ONE_VALUE = "replaced (the model has one value for all nodes)"
     PLUGINS = "left out (plugins)"

@@ -11,12 +11,14 @@ from fencepost.harness.simulation.spec.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec.spec import VERSION, modelled_release
 from fencepost.histories.errors import InputError
 from fencepost.histories.values import ANYTHING, BOOLEAN, OBJECT, OBJECT_OF_TEXTS, TEXT, FieldReader, each, whole
+from fencepost.model.configuration.client import CLASSIC_GROUP_PROPERTIES
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import (
     KAFKA_VERSION,
     READ_OF_TOPICS,
     TRANSACTION_VERSION,
     client_fields,
+    definitions,
     known_names,
     server_fields,
     zookeeper_fields,
@@ -41,22 +43,26 @@ def in_current_format(data: Any, where: str) -> Any:
     )
     # Both clients got all settings of the model's clients, and ignored those of the other.
     producer, consumer = _among(producer, known_names("producer")), _among(consumer, known_names("consumer"))
+    if consumer.get("group.protocol") == "consumer":  # the brokers decide these
+        consumer = _among(consumer, consumer.keys() - CLASSIC_GROUP_PROPERTIES)
     unused = ("zookeepers",) if mode == "kraft" else ("controllers", "combined")
     modelled, patch = modelled_release(release)
+    ignored = known_names("broker") - definitions("broker", modelled).keys()  # they belong to other releases
+    of_model = server_fields().keys() - ignored
     converted = {
         "version": VERSION,
         "mode": mode,
         **{name: run.take(name, ANYTHING) for name in ("seed", "duration_us", "faults")},
         "profile": AS_CONFIGURED,
         "shape": {name: size for name, size in old.take("shape", OBJECT).items() if name not in unused},
-        "properties": _levels(old, where) | _among(servers, server_fields()) | {KAFKA_VERSION: modelled},
+        "properties": _levels(old, where) | _among(servers, of_model) | {KAFKA_VERSION: modelled},
         "kafka_patch": patch,
         "topic_config": _among(topics, READ_OF_TOPICS),
         "producer_properties": _among(producer, client_fields()),
         "consumer_properties": _among(consumer, client_fields()),
         "sources": {} if old.take("as_configured", BOOLEAN) else dict.fromkeys(producer, GENERATED),
         "further_settings": {
-            "servers": _further("servers", servers, server_fields()),
+            "servers": _further("servers", servers, of_model),
             "topics": _further("topics", topics, READ_OF_TOPICS),
             "producers": _further("producers", producer, client_fields()),
             "consumers": _further("consumers", consumer, client_fields()),

@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from fencepost.histories.modes import Mode
-from fencepost.model.configuration.checked import GivenProperties, NoEffect
+from fencepost.model.configuration.checked import AboutOneValue, GivenProperties, NoEffect
 from fencepost.model.configuration.cluster.precedence import (
     ELR,
     MIN_ISR,
@@ -188,7 +188,11 @@ class _Chooser:
             return []
         listed = ", ".join(f"{text or 'nothing'} in {' and '.join(named)}" for text, named in sources.items())
         if not _has_order(name):
-            return [f"{name} differs between nodes: {listed}; the model has one value for all nodes and uses {used}"]
+            return [
+                AboutOneValue(
+                    f"{name} differs between nodes: {listed}; the model has one value for all nodes and uses {used}"
+                )
+            ]
         return [
             NoEffect(
                 f"{name} differs between nodes, and the weakest value counts: {used} in {chosen.source}. "

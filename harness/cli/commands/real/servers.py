@@ -53,10 +53,11 @@ def described_cluster(options: RealKafkaOptions) -> DescribedCluster:
     from fencepost.harness.real.kafka.node_settings import given_settings, replaced_in
     from fencepost.harness.real.kafka.servers import REPLACED_IN_REAL_TIME
     from fencepost.harness.run_options.configuration_files import describe_cluster, mode_of
-    from fencepost.harness.run_options.further_settings import further_settings
+    from fencepost.harness.run_options.further_settings import further_settings, refuse_missing_classes
     from fencepost.harness.run_options.run_spec import build_spec
     from fencepost.harness.simulation.schedules.schedule_file import given_schedule
     from fencepost.harness.simulation.spec.further_settings import Reason
+    from fencepost.model.configuration.checked import AboutOneValue
     from fencepost.model.configuration.known import LOG_DIRECTORIES
 
     description, schedule = describe_cluster(options), options.schedule
@@ -74,7 +75,7 @@ def described_cluster(options: RealKafkaOptions) -> DescribedCluster:
     )
     spec, given = built.spec, built.configuration
     assert given is not None
-    further = further_settings(given, spec, is_local)
+    refuse_missing_classes(given, further := further_settings(given, spec, is_local))
     # Servers in real time may get secrets and the names of a plugin, because no spec stores their settings.
     passed = [
         name for name in given.cluster.given.items if further.withheld.get(name) in (Reason.UNKNOWN, Reason.SECRET)
@@ -98,7 +99,11 @@ def described_cluster(options: RealKafkaOptions) -> DescribedCluster:
         spec
     )
     fates = spec.further.fates(replaced_in(spec, REPLACED_IN_REAL_TIME))
-    notes = [note for note in built.notes if note not in (*given.producers.remarks, *given.consumers.remarks)]
+    notes = [
+        note
+        for note in built.notes
+        if note not in (*given.producers.remarks, *given.consumers.remarks) and not isinstance(note, AboutOneValue)
+    ]
     return DescribedCluster(spec, given, options.kafka_version, own, (*notes, *(fate.words() for fate in fates)))
 
 

@@ -11,6 +11,7 @@ from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.simulation.schedules.virtual_obstacles import fault_obstacles, operation_obstacles
 from fencepost.harness.simulation.spec.spec import TRANSACTIONS, RunSpec, config_of
 from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.modes import Mode
 from fencepost.nemesis.generators.themes import Theme
 
@@ -66,10 +67,12 @@ def test_a_seed_of_an_older_release_has_no_feature_that_it_lacks() -> None:
     assert not any(config_of(spec).client.uses_consumer_protocol for spec in specs)
 
 
-@pytest.mark.parametrize("seed", [3, 6])
-def test_a_stored_seed_has_the_same_cluster_faults_and_operations(seed: int) -> None:
-    spec = completed(replace(spec_in("kraft", seed, "4.4.0"), draws_cluster=True))
+@pytest.mark.parametrize(("mode", "release"), [("kraft", "4.4.0"), ("kraft", "3.9.1"), ("zk", "3.9.1")])
+@pytest.mark.parametrize("seed", [1, 2, 3, 6])
+def test_a_stored_seed_has_the_same_cluster_faults_and_operations(mode: Mode, release: str, seed: int) -> None:
+    spec = completed(replace(spec_in(mode, seed, release), draws_cluster=True))
     stored = completed(spec_from_data(json.loads(json.dumps(spec.to_data(), default=list)), "spec.json"))
+    check_spec(stored, "spec.json")
     assert (stored.schedule, stored.operations, stored.nodes) == (spec.schedule, spec.operations, spec.nodes)
     assert VirtualSetup(stored).servers(1) == VirtualSetup(spec).servers(1)
 

@@ -51,6 +51,18 @@ def isr_has_three(events, check):
         if event.f in ("isr-changed", "leader-start") and event.key == "orders-0":
             check(len(event.isr) >= 3, event, f"The ISR is {event.isr}.")
 '''
+OWN = """
+from fencepost.plugin import Fault, fault, workload
+
+@fault
+def filling(run):
+    yield Fault("full-disk", duration="1s", target="leader orders-0")
+    yield Fault("pause", at="200ms", duration="100ms", target="follower orders-0")
+
+@workload
+def listing(run):
+    yield {"at_us": 3_000_000, "client": 1, "f": "list-groups"}
+"""
 CHANGE = """
 from fencepost.plugin import Partition
 
@@ -296,13 +308,20 @@ def test_what_it_cannot_do_is_refused_by_name(fencepost: Command, arguments: tup
         (("run", "--repaired"), "--repaired: changes the model's code"),
         (("run", "--mode", "migration"), "--mode migration: only the model has it"),
         (("run", "--rate", "100000000"), "must be at most 10,000"),
-        (("run", "--schedule", "rolling-restart"), "whole Kafka cannot follow a procedure"),
+        (("run", "--schedule", "grow-dynamic-quorum"), "whole Kafka cannot follow a procedure"),
+        (("run", "--broker-property", "authorizer.class.name=com.acme.Missing"), "com.acme.Missing: no release"),
+        (
+            ("run", "--plugin", "own.py", "--faults", "filling"),
+            "--plugin: whole Kafka cannot follow the fault full-disk",
+        ),
+        (("run", "--plugin", "own.py", "--workload", "listing"), "cannot follow the operation list-groups"),
         (("campaign", "--sweep"), "--sweep: it traces the model's failovers"),
         (("campaign", "--plugin", "change.py"), "the change Lazy of a plugin"),
     ],
 )
 def test_what_only_the_model_has_is_refused_by_name(fencepost: Command, arguments: tuple[str, ...], words: str) -> None:
     Path("change.py").write_text(CHANGE)
+    Path("own.py").write_text(OWN)
     code, _, err = fencepost(*arguments, "--real-kafka")
     assert (code, words in " ".join(err.split())) == (254, True), err
 

@@ -94,6 +94,14 @@ def test_what_the_files_leave_out_is_kafkas_default(tmp_path: Path) -> None:
     assert not servers.keys() & {"min.insync.replicas", "default.replication.factor", "log.roll.ms"}
 
 
+def test_a_profile_names_the_defaults_and_times_that_it_replaces(tmp_path: Path) -> None:
+    files = brokers(tmp_path, "metadata.max.idle.interval.ms=450")
+    spec = spec_of(cluster_file=files, fault=KILL, real_kafka=True, profile="campaign")
+    fates = dict(engine_of(spec).fates(spec))
+    assert {"min.insync.replicas", "default.replication.factor"} <= set(fates[Reason.PROFILE])
+    assert fates[Reason.TIMEOUTS] == ("metadata.max.idle.interval.ms",)
+
+
 def test_each_node_has_its_own_file_and_the_model_says_that_it_has_one_value(tmp_path: Path) -> None:
     files = brokers(tmp_path, "", "num.io.threads=3", "log.retention.ms=1000")
     whole = spec_of(cluster_file=files, fault=KILL, real_kafka=True)
