@@ -64,7 +64,7 @@ _MEMBER = ("protocol", "assignor", "auto_commit", "by_regex", "second_consumer")
 _OF_FEATURES = ("authorizer.", "super.users", "allow.everyone.", "share.", "group.share.", "log.local.", "remote.log.m")
 #: Only the model's generator has these values of --faults.
 _MODEL_MIXES = (CATASTROPHIC, "general")
-_MOST_NAMED = 4
+_MOST_NAMED, _MOST_OPERATIONS = 4, 1_000_000
 _VOTER = ("key", "directory", "describe_first")
 _FURTHER = {
     "produce": ("retries", "batches", "linger_us", "restart"),
@@ -136,8 +136,13 @@ def refuse_obstacles(spec: RunSpec, where: str) -> None:
         ]
         why = f" ({reasons[0]})" if reasons else ""
         raise InputError(f"{where}: whole Kafka cannot follow {some_of(found)}{why}; take that out, or use the model")
-    if spec.whole_kafka is not None:
-        _check_clients(spec)
+    if spec.whole_kafka is None:
+        return
+    if spec.workload is None and spec.whole_kafka.rate * spec.duration_us > _MOST_OPERATIONS * 1_000_000:
+        raise InputError(
+            f"--rate {spec.whole_kafka.rate}: a run has at most {_MOST_OPERATIONS:,} operations; lower it, or --duration"
+        )
+    _check_clients(spec)
 
 
 def _check_clients(spec: RunSpec) -> None:
