@@ -153,13 +153,14 @@ class Disturbances:
             others = [span for span in self._outages if span.from_us not in own_us]
             is_alone = sum(one.time_us in own_us for one in self._faults) == 1
             if is_alone and not any(span.has(fault.time_us) for span in others):
-                from_us = fault.time_us + self._return_us(fault) + self._lag_us * (node in self._header.brokers)
+                from_us = fault.time_us + self._return_us(fault) + (self._lag_us if node in self._header.brokers else 0)
                 ends_us = [
                     self._span(fault, 0).until_us,
                     *(one.from_us for one in others if one.from_us > fault.time_us),
                 ]
                 ends_us += (start.time_us for start in self._events.later(fault.index, ev.NodeStarted, node=node))
-                lulls += [(node, Span(from_us, min(ends_us)))] * (from_us < min(ends_us))
+                if from_us < min(ends_us):
+                    lulls.append((node, Span(from_us, min(ends_us))))
         return lulls
 
     def _spared_by(self, fault: ev.Injected) -> int | None:
@@ -251,7 +252,7 @@ class Disturbances:
         has_timeouts = fault is not None and _leaves_connections(fault)
         if parts := self._header.recovery_us:
             return sum(parts.values()) - (0 if has_timeouts else parts["connections"])
-        return self._session_us + self._lag_us + self.spread_us + _CONNECTION_US * has_timeouts
+        return self._session_us + self._lag_us + self.spread_us + (_CONNECTION_US if has_timeouts else 0)
 
     @cached_property
     def _lag_us(self) -> int:

@@ -27,7 +27,7 @@ def test_each_timeout_that_code_may_read_is_one_of_the_model() -> None:
 def test_each_setting_that_code_reads_is_one_of_the_model() -> None:
     read = {name for source in sources() for name in SETTING.findall(source)}
     assert len(read) > 10
-    read.remove("auto.create.topics.enable")  # Only real servers have it.
+    read -= {"auto.create.topics.enable", "auto.offset.reset", "linger.ms"}  # Only real servers and clients have them.
     assert read - modelled_fields().keys() - old_consumer_fields().keys() - zookeeper_fields().keys() == set()
 
 

@@ -87,7 +87,9 @@ class Access(ObjectChecker):
         needed = list(needed_permissions(call.asked, call.answer)) if call.is_ok or _is_denied(call.answer) else []
         if not call.is_ok:  # The error names only the type of the resource.
             needed = [one for one in needed if call.answer.error == f"{one[1].upper()}_AUTHORIZATION_FAILED"]
-        for action, kind, name in needed if call.is_ok or len(needed) == 1 else ():
+        if not call.is_ok and len(needed) != 1:
+            return
+        for action, kind, name in needed:
             words = f"a {call.asked.f} of {principal} {outcome}, which needs {action} on {kind}:{name}"
             self._add_read(f"{kind}:{name}", f, (principal, action), call, rule, words)
 

@@ -203,7 +203,9 @@ class ObjectChecker(SearchingChecker):
         since_us = read.began.time_us - self.state.disturbances.spread_us
         is_spreading = any(one.began < read.began and one.ended.time_us >= since_us for one in self.writes[subject])
         is_open = read.is_final and read.is_of_copy and is_spreading
-        return f"the last read of {subject} missed a write, but came too soon after it to show a loss" * is_open
+        return (
+            f"the last read of {subject} missed a write, but came too soon after it to show a loss" if is_open else ""
+        )
 
     def _history(self, subject: KafkaObject, read: Read, missed: Write | None) -> Iterator[str]:
         """Yield the sentences about what came before a wrong read."""

@@ -36,14 +36,15 @@ class Explanations:
         self._disturbances = state.disturbances
 
     def of_requests(self, calls: Sequence[Call[ev.KafkaOperation]]) -> Iterator[Span]:
-        """calls: the operations of one kind that a client has made on one key."""
+        """Yield what may make requests fail. calls: the operations of one kind that a client has made on one key."""
         asked, client, needed = calls[0].asked, calls[0].client, list[str]()
         if isinstance(asked, OfPartition | ev.ElectLeader | ev.Reassign):
             needed.append(asked.key)
         elif isinstance(asked, ev.AlterConfig | ev.DescribeConfig):
             yield from self._missing(f"{asked.key}-0")
         elif isinstance(asked, ev.CreateTopic):  # In ZooKeeper mode, it waits for a deletion and for its leaders.
-            yield from [_ALWAYS] * bool(self._header.zookeepers)
+            if self._header.zookeepers:
+                yield _ALWAYS
         elif isinstance(asked, OfGroup | OfMember):
             needed.append(OFFSETS_TOPIC)
             yield from self._transactions(OFFSETS_TOPIC) if isinstance(asked, ev.OffsetFetch | ev.Poll) else ()
@@ -53,7 +54,8 @@ class Explanations:
         for answer in (call.answer for call in calls):
             if isinstance(answer, ev.Txn):
                 needed += (key for key, _, _ in answer.sends)
-                yield from [_ALWAYS] * (answer.group is not None)  # It is a member's operation too.
+                if answer.group is not None:  # It is a member's operation too.
+                    yield _ALWAYS
             elif isinstance(answer, ev.CommitOffsets | ev.DeleteOffsets):
                 named = answer.partitions if isinstance(answer, ev.DeleteOffsets) else answer.offsets or ()
                 yield from (span for key in named for span in self._missing(key))
@@ -65,7 +67,7 @@ class Explanations:
         yield from self._disturbances.of_requests(client, needed, can_spare_broker)
 
     def of_empty_polls(self, own: Offset, poll: Call[ev.Poll]) -> Iterator[Span]:
-        """own: a position at which the log has records. poll: one of that consumer."""
+        """Yield what may keep polls empty. own: a position at which the log has records. poll: one of that consumer."""
         yield from self._disturbances.of_requests(poll.client, (OFFSETS_TOPIC, own.key))
         yield from (*self._missing(own.key), self._denials(own))
         yield from self._transactions(own.key) if is_read_committed(poll.asked) else ()

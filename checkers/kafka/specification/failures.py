@@ -62,7 +62,7 @@ Spans = Callable[[], Iterable[Span]]
 
 
 class _Attempt(NamedTuple):
-    """is_prompt: it may not take long, even if it succeeds."""
+    """One try of a client's request. is_prompt: it may not take long, even if it succeeds."""
 
     began: Event
     ended: Event
@@ -123,7 +123,9 @@ class Failures(BaseChecker):
 
     def _check_exceptions(self) -> None:
         """Java's clients name an exception by its class if it has no error code."""
-        for call in self.state.calls.of(ev.Poll, ev.Subscribe) if self.header.virtual_time else ():
+        if not self.header.virtual_time:
+            return
+        for call in self.state.calls.of(ev.Poll, ev.Subscribe):
             self.compared(SPURIOUS)
             error, group = call.answer.error or "", key_of(call.asked)
             if error.endswith(("Exception", "Error")) and error not in _DOCUMENTED:
@@ -147,7 +149,7 @@ class Failures(BaseChecker):
             asked, longer_us = calls[0].asked, 0
             attempts = [_Attempt(one.asked, one.answer, self._has_failed(one), _is_prompt(one)) for one in calls]
             if isinstance(asked, OfGroup | OfMember | ev.TransactionalOperation):
-                longer_us = BUSY_US + self._session_us * isinstance(asked, OfMember)
+                longer_us = BUSY_US + (self._session_us if isinstance(asked, OfMember) else 0)
             elif isinstance(asked, ev.Produce):
                 longer_us = round(float(self.header.producer_properties.get("linger.ms", 0)) * 1_000)
             what = f"no {f'{f} {key}' if key else f} succeeded" + (f" for client {client}" if client else "")

@@ -67,8 +67,8 @@ class KeptLogs(ObjectChecker):
                     yield Write("delete", offset, call.asked, call.answer, f"the records below {offset} were deleted")
         for stop in self.state.timeline.all(ev.NodeStopped):
             yield Write("crash", None, stop, stop, is_certain=False)
-        for creation in self.state.calls.of(ev.CreateTopic)[:1] if self._may_expire(topic_of(key)) else ():
-            yield Write("may-delete", NEVER, creation.asked, creation.asked)
+        if self._may_expire(topic_of(key)) and (creations := self.state.calls.of(ev.CreateTopic)):
+            yield Write("may-delete", NEVER, creations[0].asked, creations[0].asked)
 
     def _may_expire(self, topic: str) -> bool:
         """Whether any setting that the topic has had lets records go during the run. Other rules check which."""

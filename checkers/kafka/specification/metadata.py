@@ -69,8 +69,8 @@ class KeptMetadata(ObjectChecker):
                 self._add_read(self._topics[call.asked.key], Special.ABSENT, "absent", call)
             elif self.header.is_real_kafka and call.answer.type != INVOKE:
                 self.skip(ACKNOWLEDGED, NOT_OBSERVED)
-        for subject, reads in self.reads.items() if self.header.is_real_kafka else ():
-            if (last := self._last_of(subject, reads)) is not None:
+        for subject, reads in self.reads.items():
+            if self.header.is_real_kafka and (last := self._last_of(subject, reads)) is not None:
                 last.is_final = True
 
     def _name_objects(self, call: Call[_Changing | _Reading]) -> None:
@@ -155,7 +155,7 @@ class KeptMetadata(ObjectChecker):
         overrides = answer.overrides if isinstance(answer, ev.DescribeConfig) else None
         if value is None:
             omitted = f"at {seconds(answer.time_us)} a read left out {setting}, which a client had written"
-            self._add_read(setting, (Special.DEFAULT,), "not set", call, omitted * self.header.is_real_kafka)
+            self._add_read(setting, (Special.DEFAULT,), "not set", call, omitted if self.header.is_real_kafka else "")
         elif overrides is not None and setting.setting not in overrides:
             self._add_read(setting, (Special.DEFAULT,), f"the broker's default, {value}", call)
         elif overrides is not None or not self.header.is_real_kafka:
@@ -165,12 +165,14 @@ class KeptMetadata(ObjectChecker):
             is_default = text in defaults or all(write.argument != text for write in self.writes[setting])
             earlier = [write.argument for write in self.writes[setting] if write.ended < call.asked]
             unclear = f"{setting} is {value} again, and the history does not show whether that is the default"
-            doubt = unclear * (earlier[-1:] == [Special.DEFAULT] and not defaults)
-            self._add_read(setting, (text, *[Special.DEFAULT] * is_default), value, call, doubt)
+            doubt = unclear if earlier[-1:] == [Special.DEFAULT] and not defaults else ""
+            self._add_read(setting, (text, Special.DEFAULT) if is_default else (text,), value, call, doubt)
 
     def _defaults(self, name: str) -> Iterator[str]:
         """Yield the values of a setting in the topics that have never had their own."""
-        for call in self.state.calls.of(ev.DescribeConfig) if not self.state.calls.of(ev.AlterBrokerConfig) else ():
+        if self.state.calls.of(ev.AlterBrokerConfig):
+            return
+        for call in self.state.calls.of(ev.DescribeConfig):
             setting = self._settings.get(_resource_of(call.answer), {}).get(name)
             is_plain = all(isinstance(write.argument, Special) for write in self.writes.get(setting, ()))
             if call.is_ok and name in call.answer.entries and is_plain:
@@ -199,8 +201,8 @@ class KeptMetadata(ObjectChecker):
         return reads[-1] if reads and (heal is None or reads[-1].began.index > heal.index) else None
 
     def conclude(self) -> None:
-        for subject in (*self.writes,) if self.header.is_real_kafka else ():
-            if isinstance(subject, Setting) and self._is_unread(subject):
+        for subject in (*self.writes,):
+            if self.header.is_real_kafka and isinstance(subject, Setting) and self._is_unread(subject):
                 self.gap(f"a write was not read back at the end: {subject}")
             elif isinstance(subject, Topic) and self._lacks_id(subject):
                 self.gap(f"the last listing has no id for {subject}, although its creation returned one")

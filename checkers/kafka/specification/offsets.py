@@ -98,8 +98,9 @@ class KeptOffsets(ObjectChecker):
             for subject in (one for one in self.reads if one.group == asked.key and one.consumer is None):
                 if not isinstance(asked, ev.DeleteOffsets) or subject.key in asked.partitions:
                     self.add_write(subject, "set", Stored(NO_OFFSET), deletion, "it was deleted")
-        for poll in calls.of(ev.Poll) if self._commits_unseen else ():
-            self._take_automatic_commit(poll)
+        if self._commits_unseen:
+            for poll in calls.of(ev.Poll):
+                self._take_automatic_commit(poll)
         for subject, reads in self.reads.items():
             # The search need not try an indeterminate write that no read can have seen.
             writes = self.writes[subject]
@@ -184,7 +185,9 @@ class KeptOffsets(ObjectChecker):
             subject, offset = Offset(answer.key, partition), answer.offsets.get(partition, NO_OFFSET)
             argument = offset, answer.index if offset == NO_OFFSET else 0
             words = f"a fetch showed that {subject} is {offset}"
-            read = Read("fetch", argument, asked, answer, READABLE, words, stale, not is_stable, is_final)
+            read = Read(
+                "fetch", argument, asked, answer, READABLE, words, stale, is_of_copy=not is_stable, is_final=is_final
+            )
             if partition not in answer.offsets:
                 read.doubt = f"at {seconds(answer.time_us)} a read left out {subject}, which a client had written"
             else:
@@ -209,7 +212,7 @@ class KeptOffsets(ObjectChecker):
             # Java's consumers always fetch stable offsets.
             is_stable = self.header.virtual_time or not self.header.is_real_kafka or is_read_committed(poll)
             stale = self._disturbances(subject.group, start.since, poll, is_stable)
-            read = Read("poll", start.resumed, start.since, poll, READABLE, words, stale, not is_stable)
+            read = Read("poll", start.resumed, start.since, poll, READABLE, words, stale, is_of_copy=not is_stable)
             self.reads[subject].append(read)
 
     def _disturbances(self, group: str, began: Event, ended: Event, is_stable: bool) -> list[Span]:
@@ -238,9 +241,10 @@ class KeptOffsets(ObjectChecker):
 
     def _losses(self, subject: Offset, read: Read, missed: Write | None) -> Iterator[Cause]:
         """Yield what the logs show about the loss of the last consumed record, of a commit, or of its transaction."""
-        for write in self.writes[subject] if isinstance(read.argument, Resumed) else ():
-            if write.began < read.ended and (missed is None or write.ended >= missed.ended or not write.is_certain):
-                yield loss_at(self.state, subject.key, write.argument.offset - 1)
+        if isinstance(read.argument, Resumed):
+            for write in self.writes[subject]:
+                if write.began < read.ended and (missed is None or write.ended >= missed.ended or not write.is_certain):
+                    yield loss_at(self.state, subject.key, write.argument.offset - 1)
         if isinstance(read.argument, Resumed) and read.argument.lowest:
             yield loss_at(self.state, subject.key, read.argument.lowest - 1)
         if subject.consumer is None and (writes := self.writes[subject]):

@@ -39,7 +39,11 @@ class Start(NamedTuple):
 
 
 class Polls:
-    """starts: where polls have begun. idle: by consumer and partition, whether each poll left its records waiting."""
+    """What the polls of a history show.
+
+    starts: where polls have begun.
+    idle: by consumer and partition, whether each poll left its records waiting.
+    """
 
     def __init__(self, header: Header, state: SharedState) -> None:
         self._header, self._state = header, state

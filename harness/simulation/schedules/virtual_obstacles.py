@@ -35,7 +35,6 @@ from fencepost.histories.transaction_steps import LoseGroup, Send
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.known import (
     DYNAMIC_QUORUM,
-    GROUP_PROTOCOLS,
     LOG_DIRECTORIES,
     RELEASES,
     client_fields,
@@ -44,7 +43,6 @@ from fencepost.model.configuration.known import (
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import check_defined
 from fencepost.nemesis.core.faults import Fault
-from fencepost.nemesis.core.targets import members
 from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import without_dangling
@@ -139,27 +137,13 @@ def refuse_obstacles(spec: RunSpec, where: str) -> None:
     if spec.whole_kafka is None:
         return
     if spec.workload is None and spec.whole_kafka.rate * spec.duration_us > _MOST_OPERATIONS * 1_000_000:
-        raise InputError(
-            f"--rate {spec.whole_kafka.rate}: a run has at most {_MOST_OPERATIONS:,} operations; lower it, or --duration"
-        )
+        raise InputError(f"--rate {spec.whole_kafka.rate}: a run has at most {_MOST_OPERATIONS:,} operations; lower it")
     _check_clients(spec)
 
 
 def _check_clients(spec: RunSpec) -> None:
     """Raise InputError for what Java's clients would refuse when they start."""
-    config, nodes = config_of(spec), {*spec.shape.client_ids(), *spec.shape.broker_ids()}
-    for fault in spec.schedule:
-        for target in (*members(fault.target), *members(fault.other or {})):
-            if target.get("type") == "client" and target["id"] not in nodes:
-                last = spec.shape.clients - 1
-                raise InputError(f"{fault.kind}: the run has only the clients 0 to {last}; give more --clients")
-    is_preview = (
-        spec.release is not None and spec.release.name == RELEASES[0] and GROUP_PROTOCOLS not in spec.properties
-    )
-    if config.client.uses_consumer_protocol and is_preview:
-        raise InputError(
-            "group.protocol=consumer: needs Kafka 4.0 or later; add --consumer-property group.protocol=classic"
-        )
+    config = config_of(spec)
     if spec.workload is None and not spec.draws_cluster and uses_transactions(spec):
         if spec.consumer_properties.get("enable.auto.commit", "").lower() == "true":
             raise InputError("enable.auto.commit=true: cannot be used with transactions, which commit the offsets")

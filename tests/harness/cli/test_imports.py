@@ -69,7 +69,7 @@ def test_a_campaign_without_files_imports_no_reader_no_advice_and_no_real_server
     modules = set(subprocess.run(command, capture_output=True, text=True, check=True).stderr.split())
     packages = {name.split(".")[2] for name in modules if name.startswith("fencepost.harness.")}
     packages -= {"java", "kafka_code"}  # A spec can name Kafka's code.
-    assert packages == {"cli", "results", "run_options", "runtime", "search", "simulation", "checked_run"}
+    assert packages == {"cli", "results", "run_options", "runtime", "search", "simulation", "checked_run", "engines"}
     assert "yaml" not in modules
 
 

@@ -50,7 +50,7 @@ def test_a_valid_run_says_what_was_checked_and_what_was_not(lines):
     out = lines(0, *run)
     assert re.match(r"VALID: 1 run with \d+ faults single controller held through \d+ failovers? epoch fencing", out)
     assert re.search(r"acknowledged records .*[1-9]\d* records.* transactions held for [1-9]\d* committed", out)
-    assert re.search(r"not modelled \(accepted, without effect\): preallocate ", out)
+    assert re.search(r"left out \(not modelled\): preallocate ", out)
     lines(0, "replay")
 
 

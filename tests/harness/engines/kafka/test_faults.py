@@ -108,9 +108,9 @@ def test_a_broker_survives_a_failed_log_directory_and_gives_up_its_partitions(fe
 @pytest.mark.parametrize(
     ("fault", "words"),
     [
-        ("kill here at transaction.log-read for 1s", "at_point transaction.log-read: only the model has this point"),
-        ("move-controller standby-controller", "cannot inject move-controller"),
-        ("kill client 9 for 1s", "the run has only the clients 0 to 5"),
+        ("kill here at transaction.log-read for 1s", "cannot follow at_point transaction.log-read"),
+        ("move-controller standby-controller", "cannot follow the fault move-controller"),
+        ("kill client 9 for 1s", "there are clients 0 to 5"),
     ],
 )
 def test_what_whole_kafka_lacks_is_refused_by_name(fencepost: Command, fault: str, words: str) -> None:

@@ -279,7 +279,7 @@ def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Co
         (("--upgrade-to", "4.4.0"), "--upgrade-to: cannot be used with --virtual-time"),
         (("--bootstrap-server", "localhost:1"), "--bootstrap-server: cannot be used with --virtual-time"),
         (("--kafka-version", "3.8.1"), "is too old for virtual time; use 3.9 or later"),
-        (("--kafka-version", "3.9.1", "--consumer-property", "group.protocol=consumer"), "needs Kafka 4.0 or later"),
+        (("--kafka-version", "3.9.1", "--consumer-property", "group.protocol=consumer"), "the brokers have"),
         (("--mode", "zk", "--runs", "2", "--accept", "known"), "no flaw of ZooKeeper mode is recognised"),
         (("--fault", "full-disk broker 1 for 1s"), "the fault full-disk (writes cannot fail"),
         (("--faults", "kill,torn-tail"), "the fault torn-tail"),
