@@ -13,9 +13,10 @@ from command_line import Command, in_process
 from prerequisites import providing
 
 from fencepost.checkers.suite.registry import WHOLE_KAFKA_RULES
+from fencepost.harness.checked_run.questions import determinism
+from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.real.run import lifecycle
 from fencepost.harness.results.runs.on_real_brokers import release_for
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, bug_reproduction
 from fencepost.harness.simulation.schedules.virtual_obstacles import virtual_obstacles
@@ -140,7 +141,7 @@ def _shared_jvm() -> Iterator[None]:
 def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
     monkeypatch.chdir(tmp_path)
     # A fresh JVM for each failure would take most of the time, and `test_runs.py` tests that repetition.
-    monkeypatch.setattr(lifecycle, "_confirmed", lambda _, result: result)
+    monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))
     return in_process(monkeypatch, capsys)
 
 
