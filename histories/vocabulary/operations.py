@@ -81,6 +81,7 @@ class Poll(Read, f="poll"):
     `ok` adds the `records` of each partition, the name of the `consumer`, and its assigned `partitions`. `unreached`
     lists the partitions whose leader was unknown or did not answer. `advanced` has the new position in each partition
     where the poll has moved on without a record, such as over markers. Only real clients set `instance`.
+    A simulated consumer may wait for its `unlisted` topics, which no broker has told it of.
     """
 
     group: str | None = None
@@ -88,6 +89,7 @@ class Poll(Read, f="poll"):
     records: Mapping[str, Records] = SOME
     consumer: str | None = None
     partitions: Sequence[str] | None = None
+    unlisted: Sequence[str] = ()
     unreached: Sequence[str] = ()
     advanced: Mapping[str, int] = EMPTY
     busy_us: int = 0

@@ -141,7 +141,11 @@ class Consumer:
     def poll(self, operation: Operation) -> None:
         """Send one fetch for each assigned partition."""
         client = self._client
-        value = {"group": operation.data.group, **operation.isolation(client.config.isolation_level)}
+        value: dict[str, object] = {"group": operation.data.group, **operation.isolation(client.config.isolation_level)}
+        if client.metadata.brokers and (
+            unlisted := [t for t in operation.data.topics if not client.metadata.has_listed(t)]
+        ):
+            value["unlisted"] = unlisted
         client.invoke(operation, None, value, client.config.request_timeout_us // 3)
         member = self._member_for(operation)
         self.commit_before_poll(member)

@@ -51,6 +51,8 @@ class Explanations:
             yield from self._other_members(key_of(asked), client) if isinstance(asked, OfMember) else ()
         elif isinstance(asked, ev.TransactionalOperation):
             needed.append(TRANSACTIONS_TOPIC)
+        for topic in dict.fromkeys(t for call in calls if isinstance(call.asked, ev.Poll) for t in call.asked.unlisted):
+            yield from self._missing(f"{topic}-0")
         for answer in (call.answer for call in calls):
             if isinstance(answer, ev.Txn):
                 needed += (key for key, _, _ in answer.sends)

@@ -35,7 +35,8 @@ class KeptLogs(ObjectChecker):
     def is_due(self, event: Event) -> bool:
         if not isinstance(event, ev.ListOffsets) or event.type != OK:
             return False
-        is_end = event.timestamp == "latest" and event.ago_us is None and not is_read_committed(event)
+        may_be_unstable = is_read_committed(event) and self.header.has_transactions
+        is_end = event.timestamp == "latest" and event.ago_us is None and not may_be_unstable
         return (is_end or event.timestamp == "earliest") and self.state.lives.of(topic_of(event.key))[0].has(event)
 
     def collect(self) -> None:

@@ -2,6 +2,7 @@
 
 from bisect import bisect_left
 from collections import defaultdict
+from functools import cached_property
 from typing import NamedTuple
 
 from fencepost.checkers.core.observations import is_read_committed, polls_of
@@ -54,6 +55,8 @@ class Polls:
         #: By consumer and partition. An assignment is kept until the next record.
         self._positions: dict[Offset, Position] = {}
         self._assignments: dict[Offset, Event | None] = {}
+        #: By group and partition, the offset after the furthest record that any member has returned.
+        self._polled: dict[Offset, int] = {}
         #: Where a transaction has left the position unknown.
         self._unknown: set[Offset] = set()
         #: By client and group, its first operation. By client and offset, the consumer that last got the partition.
@@ -132,6 +135,8 @@ class Polls:
                 Call(call.asked, answer, call.client), group, answer.consumer or str(call.client), bool(polled)
             )
         for partition, records in polled.items():
+            of_group = Offset(group, partition)
+            self._polled[of_group] = max(self._polled.get(of_group, 0), records[-1][0] + 1)
             if isinstance(answer, ev.Poll):
                 own = Offset(group, partition, answer.consumer or str(call.client))
                 self._note_start(own, records[0], call)
@@ -173,15 +178,40 @@ class Polls:
             self.starts.append(Start(subject, resumed, since, call, position))
 
     def _note_idle(self, call: Call[ev.Poll], group: str, consumer: str, has_records: bool) -> None:
-        for own, position in self._positions.items():
-            if own.consumer == consumer and own.group == group:
-                visible = self._visible[own.key]
-                following = bisect_left(visible, position.offset)
-                waiting = visible[following : following + 1]
-                is_behind = not has_records and any(
-                    offset < self._end_before(own.key, call.asked) for offset in waiting
-                )
-                self.idle[own].append((call, is_behind))
+        offsets = {
+            own: at.offset for own, at in self._positions.items() if (own.consumer, own.group) == (consumer, group)
+        }
+        for own in (Offset(group, partition, consumer) for partition in call.answer.partitions or ()):
+            if own not in offsets and (furthest := self._furthest_start(own, call.answer)) is not None:
+                offsets[own] = furthest
+        for own, offset in offsets.items():
+            visible = self._visible[own.key]
+            following = bisect_left(visible, offset)
+            waiting = visible[following : following + 1]
+            is_behind = not has_records and any(one < self._end_before(own.key, call.asked) for one in waiting)
+            self.idle[own].append((call, is_behind))
+
+    def _furthest_start(self, own: Offset, poll: Event) -> int | None:
+        """Return the highest offset at which a consumer without a position can have begun, if the history shows it."""
+        life = self._life_at(topic_of(own.key), poll)
+        if not self._resets_to_start or own.group in self._in_transactions or life is None or not life.is_first:
+            return None
+        subject = Offset(own.group, own.key)
+        commits = (offset for index, offset in self._commits[subject] if index < poll.index)
+        return max([self._polled.get(subject, 0), *commits])
+
+    @cached_property
+    def _in_transactions(self) -> set[str | None]:
+        return {call.answer.group for call in self._state.calls.of(ev.Txn)}
+
+    @cached_property
+    def _commits(self) -> dict[Offset, list[tuple[int, int]]]:
+        """The index and the offset of each attempt to commit."""
+        commits: dict[Offset, list[tuple[int, int]]] = defaultdict(list)
+        for call in self._state.calls.of(ev.CommitOffsets):
+            for key, offset in {**(call.asked.offsets or {}), **(call.answer.offsets or {})}.items():
+                commits[Offset(call.asked.key, key)].append((call.asked.index, offset))
+        return commits
 
     def _end_before(self, partition: str, event: Event) -> int:
         ends = self._ends[partition]

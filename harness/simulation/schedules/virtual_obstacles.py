@@ -41,7 +41,7 @@ from fencepost.model.configuration.known import (
     definitions,
 )
 from fencepost.model.configuration.properties_file import Property, PropertyError
-from fencepost.model.configuration.values import check_defined
+from fencepost.model.configuration.values import check_defined, whole_number
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.kinds import KINDS
@@ -62,6 +62,8 @@ _MEMBER = ("protocol", "assignor", "auto_commit", "by_regex", "second_consumer")
 _OF_FEATURES = ("authorizer.", "super.users", "allow.everyone.", "share.", "group.share.", "log.local.", "remote.log.m")
 #: Only the model's generator has these values of --faults.
 _MODEL_MIXES = (CATASTROPHIC, "general")
+#: The limits of the servers' settings, by the ends of their names.
+_MOST = {"num.partitions": 10_000, ".threads": 1_000, ".fetchers": 1_000, ".threads.per.data.dir": 1_000}
 _MOST_NAMED, _MOST_OPERATIONS = 4, 1_000_000
 _VOTER = ("key", "directory", "describe_first")
 _FURTHER = {
@@ -138,6 +140,10 @@ def refuse_obstacles(spec: RunSpec, where: str) -> None:
         return
     if spec.workload is None and spec.whole_kafka.rate * spec.duration_us > _MOST_OPERATIONS * 1_000_000:
         raise InputError(f"--rate {spec.whole_kafka.rate}: a run has at most {_MOST_OPERATIONS:,} operations; lower it")
+    for name, text in (*spec.properties.items(), *spec.further.servers.items()):
+        most = next((most for end, most in _MOST.items() if name.endswith(end)), None)
+        if most is not None and (whole_number(text) or 0) > most:
+            raise InputError(f"{where}: {name}={text:.20}: one JVM cannot hold that many; give at most {most:,}")
     _check_clients(spec)
 
 

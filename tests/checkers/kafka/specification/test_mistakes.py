@@ -87,6 +87,19 @@ CASES: dict[str, tuple[str, Edit, list[Data]]] = {
         ),
         [at(1000, WRITE, times=15), at(1000, POLL, 2, 45, 200), *moved("orders-0")],
     ),
+    "a new consumer gets no records": (
+        "NoLastingFailure",
+        Edit("client.consumer:Consumer.take_records", "", "if self._client.now_us < 8_000_000: return None"),
+        [at(1000, WRITE, times=15), at(1000, POLL, 2, 45, 200, protocol="classic")],
+    ),
+    "the last stable offset is too low": (
+        "LatestOffsetCommitted",
+        returns("broker.consumer_requests:ConsumerRequests.offset_for", "ListOffsetsResponse(None, 0)"),
+        [
+            at(1000, WRITE, times=3),
+            at(3000, {"f": "list-offsets", **ORDERS, "isolation_level": "read_committed"}, timestamp="latest"),
+        ],
+    ),
     "a former coordinator keeps answering": (
         "CommittedOffsetReadable",
         returns("broker.groups.loader:GroupLoader.on_resign", None),
@@ -133,3 +146,10 @@ def test_only_the_mistake_breaks_the_rule(name: str, mode: str) -> None:
     assert [violation for result in run(spec).results for violation in result.violations] == []
     with mistake.applied():
         assert rule in broken(run(spec))
+
+
+def test_a_consumer_of_a_topic_that_does_not_exist_blames_no_server() -> None:
+    polls = at(1000, {**POLL, "topics": ["missing"]}, 1, 20, 500)
+    workload = [created("orders"), at(1000, WRITE), polls, at(11_000, {"f": "final-read", **ORDERS})]
+    result = run(scenario_from_data({"duration": "10s", "faults": [], "workload": workload}, [], "the test"))
+    assert (result.verdict, broken(result)) == ("unknown", set())

@@ -309,6 +309,7 @@ def test_what_it_cannot_do_is_refused_by_name(fencepost: Command, arguments: tup
         (("run", "--mode", "migration"), "--mode migration: only the model has it"),
         (("run", "--rate", "100000000"), "must be at most 10,000"),
         (("run", "--rate", "100", "--duration", "24h"), "at most 1,000,000 operations"),
+        (("run", "--broker-property", "num.io.threads=1000000"), "give at most 1,000"),
         (("run", "--schedule", "grow-dynamic-quorum"), "whole Kafka cannot follow a procedure"),
         (("run", "--broker-property", "authorizer.class.name=com.acme.Missing"), "com.acme.Missing: no release"),
         (
