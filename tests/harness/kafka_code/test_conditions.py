@@ -88,12 +88,12 @@ def test_only_accept_known_covers_the_baselines_violations(failure, accepted, di
 
 def test_whole_kafka_accepts_no_violation_that_a_checker_has_not_kept(failure):
     flaws = dict.fromkeys(subjects_of(failure.results), ("ELR-CLEARED",))
-    header = failure.header.updated(Header(target="kafka"))
-    result = replace(failure, header=header, gaps=[], flaws_by_subject=flaws)
-    assert acceptance_of(result, [KNOWN]).kind is GapKind.ACCEPTED_FLAW
+    result = replace(failure, spec=failure.spec.on_whole_kafka("4.4.0"), gaps=[], flaws_by_subject=flaws)
+    assert acceptance_of(result, ["RAFT-UNSYNCED-START"]) is None
+    assert acceptance_of(result, ["ELR-CLEARED"]).kind is GapKind.ACCEPTED_FLAW
     failed = next(one for one in result.results if one.violations)
     cut = [replace(failed, claims=failed.claims * 2)]  # counts each violation twice
-    assert acceptance_of(replace(result, results=cut), [KNOWN]) is None
+    assert acceptance_of(replace(result, results=cut), ["ELR-CLEARED"]) is None
 
 
 def test_a_violation_is_the_baselines_only_before_the_first_difference_and_on_the_same_object(failure):
