@@ -307,6 +307,13 @@ def drop_nodes(shrinker: Shrinker) -> None:
                 break
 
 
+def drop_nodes_in_any_timing(shrinker: Shrinker) -> None:
+    """Like `drop_nodes`, with several seeds. With a node less, real Kafka places all replicas anew."""
+    seeds, shrinker.seeds = shrinker.seeds, _SEEDS_TRIED
+    drop_nodes(shrinker)
+    shrinker.seeds = seeds
+
+
 def simplify_faults(shrinker: Shrinker) -> None:
     """Try a milder kind, no optional fields, the first hit of a failpoint, shorter durations and round numbers."""
     for position in range(len(shrinker.spec.schedule)):
@@ -460,7 +467,7 @@ _PASSES = (
 #: Each run takes seconds, so the passes that need few come first.
 _PASSES_OF_WHOLE_KAFKA = (
     *(drop_all_faults, drop_after_violation, keep_related_faults, keep_the_subject, fix_times, drop_faults),
-    *(shorten_fault_period, drop_nodes, drop_operations, drop_generated_settings, simplify_faults),
+    *(shorten_fault_period, drop_nodes_in_any_timing, drop_operations, drop_generated_settings, simplify_faults),
 )
 #: The steps name the nodes and decide the length, and only the whole workload shows that the cluster works.
 _PASSES_OF_PROCEDURES = (drop_all_faults, drop_faults, drop_steps, simplify_faults)

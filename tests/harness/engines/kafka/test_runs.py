@@ -332,7 +332,7 @@ def test_what_only_the_model_has_is_refused_by_name(fencepost: Command, argument
 def test_a_campaign_finds_shrinks_and_replays_a_failure_of_a_users_rule(fencepost: Command) -> None:
     Path("rules.py").write_text(RULE)
     options = "--real-kafka", *release("4.4.0"), "--plugin", "rules.py", "--until-failure", "--jobs", "1", "--json"
-    code, out, _ = fencepost("campaign", *options)
+    code, out, _ = fencepost("campaign", *options, "--seed", "1")
     shrunk = json.loads(out)["shrunk"]["isr_has_three"]
     assert code == 1
     assert all(
