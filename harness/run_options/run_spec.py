@@ -496,6 +496,8 @@ def _profile(options: SimulationOptions, schedule: GivenSchedule | None) -> str:
     if options.chosen_profile is None and schedule is not None:
         stored = schedule.data.get("profile") if is_spec(schedule.data) else None
         return AS_CONFIGURED if schedule.written or stored == AS_CONFIGURED else SHORTENED
+    if options.profile in (AS_CONFIGURED, SHORTENED):  # a marker of pytest may name these
+        return options.profile
     return {None: SHORTENED, KAFKA_TIMEOUTS: AS_CONFIGURED, "kafka-defaults": AS_CONFIGURED}.get(
         options.chosen_profile, "campaign"
     )

@@ -188,7 +188,9 @@ class Polls:
             visible = self._visible[own.key]
             following = bisect_left(visible, offset)
             waiting = visible[following : following + 1]
-            is_behind = not has_records and any(one < self._end_before(own.key, call.asked) for one in waiting)
+            # A new member may first have to pass aborted records, one fetch at a time.
+            has_moved = has_records or (own not in self._positions and bool(call.answer.advanced))
+            is_behind = not has_moved and any(one < self._end_before(own.key, call.asked) for one in waiting)
             self.idle[own].append((call, is_behind))
 
     def _furthest_start(self, own: Offset, poll: Event) -> int | None:

@@ -78,7 +78,7 @@ def test_a_broker_without_acls_is_valid_and_no_secret_or_foreign_name_is_stored(
     assert "kafka, 2 brokers, 2 clients, at " in out
     results = json.loads(next(Path("store").glob("*/results.json")).read_text())
     assert (results["mode"], results["seed"], results["coverage"]["faults"]) == ("kafka-compatible", 1, {"kill": 1})
-    assert sorted(results["judged"]) == ["release", "times_divided_by"]
+    assert sorted(results["judged"]) == ["engine", "release", "times_divided_by"]
     assert out.startswith("VALID: 1 run with 1 fault\n")
     assert "kinds of fault (--verbose" in out
     assert "--kill YOUR_COMMAND" in _stored()
