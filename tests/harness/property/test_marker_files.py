@@ -30,7 +30,7 @@ def test_a_procedure_is_that_of_the_command_line() -> None:
 
 def test_a_cluster_file_gives_the_settings(tmp_path: Path) -> None:
     (tmp_path / "server.properties").write_text("min.insync.replicas=2\ndefault.replication.factor=3\n")
-    options = {"cluster_file": tmp_path / "server.properties", "profile": "as-configured-shortened", "duration": "3s"}
+    options = {"cluster_file": tmp_path / "server.properties", "profile": "as-configured-shortened", "duration": "9s"}
     with pytest.warns(FencepostWarning, match="has neither"):
         (spec,) = specs_of(options, None, "test")
     assert spec.properties["min.insync.replicas"] == "2"
