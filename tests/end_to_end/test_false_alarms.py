@@ -9,6 +9,7 @@ from checked_history import broken_rules
 
 from fencepost import run, spec_from_data
 from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
+from fencepost.checkers.kafka.specification.offsets import KeptOffsets
 from fencepost.checkers.kafka.transactions.offsets import TransactionalOffsets
 from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.model.broker.storage.replica_log import ReplicaLog
@@ -80,3 +81,17 @@ def test_a_cut_off_isr_member_delays_no_other_follower_unless_its_epoch_is_outda
         for event in result.events
     ]
     assert "IsrBoundedTime" in broken_rules(result.header, events, *CHECKERS)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("change", [{"offsets": {"orders-0": 2}}, {"group": "billing"}], ids=["offset", "group"])
+def test_a_lost_abort_explains_only_the_offset_that_its_transaction_had_sent(change):
+    result = result_of(FOLDER / "aborted-offset-committed-after-a-loss.json.gz")
+    assert not broken_rules(result.header, result.events, KeptOffsets)
+    events = [
+        event._replace(value={**event.value, **change})
+        if (event.f, event.error) == ("txn", "INVALID_TXN_STATE")
+        else event
+        for event in result.events
+    ]
+    assert "CommittedOffsetReadable" in broken_rules(result.header, events, KeptOffsets)

@@ -104,7 +104,9 @@ class KeptOffsets(ObjectChecker):
         for subject, reads in self.reads.items():
             # The search need not try an indeterminate write that no read can have seen.
             writes = self.writes[subject]
-            writes[:] = [one for one in writes if one.is_certain or any(_may_show(read, one) for read in reads)]
+            writes[:] = [
+                one for one in writes if one.is_certain or any(_may_show(read, one.argument) for read in reads)
+            ]
 
     # --- writes -------------------------------------------------------------------------------------------------------
 
@@ -250,9 +252,22 @@ class KeptOffsets(ObjectChecker):
         if subject.consumer is None and (writes := self.writes[subject]):
             since = (missed or writes[0]).began
             yield loss_of_commit(self.header, self.state, subject.group, since, subject.key)
-            if missed and isinstance(missed.ended, ev.Txn) and self.header.offers(ev.LogAppend.F):
-                basis = subject_of(self.state, Transaction(missed.began, missed.ended))
+        if subject.consumer is None and self.header.offers(ev.LogAppend.F):
+            for transaction in self._torn(subject, read, missed):
+                basis = subject_of(self.state, transaction)
                 yield cause_for(self.header, self.state, basis._replace(shown_by=read.ended.index))
+
+    def _torn(self, subject: Offset, read: Read, missed: Write | None) -> Iterator[Transaction]:
+        """Yield the committed transaction whose offset the read lacks, and each aborted one whose offset it shows."""
+        if missed and isinstance(missed.ended, ev.Txn):
+            yield Transaction(missed.began, missed.ended)
+        for call in self.state.calls.of(ev.Txn):
+            did = call.answer
+            # A later commit replaces the offset, whichever marker ends the transaction.
+            is_latest = call.asked.index < read.ended.index and (missed is None or missed.began.index < did.index)
+            offset = did.offsets.get(subject.key) if did.end == "abort" and did.group == subject.group else None
+            if is_latest and offset is not None and _may_show(read, Stored(offset)):
+                yield Transaction(call.asked, did)
 
     def note_finding(self, subject: Offset, read: Read, missed: Write | None, reason: Reason | None) -> None:
         if missed and read.f == "fetch":
@@ -293,8 +308,8 @@ def _committed(call: Call[ev.CommitOffsets | ev.Txn]) -> Mapping[str, int] | Non
     return offsets and {key: offset for key, offset in offsets.items() if key not in answer.refused}
 
 
-def _may_show(read: Read, write: Write) -> bool:
-    stored, seen = write.argument, read.argument
+def _may_show(read: Read, stored: Stored) -> bool:
+    seen = read.argument
     if isinstance(seen, Resumed):
         return seen.lowest == 0 or seen.lowest <= stored.offset <= seen.first
     return bool(seen[0] == stored.offset or (seen[0] == NO_OFFSET and stored.due <= seen[1]))
