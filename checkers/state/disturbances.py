@@ -105,7 +105,8 @@ class Disturbances:
         """When a server may answer from an old state. The history does not say which server has answered."""
         faults = (fault for fault in self._faults if self._hits_server(fault))
         spans = [self._span(fault, self._return_us(fault)) for fault in faults]
-        spans += self._restarts(self._session_us + self.spread_us)
+        settle_us = self._session_us + self.spread_us
+        spans += (*self._restarts(settle_us), *self._early_returns(settle_us))
         return self._slow_work or _without(spans, (lull for _, lull in self._lulls))
 
     def of_coordinator(self, group: str, read: Span) -> list[Span]:
@@ -215,6 +216,17 @@ class Disturbances:
             if stop.node not in self._header.clients:
                 start = self._events.following(stop, ev.NodeStarted)
                 yield self._until_recovered(stop.time_us, NEVER if start is None else start.time_us + settle_us)
+
+    def _early_returns(self, settle_us: int) -> Iterator[Span]:
+        """Yield the time from each broker's return to ZooKeeper mode until the operator deletes /controller.
+
+        In a rollback in the wrong order, no controller sends metadata to such a broker (KIP-866).
+        """
+        steps = self._events.all(ev.MigrationStep)
+        for step in (one for one in steps if one.step == "zookeeper"):
+            deletion = next((one for one in steps if one.step == "delete-znodes" and one.index > step.index), None)
+            if deletion is not None:
+                yield self._until_recovered(step.time_us, deletion.time_us + settle_us)
 
     def _moves(self, name: str) -> list[Span]:
         return self._moves_by_name.get(name, [])

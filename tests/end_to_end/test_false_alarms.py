@@ -95,3 +95,15 @@ def test_a_lost_abort_explains_only_the_offset_that_its_transaction_had_sent(cha
         for event in result.events
     ]
     assert "CommittedOffsetReadable" in broken_rules(result.header, events, KeptOffsets)
+
+
+def test_a_broker_may_not_lack_metadata_once_the_operator_has_deleted_the_controller_znode():
+    result = result_of(FOLDER / "empty-cache-in-a-rollback-in-the-wrong-order.json")
+    in_order = {"await-dual-writes": "delete-znodes", "delete-znodes": "await-dual-writes"}
+    events = [
+        event._replace(value={**event.value, "step": in_order[event.step]})
+        if event.f == "migration-step" and event.step in in_order
+        else event
+        for event in result.events
+    ]
+    assert "AcknowledgedMetadataWrite" in broken_rules(result.header, events, *CHECKERS)
