@@ -126,7 +126,7 @@ class CheckerSet:
     def feed_all(self, events: Iterable[Event]) -> None:
         """Pass each of the events as `feed` does."""
         remaining = iter(events)
-        if len(self._groups) == 1 and not self._of_user:
+        if len(self._groups) == 1 and self._groups[0].view is None and self._quorums is None and not self._of_user:
             while (event := self._groups[0].feed(remaining, until=self._policy.consumes)) is not None:
                 self.feed(event)
         for event in remaining:
