@@ -17,7 +17,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -39,7 +38,7 @@ def median_search(bug: KnownBug, most_runs: int, most_cpu_seconds: float) -> dic
         while runs < most_runs and min(searching_seconds.values()) < most_cpu_seconds:
             runs += 1
             for first in list(searching_seconds):
-                outcome = workers[first].submit(simulate_seed, order, first + runs - 1, Guidance()).result()
+                outcome = workers[first].submit(simulate_seed, order, first + runs - 1).result()
                 searching_seconds[first] += outcome.cpu_seconds
                 if rules := [violation.rule for violation in outcome.violations if violation.rule in bug.rules]:
                     cpu_seconds = searching_seconds.pop(first)

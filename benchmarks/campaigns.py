@@ -7,8 +7,6 @@ from dataclasses import replace
 from itertools import count
 from pathlib import Path
 
-from fencepost.harness.cli.options import DEFAULT_BRANCHES
-from fencepost.harness.search.branching.rarity import Rarity, default_plain_seeds
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import UNLIMITED, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
@@ -17,14 +15,12 @@ from fencepost.harness.search.sweep.subject import FailoverSweep
 from fencepost.harness.simulation.spec.spec import RunSpec
 
 
-def outcomes(spec: RunSpec, branches: int | None = None, sought: tuple[str, ...] = ()) -> Iterator[SeedOutcome]:
+def outcomes(spec: RunSpec, branches: int = 0, sought: tuple[str, ...] = ()) -> Iterator[SeedOutcome]:
     """Yield the outcome of each seed from that of the spec on, without end. No run is kept.
 
-    branches: as `--branches`; None as `--guide coverage`, which branches only unusual seeds.
+    branches: as `--branches`.
     sought: a run stops at a violation of one of these rules; empty means any rule.
     """
-    rarity = Rarity(spec.seed, default_plain_seeds(None) if branches is None else 0)
-    branches = DEFAULT_BRANCHES if branches is None else branches
     with tempfile.TemporaryDirectory() as store:
         config = CampaignConfig(
             SimulatedSeeds(spec, branches=branches),
@@ -36,9 +32,7 @@ def outcomes(spec: RunSpec, branches: int | None = None, sought: tuple[str, ...]
             search_only=True,
         )
         for seed in count(spec.seed):
-            outcome = simulate_seed(config, seed, rarity.guidance(seed), branches)
-            rarity.add(outcome.states)
-            yield outcome
+            yield simulate_seed(config, seed, branches)
 
 
 def sweep_outcomes(spec: RunSpec, sought: tuple[str, ...] = ()) -> Iterator[SeedOutcome]:

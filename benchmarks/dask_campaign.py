@@ -22,7 +22,6 @@ from pathlib import Path
 from fencepost.harness.results.runs.fingerprint import code_version
 from fencepost.harness.runtime.dask_cluster import LOCAL, DaskCluster
 from fencepost.harness.runtime.pool import MakePool, Pool, available_cpus
-from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
@@ -37,7 +36,7 @@ _SPEC = RunSpec(seed=0, draws_cluster=True)
 
 @cache
 def _real_outcome() -> SeedOutcome:
-    return simulate_seed(CampaignConfig(SimulatedSeeds(_SPEC), 0, 1, 1, Path(), is_remote=True), 0, Guidance())
+    return simulate_seed(CampaignConfig(SimulatedSeeds(_SPEC), 0, 1, 1, Path(), is_remote=True), 0)
 
 
 def trivial_seed(item: Task) -> SeedOutcome:

@@ -17,7 +17,6 @@ from functools import partial
 from itertools import combinations
 from pathlib import Path
 
-from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -65,7 +64,7 @@ def _run(mode: Mode, options: argparse.Namespace) -> bool:
     print(f"{mode}: {len(seeds)} seeds for {len(counts)} pairs, at least {min(counts.values())} for each", flush=True)
     config = CampaignConfig(SimulatedSeeds(RunSpec(0, mode, draws_cluster=True)), options.first, 0, 1, options.store)
     with ProcessPoolExecutor(options.jobs) as pool:
-        for outcome in pool.map(partial(simulate_seed, config, guidance=Guidance()), seeds):
+        for outcome in pool.map(partial(simulate_seed, config), seeds):
             valid += outcome.verdict == "valid"
             if outcome.verdict != "valid":
                 why = outcome.violations[0].rule if outcome.violations else outcome.reason

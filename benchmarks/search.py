@@ -36,6 +36,8 @@ _INVARIANTS = (
     ClaimKind.METADATA_CONSISTENCY,
 )
 
+_BRANCHES = 16
+
 
 class Search(NamedTuple):
     """The CPU time up to the first find, or up to the limit."""
@@ -47,8 +49,8 @@ class Search(NamedTuple):
         return f"{'' if self.is_found else '> '}{self.cpu_seconds:.1f}"
 
 
-def search(bug_id: str, first: int, branches: int | None, most_seconds: float, sweeps: bool = False) -> Search:
-    """Run the seeds of a campaign in this process. Without a number of branches, only unusual seeds get some."""
+def search(bug_id: str, first: int, branches: int, most_seconds: float, sweeps: bool = False) -> Search:
+    """Run the seeds of a campaign in this process."""
     bug, used_s = all_bugs()[bug_id], 0.0
     mode = "kraft" if bug.mode == "any" else bug.mode
     spec = RunSpec(first, mode, bugs=(bug_id,), draws_cluster=True, workload_kind=bug.workload)
@@ -75,7 +77,7 @@ def _both(options: argparse.Namespace, bug_id: str) -> list[Search]:
     if options.property:
         tested = Search(*property_search(all_bugs()[bug_id], options.first, options.seconds))
         return [search(bug_id, options.first, options.branches or 0, options.seconds), tested]
-    return [search(bug_id, options.first, branches, options.seconds) for branches in (0, options.branches)]
+    return [search(bug_id, options.first, branches, options.seconds) for branches in (0, options.branches or _BRANCHES)]
 
 
 def _columns(options: argparse.Namespace) -> list[str]:
@@ -116,7 +118,7 @@ def main() -> None:
     parser.add_argument("--sample", type=int, help="search only for so many of the bugs, chosen by the first seed")
     parser.add_argument("--seconds", type=float, default=120, help="the CPU time of one search (default: 120)")
     parser.add_argument("--first", type=int, default=random.randrange(10**6, 10**9), help="default: a random seed")
-    parser.add_argument("--branches", type=int, help="for each seed (default: 16 for unusual seeds)")
+    parser.add_argument("--branches", type=int, help=f"for each seed (default: {_BRANCHES} in the column of branches)")
     parser.add_argument("--property", action="store_true", help="compare a campaign with a property test")
     parser.add_argument("--sweep", action="store_true", help="compare seeds with the sweep")
     parser.add_argument("--jobs", type=int, default=1)

@@ -29,9 +29,9 @@ from fencepost.checkers.policy.causes import (
     Reason,
 )
 from fencepost.checkers.policy.damage import Basis
-from fencepost.checkers.policy.excuses import Excuse, Scene, Subject
+from fencepost.checkers.policy.exemptions import Exemption, Scene, Subject
 from fencepost.checkers.policy.policy import Finding
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.basis import basis_of
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import OK, Event
@@ -80,7 +80,6 @@ class BaseChecker(EventRouter):
         "excused",
         "header",
         "notes",
-        "repairs",
         "state",
         "violations",
     )
@@ -111,8 +110,6 @@ class BaseChecker(EventRouter):
         self.violations: list[Violation] = []
         self.excused: list[LossByDesign] = []
         self.notes: list[str] = []
-        #: Nothing reads it. It is public, so a subclass may still write to it.
-        self.repairs: dict[object, object] = {}
         self.claims = Claims()
         self._current_claim = ClaimId(self.claim)
         self._checks: dict[Rule, Checks] = {}
@@ -215,7 +212,7 @@ class BaseChecker(EventRouter):
         assumes += rule.assumes
         servers = [one for one in (event.node, *blamed) if one is not None and one not in self.header.clients]
         scene = Scene(servers, min(events), event.time_us, max(events))
-        if self.state.policy.excuse(excuses.suspended_rule(self.state, rule, servers), scene):
+        if self.state.policy.exemption(exemptions.suspended_rule(self.state, rule, servers), scene):
             self.withdraw(rule, SUSPENDED)
             return SUSPENDED
         basis = basis_of(self.state, claim, (key or event.key, *details.keys), blamed) if assumes else Basis()
@@ -262,8 +259,8 @@ class BaseChecker(EventRouter):
         """Return the cause of a finding that a stored run lists as only slow. New runs list none."""
         return next((Cause(SLOW, words) for *name, words in self.header.slow if tuple(name) == finding), None)
 
-    def overdue_at_end(self, *requests: int) -> int | None:
-        """Return `overdue` for a finding about the end of the run. `requests` has no effect."""
+    def overdue_at_end(self) -> int | None:
+        """Return `overdue` for a finding about the end of the run."""
         return None if self.state.faults.end is None else self.state.faults.end.time_us
 
     def _count_in_claims(self, rule: Rule, key: str | None, reason: Reason | None) -> None:
@@ -291,27 +288,29 @@ class BaseChecker(EventRouter):
         self._seen.add(finding)
         return is_new
 
-    def is_excused(
-        self, rule: Rule, excuses: Iterable[Excuse], event: Event, *subjects: Subject, began: Event | None = None
+    def is_exempt(
+        self, rule: Rule, exemptions: Iterable[Exemption], event: Event, *subjects: Subject, began: Event | None = None
     ) -> bool:
-        """Whether an exception covers the breach that `event` shows. If so, that comparison counts as not checked.
+        """Whether an exemption covers the breach that `event` shows. If so, that comparison counts as not checked.
 
         subjects: what it is about; by default the event's key and node.
         began: the event with which it began, such as the invocation of `event`.
         """
         first = began or event
         scene = Scene(subjects or (event.key, event.node), first.index, first.time_us, event.index)
-        if (excuse := self.state.policy.excuse(excuses, scene)) is not None:
-            self.withdraw(rule, excuse.reason)
-        return excuse is not None
+        if (exemption := self.state.policy.exemption(exemptions, scene)) is not None:
+            self.withdraw(rule, exemption.reason)
+        return exemption is not None
 
-    def is_exempt(self, rules: Iterable[Rule], excuses: Iterable[Excuse], event: Event, *subjects: Subject) -> bool:
-        """Like `is_excused`, before a comparison that the exception makes impossible. Each rule counts one check."""
+    def is_exempt_in_advance(
+        self, rules: Iterable[Rule], exemptions: Iterable[Exemption], event: Event, *subjects: Subject
+    ) -> bool:
+        """Like `is_exempt`, before a comparison that the exemption makes impossible. Each rule counts one check."""
         scene = Scene(subjects or (event.key, event.node), event.index, event.time_us, event.index)
-        if (excuse := self.state.policy.excuse(excuses, scene)) is not None:
+        if (exemption := self.state.policy.exemption(exemptions, scene)) is not None:
             for rule in rules:
-                self.skip(rule, excuse.reason)
-        return excuse is not None
+                self.skip(rule, exemption.reason)
+        return exemption is not None
 
     def skip(self, rule: Rule, reason: Reason) -> None:
         """Count a check that cannot be made, because the history lacks its evidence. Never leave one out without this.

@@ -21,8 +21,8 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, Reason
-from fencepost.checkers.policy.excuses import Excuse, Scene
-from fencepost.checkers.state import excuses
+from fencepost.checkers.policy.exemptions import Exemption, Scene
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
@@ -52,7 +52,6 @@ class Deadline:
     expected, actual: for the message, what must happen and what is the case until then. Both may use {node} and {key}.
     needs: returns, for a clock, alternative sets of nodes. The clock runs while at least one set is healthy. If it
         returns no set, the rule does not apply at the moment. By default, only the clock's own node is needed.
-    is_met: has no effect. It is public, and so still accepted.
     """
 
     rule: Rule
@@ -60,7 +59,6 @@ class Deadline:
     expected: str
     actual: str = "It has been due"
     needs: Callable[[Clock], Iterable[Needs]] = lambda clock: [Needs((clock.node,))]
-    is_met: Callable[[Clock], bool] | None = None
 
 
 class _Outcome(Enum):
@@ -217,19 +215,19 @@ class DeadlineChecker(BaseChecker):
             self.skip_clock(deadline, clock, reason)
             return FOREVER_US
         scene = Scene((clock.node, topic_of(clock.key)), event.index, event.time_us, event.index)
-        if (excuse := self.state.policy.excuse(self._excuses(deadline, clock, event), scene)) is not None:
-            self.skip_clock(deadline, clock, excuse.reason)
-            return excuse.until.time_us
+        if (exemption := self.state.policy.exemption(self._exemptions(deadline, clock, event), scene)) is not None:
+            self.skip_clock(deadline, clock, exemption.reason)
+            return exemption.until.time_us
         self._outcomes[deadline, clock.node, clock.key, clock.start.time_us] = _Outcome.MISSED
         self._report_missed(deadline, clock, self._due_us(deadline, clock) or event.time_us, event)
         return FOREVER_US
 
-    def _excuses(self, deadline: Deadline, clock: Clock, event: Event) -> Iterator[Excuse]:
-        """Yield the exceptions of a clock that has used up its time. A subclass may put its own first."""
+    def _exemptions(self, deadline: Deadline, clock: Clock, event: Event) -> Iterator[Exemption]:
+        """Yield the exemptions of a clock that has used up its time. A subclass may put its own first."""
         if (due_us := self._due_us(deadline, clock)) is None:
-            yield from excuses.no_candidate(clock.node, clock.start, event)
+            yield from exemptions.no_candidate(clock.node, clock.start, event)
         else:
-            yield from excuses.recent_fault(clock.node, due_us, clock.start.index)
+            yield from exemptions.recent_fault(clock.node, due_us, clock.start.index)
 
     def _due_us(self, deadline: Deadline, clock: Clock) -> int | None:
         """Return a clock's deadline after the faults so far, or None if no nodes could meet it."""
@@ -270,8 +268,8 @@ class RecoveryChecker(BaseChecker):
     def is_recent(self, rule: Rule, key: str, since: Event, within_us: int) -> bool:
         """Whether what is unfinished at the end began less than this time before. It then counts as not checked."""
         end = self.state.faults.end
-        return end is not None and self.is_excused(
-            rule, excuses.not_yet_due(key, since, since.time_us + within_us - 1), end, key
+        return end is not None and self.is_exempt(
+            rule, exemptions.not_yet_due(key, since, since.time_us + within_us - 1), end, key
         )
 
     def report_unrecovered(

@@ -37,19 +37,13 @@ from fencepost.checkers.linearizability.operation import (
     PartOutcome,
 )
 
-#: Earlier names of the same classes.
-Death = Counterexample
-Findings = AnalysisDetails
-
 __all__ = [
     "Analysis",
     "AnalysisDetails",
     "Budget",
     "Columns",
     "Counterexample",
-    "Death",
     "Exhausted",
-    "Findings",
     "Frontier",
     "Inconsistent",
     "Model",

@@ -31,14 +31,14 @@ class Undecided:
 class AnalysisDetails:
     """The details behind a verdict.
 
-    deaths: (part, counterexample) for each part that is not linearizable.
+    counterexamples: (part, counterexample) for each part that is not linearizable.
     undecided: the parts that could not be decided within the budget.
     explored: the number of configurations explored.
     engine: `compiled`, `pure`, or `near-linear: <name>`; several are joined by " + ".
     untested: why no result could have contradicted the model; empty if one could.
     """
 
-    deaths: list[tuple[Hashable, Counterexample]]
+    counterexamples: list[tuple[Hashable, Counterexample]]
     undecided: list[Undecided]
     explored: int
     engine: str
@@ -79,10 +79,7 @@ class Analysis:
     @property
     def counterexamples(self) -> list[tuple[Hashable, Counterexample]]:
         """(part, counterexample) for each part that is not linearizable."""
-        return self._findings.deaths
-
-    #: The earlier name of `counterexamples`.
-    deaths = counterexamples
+        return self._findings.counterexamples
 
     @property
     def undecided(self) -> list[Undecided]:

@@ -6,7 +6,7 @@ Each part goes through up to three stages, and stops at the first that decides i
 2. A *near-linear* checker of the model decides many parts without a search.
 3. A portfolio of searches takes turns on the rest, until they end or the budget does.
 
-A counterexample (`deaths`) gives `invalid`, and a part that is left undecided gives `unknown`.
+A counterexample gives `invalid`, and a part that is left undecided gives `unknown`.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -47,7 +47,6 @@ def linearizable(
     budget: Budget | None = None,
     engine: Engine = "auto",
     specialised: bool = True,
-    prunings: object = None,
     require_evidence: bool | None = None,
 ) -> Analysis:
     """Check whether the operations are linearizable with respect to the model.
@@ -57,7 +56,6 @@ def linearizable(
     budget: limits on work, time and memory. If one is exceeded, the verdict is `unknown`. None means no limit.
     engine: `compiled`, `pure` (plain Python), or `auto`, which uses the compiled engine if it was built.
     specialised: use the model's near-linear checker where it applies.
-    prunings: ignored; accepted for compatibility.
     require_evidence: the verdict for a history in which no result could have contradicted the model (see
         `evidence_of`). True gives `unknown`. False gives `valid`, as the definition of linearizability does. None
         means True for operations from `MODELS[name].read`, as in `fencepost check`, and False for other operations,
@@ -125,7 +123,7 @@ def _search(given: Sequence[Operation], model: Model, options: SearchOptions, co
             if probe is not SearchStatus.ACCEPTED:
                 left.append(part)
         findings = _check_parts(parts, left, chosen, model, budget, specialised)
-        if contract is not None and not findings.deaths and not findings.undecided:
+        if contract is not None and not findings.counterexamples and not findings.undecided:
             for part in parts:  # one that the model's `near_linear` has decided has no order, and used no cache
                 contract.replay(
                     initial_state(model, part.key) if per_key else model.init(), part.order or (), budget.spend
@@ -134,11 +132,11 @@ def _search(given: Sequence[Operation], model: Model, options: SearchOptions, co
         undecided = Undecided(part=None, operations=len(given), placed=0, explored=0, reason=str(exhausted))
         return Analysis(UNKNOWN, len(given), AnalysisDetails([], [undecided], 0, chosen.name))
     evidence = Evidence(gaps=[findings.undecided[0].reason]) if findings.undecided else _SEARCHED
-    if require_evidence and not findings.deaths and not findings.undecided:
+    if require_evidence and not findings.counterexamples and not findings.undecided:
         evidence = evidence_of(given, model, given.failed if isinstance(given, Recorded) else ())
         evidence.gap(*(given.gaps if isinstance(given, Recorded) else ()))
         findings.untested = "\n".join(evidence.gaps)
-    return Analysis(decide(bool(findings.deaths), evidence), len(given), findings)
+    return Analysis(decide(bool(findings.counterexamples), evidence), len(given), findings)
 
 
 def search_engine(engine: Engine) -> SearchEngine:
@@ -219,10 +217,12 @@ def _report(task: PartSearch, found: PartOutcome | None, model: Model, limit: st
         return
     if failed_search is not None:
         counterexample = build_counterexample(failed_search.failure_point(), part.operations, model)
-        findings.deaths.append((part.key, replace(counterexample, related=() if found is None else found.operations)))
+        findings.counterexamples.append(
+            (part.key, replace(counterexample, related=() if found is None else found.operations))
+        )
     elif found is not None:
         assert task.decided is not SearchStatus.ACCEPTED, f"{found.checker} and the search disagree: {found.reason}"
-        findings.deaths.append((part.key, _contradiction(part.operations, found)))
+        findings.counterexamples.append((part.key, _contradiction(part.operations, found)))
     elif task.decided is not SearchStatus.ACCEPTED:
         findings.undecided.append(Undecided(part.key, part.size, task.placed, task.explored, limit))
 

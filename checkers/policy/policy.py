@@ -16,7 +16,7 @@ from fencepost.checkers.policy.causes import (
     Reason,
 )
 from fencepost.checkers.policy.damage import Basis, Catastrophes, ForcedLosses
-from fencepost.checkers.policy.excuses import Excuse, Scene
+from fencepost.checkers.policy.exemptions import Exemption, Scene
 from fencepost.checkers.policy.operator_steps import LOSS_RULES, OperatorSteps
 from fencepost.checkers.policy.suspensions import Suspensions
 from fencepost.histories.event import Event
@@ -82,9 +82,9 @@ class Policy:
             decision = step(self, finding, decision) or decision
         return decision
 
-    def excuse(self, excuses: Iterable[Excuse], scene: Scene) -> Excuse | None:
-        """Return the first of these exceptions that covers a finding. No other code applies one."""
-        return next((excuse for excuse in excuses if excuse.covers(scene)), None)
+    def exemption(self, exemptions: Iterable[Exemption], scene: Scene) -> Exemption | None:
+        """Return the first of these exemptions that covers a finding. No other code applies one."""
+        return next((exemption for exemption in exemptions if exemption.covers(scene)), None)
 
     def tolerates(self, cause: Cause) -> bool:
         """Whether the cause alone makes a loss expected, whichever fault led to it."""

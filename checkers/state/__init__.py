@@ -7,5 +7,5 @@ rules. No tolerance rests on what the checked server has measured, which the voc
 - `settings` says which values of a setting a broker can hold, and `syncs` up to where a replica must be durable.
 - `basis` finds the logs and nodes that a finding rests on, so that damage elsewhere does not explain it.
 - `majorities` says whether a quorum can still elect, and `znode_changes` when every broker must learn of a change.
-- `excuses` has the exceptions to the rules, each with its object and its end.
+- `exemptions` has the exemptions from the rules, each with its object and its end.
 """

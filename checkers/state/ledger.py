@@ -131,7 +131,7 @@ class Ledger(ReplicaState):
                 return False
         return True
 
-    def is_exempt(self, partition: PartitionLedger, log: ReplicaLog) -> bool:
+    def is_being_deleted(self, partition: PartitionLedger, log: ReplicaLog) -> bool:
         """Whether the rules skip this log, because the broker is deleting the topic.
 
         In ZooKeeper mode, a broker may host the replica again, empty, after an interrupted deletion.

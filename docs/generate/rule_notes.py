@@ -1,4 +1,4 @@
-"""Collects the examples and exceptions of each rule from the checkers' docstrings, as `checkers.kafka` describes."""
+"""Collects the examples and exemptions of each rule from the checkers' docstrings, as `checkers.kafka` describes."""
 
 import pkgutil
 import re

@@ -18,11 +18,11 @@ from fencepost.checkers.core.rule import (
     Rule,
 )
 from fencepost.checkers.kafka.checker import HistorySource
+from fencepost.checkers.kafka.refusals.allowed import FACTS, WITHOUT_FAULT, Refusal
 from fencepost.checkers.kafka.refusals.checker import FALSE_REFUSAL
-from fencepost.checkers.kafka.refusals.exceptions import FACTS, WITHOUT_FAULT, Refusal
 from fencepost.checkers.policy.causes import REASONS, WAIVERS
 from fencepost.checkers.policy.policy import STEPS
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.suite.registry import CHECKERS, RULES
 from fencepost.histories.vocabulary import OPERATIONS, KafkaOperation
 
@@ -49,7 +49,7 @@ def render() -> str:
     sections = [part for package, rules in subjects.items() for part in _section(package, rules, notes)]
     return page(
         "Rules",
-        "A violation has the name of its rule. Below each rule are examples of violations, and its exceptions. "
+        "A violation has the name of its rule. Below each rule are examples of violations, and its exemptions. "
         "Three names apply to both the metadata quorum and partitions. "
         "Parentheses give a rule's source (unless Kafka's manual) and scope:",
         "- *TLA+* is Kafka's TLA+ specifications, and *guide* is ZooKeeper's Programmer's Guide.\n"
@@ -66,12 +66,12 @@ def render() -> str:
         "The rules of applications and client libraries count for the pipeline or role that they check.",
         "\n".join(f"- **{kind.words}**: {', '.join(names)}" for kind in ClaimKind if (names := _rules_of(kind))),
         *sections,
-        "## Exceptions",
+        "## Exemptions",
         "A breach that one of these covers is counted as not checked. Each concerns one object, and has an end:",
         "\n".join(
             f"- {function.__doc__}"
-            for name, function in vars(excuses).items()
-            if isfunction(function) and function.__module__ == excuses.__name__ and not name.startswith("_")
+            for name, function in vars(exemptions).items()
+            if isfunction(function) and function.__module__ == exemptions.__name__ and not name.startswith("_")
         ),
         "## Losses by design",
         "A finding is a violation unless these steps, in order, decide otherwise:",
@@ -119,13 +119,13 @@ def _section(package: str, rules: list[Rule], notes: list[Note]) -> list[str]:
         if rule is FALSE_REFUSAL:
             parts += [
                 "These errors state a fact. A request may fail with one only if that can be true:",
-                _exceptions(FACTS),
+                _refusals(FACTS),
             ]
-            parts += ["Any other error needs a fault on a needed node, or one of these:", _exceptions(WITHOUT_FAULT)]
+            parts += ["Any other error needs a fault on a needed node, or one of these:", _refusals(WITHOUT_FAULT)]
     return [part for part in (*parts, *(f"*In this section:* {limit}" for limit in limits)) if part]
 
 
-def _exceptions(refusals: tuple[Refusal, ...]) -> str:
+def _refusals(refusals: tuple[Refusal, ...]) -> str:
     """Return a list of the errors that NoFalseRefusal allows, each with its operations and its condition."""
     items = []
     for errors, applies, operations, may_last in refusals:
@@ -141,7 +141,7 @@ def _exceptions(refusals: tuple[Refusal, ...]) -> str:
 def _item(note: Note, rule: Rule) -> str:
     """A long note about several rules is printed only for the first."""
     if rule is not note.rules[0] and (note.items or len(note.text) > _REPEATED):
-        return f"- The exceptions and limits of {note.rules[0].name} apply here too."
+        return f"- The exemptions and limits of {note.rules[0].name} apply here too."
     return "\n".join([f"- {note.text}", *(f"    - {item}" for item in note.items)])
 
 

@@ -25,14 +25,13 @@ if TYPE_CHECKING:
     from fencepost.harness.simulation.plugins.plugin import Plugin
 
 Command = TypeVar("Command", bound=Callable[..., Any])
-DEFAULT_BRANCHES = 16
 
 
 class Option:
     """The declaration of an option. As a decorator, it adds the option to a command.
 
     names: its flags, and perhaps its parameter's name, with spaces between them. Of several long flags, the help shows
-        only the first. The others are synonyms, or earlier spellings that keep working.
+        only the first.
     unset: what applies without it, if that is not a fixed value.
     settings: further arguments of `click.option`.
     """
@@ -223,7 +222,7 @@ FAULT = Option(
     multiple=True,
 )
 SCHEDULE = Option(
-    "--schedule --scenario schedule",
+    "--schedule",
     FileOrName(completion.schedules),
     "The faults to inject: a scenario (see `fencepost faults scenarios`), a JSON file, or a stored run.",
     metavar="SCENARIO|FILE|RUN_DIR",
@@ -240,13 +239,12 @@ def _or_all_cpus(_context: click.Context, _option: click.Parameter, jobs: int | 
 
 JOBS = Option("--jobs", IntRange(1, 4), "Number of processes.", "one for each CPU", callback=_or_all_cpus)
 DASK = Option("--dask", Text("ADDRESS|local"), "Run on this Dask scheduler. `local` starts --jobs workers on loopback.")
-RUNS = Option("--runs --seeds runs", IntRange(1, 60), "Run N times, each with a different seed.")
-FIRST_SEED = Option("--seed --first first", IntRange(0, 7), "The seed of the first run.", default=0)
+RUNS = Option("--runs", IntRange(1, 60), "Run N times, each with a different seed.")
+FIRST_SEED = Option("--seed first", IntRange(0, 7), "The seed of the first run.", default=0)
 UNTIL_FAILURE = Option("--until-failure", FLAG, "Stop at the first failing seed.")
 TIME_LIMIT = Option(
     "--time-limit", TIME, "Stop starting new runs after this wall-clock time. Shrinking may take longer."
 )
-GUIDE = Option("--guide", Choice(["coverage"]), "An earlier way to switch --branches on.", hidden=True)
 BRANCHES = Option(
     "--branches", IntRange(0, 16), "Repeat each run N times, each with one more fault at a step of a failover."
 )
@@ -260,15 +258,6 @@ SHRINK = Option(
 BUDGET = Option("--budget", TIME, "Wall-clock limit for shrinking one failure. Whole Kafka gets 10m.", default="1m")
 REAL_BUDGET_US = 600_000_000
 RESUME = Option("--resume", FLAG, "Continue an interrupted test. Give the same options and store as before.")
-
-
-def branches_asked(branches: int | None, guide: str | None) -> int:
-    """Return the number of branches that --branches and --guide ask for. Raises InputError if they disagree."""
-    if guide is None:
-        return branches or 0
-    if branches == 0:
-        raise InputError(f"--guide {guide}: cannot be used with --branches 0; leave one of them out")
-    return branches or DEFAULT_BRANCHES
 
 
 @contextlib.contextmanager
@@ -317,7 +306,7 @@ def _plugins(context: click.Context, _: click.Parameter, paths: tuple[Path, ...]
 
 
 PLUGIN = Option(
-    "--plugin --user-rules plugins",
+    "--plugin plugins",
     PATH,
     "Execute this Python file, which defines your rules, model changes, faults or workloads; repeatable.",
     metavar="FILE",
@@ -353,6 +342,7 @@ KAFKA_CODE = (
 KAFKA_COVERAGE = Option(
     "--kafka-coverage", PATH, "Write JaCoCo's data and HTML on Kafka's code into this folder.", metavar="DIR"
 )
+#: The manual of 0.9.0 shows the second flag.
 STRICT = Option("--strict --no-excuses no_excuses", FLAG, "Also fail on losses that Kafka does not promise to prevent.")
 STORE = Option("--store", PATH, "Directory for stored runs.", default=DEFAULT_STORE)
 #: The command must call `remove_junit` once it has accepted all arguments.

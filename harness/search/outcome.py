@@ -48,7 +48,6 @@ class SeedOutcome:
     notes: what the run did not test, a line each.
     faults: the run's schedule, if the campaign tests something other than the model, such as a program. That system
         under test (the campaign's subject) chooses the format.
-    states: the ids of the states that it reached, if `--guide coverage` learns from this seed.
     branches: those that were tried. If one has failed, the verdict, violations, claims and directory are its own.
     refusals: how often each fencing check of the run refused something, also in branches.
     unstored: why the run or its report could not be stored, or None.
@@ -76,7 +75,6 @@ class SeedOutcome:
     kernel_events: int = 0
     virtual_us: int = 0
     faults: str | None = None
-    states: tuple[int, ...] = ()
     unstored: str | None = None
     spec: "RunSpec | None" = None
     away: OutageStats = field(default_factory=OutageStats)
@@ -208,12 +206,12 @@ class SeedOutcome:
             "branches": BranchCounts.from_data(data["branches"]) if "branches" in data else BranchCounts(),
             "refusals": Counter(data.get("refusals", {})),
             "figures": {Measure(name): tuple(both) for name, both in data.get("figures", {}).items()},
-            "states": tuple(data["states"]),
             "notes": list(map(note_from_data, data.get("notes", ()))),
             "details": list(map(_detail, data.get("details", ()))),
             "gaps": [Gap(GapKind(kind), message) for kind, message in data["gaps"]],
             "claims": [Claim.from_json(claim) for claim in data["claims"]],
         }
+        data.pop("states", None)  # Older journals have it.
         return cls(**{**data, **typed})
 
 

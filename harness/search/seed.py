@@ -1,8 +1,7 @@
 """A worker's part of a campaign on either engine: run one seed, try its branches, and store the failures.
 
 1. The seed's own run is simulated and checked.
-2. If it has not failed and the campaign's `Guidance` picks it, its branches run: each repeats the run with one more
-   fault during one of its failovers.
+2. If it has not failed, its branches run: each repeats the run with one more fault during one of its failovers.
 3. The runs to keep, by default those that did not pass, are written to the store.
 
 The campaign gets back a `SeedOutcome`: the verdict and statistics, what the run was to show (`claims`), and why it
@@ -28,7 +27,6 @@ from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.search.branching.cases import branch_cases
-from fencepost.harness.search.branching.rarity import Guidance, state_ids
 from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
@@ -44,7 +42,6 @@ _BY_CHANCE = (*OF_GENERATED_FAULTS, GapKind.IDLE_WORKLOAD, GapKind.FAULT_MISSED)
 def simulate_seed(
     config: CampaignConfig,
     seed: int,
-    guidance: Guidance,
     branches: int = 0,
     earlier_flaws: Sequence[Attribution] | None = None,
 ) -> SeedOutcome:
@@ -66,10 +63,7 @@ def simulate_seed(
         # A result is true if it is valid. A run is set aside if it tested nothing by chance.
         if branches and (result or (config.sets_aside(outcome) and not outcome.is_accepted)):
             assert isinstance(run, CheckedExecution)
-            states = state_ids(result.events, outcome.refusals)
-            outcome.states = tuple(sorted(states)) if guidance.least_unusual is None else ()
-            if guidance.is_worth_branches(states):
-                outcome = _with_branches(config, outcome, run.execution, branches)
+            outcome = _with_branches(config, outcome, run.execution, branches)
     # A remote worker cannot reach the store. Its runs travel in the outcome, and the parent stores them.
     if not config.is_remote:
         store_runs(config, outcome)

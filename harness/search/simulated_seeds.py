@@ -1,6 +1,6 @@
 """Either engine as the subject of a campaign. Each case runs the same spec with another seed.
 
-A seed may try *branches*: cases of the sweep in its own run. `Rarity` says which seeds do.
+A seed may try *branches*: cases of the sweep in its own run.
 """
 
 from collections.abc import Iterator, Sequence
@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.harness.runtime.pool import NotYet, set_deadline
-from fencepost.harness.search.branching.rarity import Guidance, Rarity
 from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.cases import Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
@@ -31,12 +30,10 @@ class SimulatedSeeds(SystemUnderTest):
 
     spec: what every seed runs. Its own seed is ignored.
     branches: how many cases of the sweep each seed's run gets.
-    plain_seeds: the number of seeds at the start that get no branches (see `Rarity`). With 0, every seed gets branches.
     """
 
     spec: RunSpec
     branches: int = 0
-    plain_seeds: int = 0
 
     @property
     def about(self) -> SystemInfo:
@@ -54,23 +51,19 @@ class SimulatedSeeds(SystemUnderTest):
         return {name: value for name, value in self.spec.to_data().items() if name != "seed"} | workload | code
 
     def options(self) -> dict[str, Any]:
-        counts = {"branches": self.branches, "plain_seeds": self.plain_seeds}
-        return {"guided": bool(self.branches), **{name: number for name, number in counts.items() if number}}
+        return {"guided": bool(self.branches), **({"branches": self.branches} if self.branches else {})}
 
     def rounds(self, campaign: Campaign) -> Iterator[Round]:
         config = campaign.config
-        rarity = Rarity(config.first, self.plain_seeds)
 
         def cases() -> Iterator[Case | NotYet]:
             for seed in range(config.first, config.first + config.seeds):
-                while self.branches and rarity.awaited(seed) >= campaign.next_number:
-                    yield NotYet()
                 while not campaign.knows_earlier_flaws(seed):
                     yield NotYet()
-                run = SeedRun(config, seed, rarity.guidance(seed), self.branches, campaign.earlier_flaws(seed))
+                run = SeedRun(config, seed, self.branches, campaign.earlier_flaws(seed))
                 yield Case(None, run)
 
-        yield Round(None, cases(), config.seeds, on_counted=lambda outcome: rarity.add(outcome.states))
+        yield Round(None, cases(), config.seeds)
 
     def store_for_worker(self, config: CampaignConfig, case: Case, outcome: SeedOutcome) -> None:
         if outcome.has_runs:  # a remote worker has sent the whole run
@@ -85,7 +78,6 @@ class SeedRun:
 
     config: CampaignConfig
     seed: int
-    guidance: Guidance
     branches: int
     earlier_flaws: Sequence[Attribution] | None = None
 
@@ -94,7 +86,7 @@ class SeedRun:
         from fencepost.harness.search.seed import simulate_seed
 
         set_deadline(deadline_s(self.config, 1 + self.branches))
-        outcome = simulate_seed(self.config, self.seed, self.guidance, self.branches, self.earlier_flaws)
+        outcome = simulate_seed(self.config, self.seed, self.branches, self.earlier_flaws)
         return for_parent(self.config, outcome)
 
 

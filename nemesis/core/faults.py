@@ -216,7 +216,7 @@ class Fault:
         """Whether the fault is injected even if it destroys the last copy of committed data."""
         return self.asked or self.beyond
 
-    #: A released name of the same property.
+    #: The manual of 0.9.0 shows this name too.
     destroys = may_destroy_data
 
     @property

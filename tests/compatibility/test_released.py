@@ -1,4 +1,4 @@
-"""Released interfaces keep working: files of format 1 can be read, and no public name, option or field disappears.
+"""Released interfaces keep working: files of format 1 can be read, and no documented name, option or field disappears.
 
 `format_1/` holds files as Fencepost 0.1.0 wrote them: a run directory of each mode, a soak log, campaign summaries and
 a schedule. They must never be changed.
@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
-from inventory import MODULES, inventory, missing, recorded
+from inventory import MODULES, documented, inventory, missing, recorded
 from locations import FORMAT_1, ROOT
 from skipped_waits import needs_skipping
 
@@ -91,7 +91,7 @@ def test_nothing_that_was_released_is_missing_and_all_is_recorded(part: str) -> 
     released = recorded(present := inventory(part))
     assert missing(released, present) == [], "these are released, and must keep working"
     command = f"python tests/support/inventory.py {part}".strip()
-    assert missing(present, released) == [], f"these are new; if they are to be public, record them with `{command}`"
+    assert missing(documented(present), released) == [], f"the manual shows these too; record them with `{command}`"
 
 
 def test_the_manual_lists_the_public_modules_and_imports_only_their_names() -> None:

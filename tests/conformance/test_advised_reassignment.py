@@ -65,7 +65,7 @@ def test_a_topic_with_one_replica_gets_three(address, tmp_path, monkeypatch, cap
     wait_until(lambda: in_sync(address) == [1] * 6)
     assert [one.broker_id for one in read_running_cluster([address], {}).volumes] == list(_BROKERS)
     command, server, path = in_process(monkeypatch, capsys), ("--bootstrap-server", address), tmp_path / "plan.json"
-    options = ("--jobs", 1, "--seeds", 1, "--duration", "3s", "--budget", 0, "--store", tmp_path / "store")
+    options = ("--jobs", 1, "--runs", 1, "--duration", "3s", "--budget", 0, "--store", tmp_path / "store")
     ask = ("advise", *server, *options, "--assume", "lasting-storage,separate-machines", "--must-survive", "power")
     code, plan, told = command(*ask, "--reassignment")
     assert (code, "moves 2 partitions" in told) == (1, True)

@@ -14,7 +14,6 @@ from fencepost.harness.checked_run import run as runs
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRun
 from fencepost.harness.property.context import context
 from fencepost.harness.results.runs.run_report import store_run
-from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.hunt import _result_of
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
@@ -104,7 +103,7 @@ def test_a_failing_test_reports_its_violation(monkeypatch: pytest.MonkeyPatch, t
 @pytest.mark.soak
 def test_a_campaign_goes_on_and_shrinks_what_it_could_not_store(tmp_path: Path) -> None:
     order = CampaignConfig(SimulatedSeeds(SMALL_SPEC), 0, 1, 1, tmp_path, sought=("LeaderCompleteness",))
-    outcome = simulate_seed(order, 0, Guidance())
+    outcome = simulate_seed(order, 0)
     assert (outcome.verdict, outcome.run_directory, outcome.unstored) == ("invalid", None, f"{tmp_path}: {WHY}")
     campaign = Campaign(order, [outcome])
     (shrunk,) = shrink_failures(campaign, 1.0, lambda _: None).values()

@@ -29,7 +29,7 @@ NEEDS = {
     "": "fencepost run --duration 1s && fencepost cluster --json",
     "wire": "fencepost cluster --json",
     "real": "python -c 'import fencepost.harness.real.kafka.managed.target, fencepost.harness.real.zookeeper.target'",
-    "dask": "fencepost campaign --dask local --jobs 1 --seeds 1 --duration 2s --branches 0",
+    "dask": "fencepost campaign --dask local --jobs 1 --runs 1 --duration 2s --branches 0",
     "solver": "python -c 'from pysat.solvers import Minisat22; import fencepost.checkers.anomalies.transactions.exact'",
     "protobuf": "python -c 'from fencepost.harness.wire.payloads.protobuf import Format, PayloadSchema, encode; "
     'encode(PayloadSchema(Format.PROTOBUF, "message Order { optional int32 id = 1; }"), {"id": 1})\'',

@@ -34,7 +34,7 @@ def advise_files(command: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Pa
         monkeypatch.setattr(improvements, "possible_changes", possible_changes if changes else lambda *_: [])
         if "random" not in rows:
             monkeypatch.setattr(simulator, "check_run", lambda _: FailureOutcome(Evidence({"runs": 1})))
-        usual = {"--jobs": 1, "--seeds": 1, "--budget": 0, "--store": tmp_path / "store"}
+        usual = {"--jobs": 1, "--runs": 1, "--budget": 0, "--store": tmp_path / "store"}
         return command("advise", *(f"{flag}={value}" for flag, value in usual.items() if flag not in options), *options)
 
     return call

@@ -1,6 +1,6 @@
 """What Fencepost offers: Python names, options, fixtures, markers, keys of `fencepost.toml`, and JSON fields.
 
-`python tests/support/inventory.py [PART]` adds it to `tests/compatibility/released.json`; that file only ever grows.
+`python tests/support/inventory.py [PART]` adds what the manual shows of it to `tests/compatibility/released.json`.
 The parts `slow` and `real` have the JSON of the commands that take long, and of those that need a JVM.
 """
 
@@ -67,7 +67,7 @@ SMALL = ("--schedule", "small.json", "--json")
 #: Commands that print JSON, in the order in which each finds what it needs.
 COMMANDS: dict[str, tuple[str, ...]] = {
     "run": ("run", "--seed", "1", *SMALL),
-    "campaign": ("campaign", "--first", "1", "--seeds", "1", "--jobs", "1", "--budget", "100ms", *SMALL),
+    "campaign": ("campaign", "--seed", "1", "--runs", "1", "--jobs", "1", "--budget", "100ms", *SMALL),
     "replay": ("replay", "store/kraft-1", "--json"),
     "replay --at": ("replay", "store/kraft-1", "--at", "violation", "--json"),
     "check": ("check", "store/kraft-1", "--json"),
@@ -77,7 +77,7 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "bugs show": ("bugs", "show", "KAFKA-1211", "--json"),
     "faults": ("faults", "--json"),
     "compare": ("compare", "--partitions", "10", "--what", "topic-create", "--jobs", "1", "--json"),
-    "soak": ("soak", "--seeds", "1", "--duration", "1s", "--jobs", "1", "--json"),
+    "soak": ("soak", "--runs", "1", "--duration", "1s", "--jobs", "1", "--json"),
 }
 _ONE_NODE = "--brokers 1 --controllers 1"
 _EXEC = f"exec --json {_ONE_NODE} --expect each --duration 3s"
@@ -93,20 +93,35 @@ FURTHER_COMMANDS = {
         "exec --init": "exec --json --init --config new.toml --feed orders:5/s --duration 3s python service.py",
         "cluster": f"cluster --json {_ONE_NODE} --client-certs",
         "client": "client aiokafka --json --virtual-time --jobs 1 --role producer --case NOT_LEADER_OR_FOLLOWER",
-        "advise": "advise --json --jobs 1 --seeds 1 --budget 1s --brokers 1 --controllers 1 --must-survive power",
+        "advise": "advise --json --jobs 1 --runs 1 --budget 1s --brokers 1 --controllers 1 --must-survive power",
         "advise --migration": "advise --migration --json --jobs 1 --partitions 1 --server-properties zk.properties",
         "bugs hunt": "bugs hunt KAFKA-1211 --json --jobs 1 --runs 1",
     },
     "real": {
         "real kafka": _REAL_KAFKA,
         "real kafka --runs": f"{_REAL_KAFKA} --runs 1",
-        "conform": "conform --json --seeds 1 --jobs 1",
-        "real zookeeper": "real zookeeper --json --nodes 1 --faults pause --duration 10s",
+        "conform": "conform --json --runs 1 --jobs 1",
+        "real zookeeper": "real zookeeper --json --zookeepers 1 --faults pause --duration 10s",
     },
 }
 #: The objects whose keys are fixed. Those of others are data, such as the names of rules.
 _NESTED = ("application", "skip_waits", "evidence", "written_by", "library", "before", "after")
 HISTORY = [{"process": 0, "type": kind, "f": "read", "value": value} for kind, value in (("invoke", None), ("ok", 1))]
+
+
+def documented(names: dict[str, Any], manual: Path = ROOT) -> dict[str, Any]:
+    """Return the part of an inventory whose words all occur in the pages for users."""
+    pages = [manual / "README.md", *(one for one in manual.glob("docs/**/*.md") if one.parent.name != "development")]
+    text = " ".join(page.read_text("utf-8") for page in pages)
+    shown = {*re.findall(r"[\w-]+", text), *re.findall(r"\w+", text), "ARGUMENT"}
+
+    def is_shown(name: str) -> bool:
+        return shown.issuperset(re.findall(r"[\w-]+", name))
+
+    return {
+        kind: {name: [*filter(is_shown, takes)] for name, takes in of_kind.items() if is_shown(name)}
+        for kind, of_kind in names.items()
+    }
 
 
 def inventory(part: str = "") -> dict[str, Any]:
@@ -150,9 +165,9 @@ def file_keys() -> dict[str, list[str]]:
 def python_names() -> dict[str, list[str]]:
     """Each public name: the parameters of functions; the parameters and the members of classes."""
     found = {}
-    for name, documented in MODULES.items():
+    for name, imported in MODULES.items():
         module = import_module(name)
-        for public in documented or module.__all__:
+        for public in imported or module.__all__:
             found[f"{name}.{public}"] = _takes(getattr(module, public))
     return found | {f"fencepost.plugin.{name}": _kept_for_plugins(name) for name in plugin.__all__}
 
@@ -282,4 +297,4 @@ def record(present: dict[str, Any]) -> None:
 
 
 if __name__ == "__main__":
-    record(inventory(*sys.argv[1:]))
+    record(documented(inventory(*sys.argv[1:])))

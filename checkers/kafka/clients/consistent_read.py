@@ -21,7 +21,7 @@ from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
@@ -149,8 +149,8 @@ class ConsistentRead(BaseChecker):
             self._check(partition, newest, entry, read, event)
 
     def _is_lost(self, partition: PartitionLedger, event: Event, *entries: LogEntry) -> bool:
-        return self.is_excused(
-            CONSISTENT, excuses.lost_records(self.state, partition, entries, event), event, partition.key
+        return self.is_exempt(
+            CONSISTENT, exemptions.lost_records(self.state, partition, entries, event), event, partition.key
         )
 
     def _check(

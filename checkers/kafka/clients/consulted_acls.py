@@ -21,7 +21,7 @@ from fencepost.checkers.core.rule import KRAFT, ZK, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.permissions import Checked, has_authorizer, needed_permissions
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -157,8 +157,8 @@ class ConsultedAcls(BaseChecker):
                 self.withdraw(CONSULTED, NOT_OBSERVED)
                 continue
             spread_us, created = min((self._spread_us(one, invocation), one.event) for one in certain)
-            if not self.is_excused(
-                CONSULTED, excuses.not_yet_due(resource, created, spread_us - 1), event, resource, began=invocation
+            if not self.is_exempt(
+                CONSULTED, exemptions.not_yet_due(resource, created, spread_us - 1), event, resource, began=invocation
             ):
                 self.report(
                     CONSULTED,

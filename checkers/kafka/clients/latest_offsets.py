@@ -19,7 +19,7 @@ from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.record_rules import LISTED
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -85,8 +85,8 @@ class LatestOffsets(BaseChecker):
                 return
             missed.append((partition, mark))
         for partition, mark in missed[-1:]:
-            lowered = excuses.shortened_log(partition, mark.event, event.offset)
-            if not self.is_excused(LISTED, lowered, event):
+            lowered = exemptions.shortened_log(partition, mark.event, event.offset)
+            if not self.is_exempt(LISTED, lowered, event):
                 self.report(
                     LISTED, f"{words}, but {mark.end} records were committed before the request", event, (mark.event,)
                 )

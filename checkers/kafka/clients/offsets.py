@@ -38,7 +38,7 @@ from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED
 from fencepost.checkers.kafka.searching_checker import FailedSearch, SearchingChecker
 from fencepost.checkers.linearizability.models import ConsumerOffset
 from fencepost.checkers.linearizability.operation import Operation
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK, Event
@@ -260,7 +260,7 @@ class ClientOffsets(SearchingChecker):
 
     def _report(self, rule: Rule, group: str, epoch: int, what: str, failed: FailedSearch, end: Event) -> None:
         loads = self._loads.get((self._partition_of.get(group, ""), epoch), [])
-        if self.is_excused(rule, excuses.resumed_epoch(self.state, group, loads), end, group):
+        if self.is_exempt(rule, exemptions.resumed_epoch(self.state, group, loads), end, group):
             return
         counterexample = failed.counterexample
         operation = counterexample.operation

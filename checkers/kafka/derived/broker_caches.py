@@ -26,8 +26,8 @@ from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.kafka.registers.reads import differences
 from fencepost.checkers.kafka.registers.rules import COMMITTED
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.policy.excuses import Excuse
-from fencepost.checkers.state import excuses
+from fencepost.checkers.policy.exemptions import Exemption
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -197,7 +197,7 @@ class BrokerCaches(RowChecker):
             names = set(_names(report.rows, "broker/", "")) - {f"broker/{broker}" for broker in unsettled}
             rows = {name: report.rows[name] for name in sorted(names)}
             source = "the registrations with the quorum"
-            self.compare(METADATA, report, rows, expected, source, excuses=cut_off(self.state, report.node))
+            self.compare(METADATA, report, rows, expected, source, exemptions=cut_off(self.state, report.node))
 
     @handles(INVOKE, OK)
     def _on_read(self, event: ev.DescribeTopics | ev.DescribeAcls) -> None:
@@ -248,10 +248,10 @@ class BrokerCaches(RowChecker):
         return super().finish()
 
 
-def cut_off(state: SharedState, broker: int) -> Iterator[Excuse]:
-    """Yield the exceptions of a broker that no news can reach any more."""
-    yield from excuses.failed_node(state, broker)
-    yield from excuses.no_majority(state)
+def cut_off(state: SharedState, broker: int) -> Iterator[Exemption]:
+    """Yield the exemptions of a broker that no news can reach any more."""
+    yield from exemptions.failed_node(state, broker)
+    yield from exemptions.no_majority(state)
 
 
 def _names(rows: Iterable[str], prefix: str, suffix: str) -> list[str]:

@@ -34,7 +34,7 @@ from fencepost.checkers.kafka.derived.replays import TOMBSTONE, Epochs, LastReco
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.groups.rules import REPLAY
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
@@ -186,8 +186,8 @@ class DerivedFromLogs(RowChecker):
             self._check_log(event, self._log(event))
         elif event.what in _OF_COORDINATORS:
             deletion = self._deleted.get((event.node, event.key))
-            found = excuses.deleted_log(event.node, deletion, event) if deletion else ()
-            if not self.is_exempt([_OF_COORDINATORS[event.what]], found, event):
+            found = exemptions.deleted_log(event.node, deletion, event) if deletion else ()
+            if not self.is_exempt_in_advance([_OF_COORDINATORS[event.what]], found, event):
                 (self._check_transactions if event.what == "transactions" else self._check_groups)(event)
 
     def _log(self, event: ev.ReplicaEvent | ev.DerivedState) -> ReplicaLog:
@@ -210,8 +210,8 @@ class DerivedFromLogs(RowChecker):
             self.compare(LOG_STATE, event, _epoch_rows(event.checkpoint), rows, "the cache that its file must hold")
         was_truncated = self._truncation == (event.index - 1, log)
         expected = _expected_epochs(replays, () if was_truncated else event.epochs_)
-        disordered = excuses.disordered_epochs(self.state.ledger.of(event))
-        self.compare(LOG_STATE, event, rows, expected, "the epochs of its records", excuses=disordered)
+        disordered = exemptions.disordered_epochs(self.state.ledger.of(event))
+        self.compare(LOG_STATE, event, rows, expected, "the epochs of its records", exemptions=disordered)
         # A replica may or may not remember the batches that compaction has removed.
         if event.producers and log.absent:
             self.skip(LOG_STATE, NOT_OBSERVED)

@@ -27,7 +27,7 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay, replay_branch
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
@@ -119,7 +119,9 @@ class Images(RowChecker):
         """
         branches = self.state.branches.of(event.node)
         is_placed = branches is not None and event.what != "snapshot"
-        if not is_placed and self.is_exempt([METADATA], excuses.forgotten_metadata(self.state), event, METADATA_LOG):
+        if not is_placed and self.is_exempt_in_advance(
+            [METADATA], exemptions.forgotten_metadata(self.state), event, METADATA_LOG
+        ):
             return
         replays = [replay_branch(branch) for branch in branches or self.state.branches.all()]
         if event.rows in replays:

@@ -21,7 +21,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.policy.excuses import Excuse
+from fencepost.checkers.policy.exemptions import Exemption
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
@@ -47,14 +47,14 @@ class RowChecker(BaseChecker):
         expected: Mapping[str, Any],
         source: str,
         is_on_one_branch: bool = False,
-        excuses: Iterable[Excuse] = (),
+        exemptions: Iterable[Exemption] = (),
     ) -> None:
         """Count a check, and report it unless `rows` equals `expected`.
 
         source: where `expected` comes from.
         """
         self.compared(rule)
-        if rows == expected or self.is_excused(rule, excuses, event):
+        if rows == expected or self.is_exempt(rule, exemptions, event):
             return
         names = sorted(name for name in {**rows, **expected} if rows.get(name) != expected.get(name))
         differences = [

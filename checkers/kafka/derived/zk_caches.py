@@ -27,7 +27,7 @@ from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.znode_changes import Change, ZnodeChanges, mirrored_path
 from fencepost.histories import vocabulary as ev
@@ -158,10 +158,10 @@ class ZkCaches(RowChecker):
         if different and not left:
             self.compared(METADATA)
             name = being_deleted[different[0]]
-            if self.is_excused(METADATA, excuses.deleted_topic(self.state, name), report, topic_of(name)):
+            if self.is_exempt(METADATA, exemptions.deleted_topic(self.state, name), report, topic_of(name)):
                 return
         shown = [{name: side[name] for name in wrong or different if name in side} for side in (rows, expected)]
-        self.compare(METADATA, report, shown[0], shown[1], "the znodes", excuses=cut_off(self.state, report.node))
+        self.compare(METADATA, report, shown[0], shown[1], "the znodes", exemptions=cut_off(self.state, report.node))
 
     def _may_have_missed(self, row: str, report: ev.DerivedState, due_us: int) -> bool:
         """Whether the broker may have had no reason to read the row's znode since its last change."""

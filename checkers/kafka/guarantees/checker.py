@@ -29,7 +29,7 @@ from fencepost.checkers.kafka.guarantees.real import RealReader
 from fencepost.checkers.kafka.guarantees.simulation import SimulationReader
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
 from fencepost.checkers.policy.causes import ALLOWED, DELETED_TOPIC, LOST_WITH_LOG
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -208,8 +208,8 @@ class ClientGuarantees(Guarantees):
         for damage in reads.find_refused(partition):
             self.found(rules.REFUSED, damage)
         of_one_log = rules.LINEARIZABLE, rules.POLL_SKIP, rules.POLL_ORDER
-        if loss is None or not self.is_exempt(
-            of_one_log, excuses.reported_loss(partition.key, loss.send.sent), loss.log.event, partition.key
+        if loss is None or not self.is_exempt_in_advance(
+            of_one_log, exemptions.reported_loss(partition.key, loss.send.sent), loss.log.event, partition.key
         ):
             self.compared(rules.LINEARIZABLE, len({record for read in partition.reads for record in read.records}))
             self.compared(rules.POLL_SKIP, len(partition.reads))

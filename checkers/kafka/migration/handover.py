@@ -25,7 +25,7 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.succession import is_abandonment
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -164,6 +164,6 @@ class Handover(MigrationChecker):
             case _:
                 return False
         id_at_claim, created = self._created_at_claim.get(topic, ("", 0))
-        return self.is_excused(
-            WHOLE, excuses.deleted_topic(self.state, f"{topic}-0/{id_at_claim}", created), event, topic
+        return self.is_exempt(
+            WHOLE, exemptions.deleted_topic(self.state, f"{topic}-0/{id_at_claim}", created), event, topic
         )

@@ -34,7 +34,7 @@ from fencepost.checkers.kafka.offsets.kafka_store import KafkaStore
 from fencepost.checkers.kafka.offsets.zookeeper_store import ZooKeeperStore
 from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, Cause
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transactions import Transaction
@@ -101,15 +101,15 @@ class CommittedOffsets(BaseChecker):
             return False  # StableOffsetFetch checks this.
         self.compared(READABLE)
         if not is_stable and (offset := self._kafka.exposed_by(commit, fetch)) is not None:
-            lag = excuses.unexposed_commit(self.state, commit.accepted, offset, fetch.answer)
-            if self.is_excused(READABLE, lag, fetch.answer, began=fetch.invocation):
+            lag = exemptions.unexposed_commit(self.state, commit.accepted, offset, fetch.answer)
+            if self.is_exempt(READABLE, lag, fetch.answer, began=fetch.invocation):
                 return False
         # Compaction keeps only the last commit. If that is then lost, the earlier ones do not come back.
         replacements = [other for other in later if other.was_replicated and commit.entry in fetch.compacted]
         if commit.log is not None:
             entries = [entry for other in (commit, *replacements) for entry in self._entries_of(other)]
-            losses = excuses.lost_records(self.state, commit.log, entries, fetch.answer, is_by_design=True)
-            if self.is_excused(READABLE, losses, fetch.answer, commit.log.key):
+            losses = exemptions.lost_records(self.state, commit.log, entries, fetch.answer, is_by_design=True)
+            if self.is_exempt(READABLE, losses, fetch.answer, commit.log.key):
                 self._balance.lost(commit.ok, (commit.loss.cause.reason if commit.loss else None) or LOST_WITH_LOG)
                 return False
         return True
@@ -124,8 +124,8 @@ class CommittedOffsets(BaseChecker):
         # An old history has no tombstones, so only the request shows that the topic's offsets were deleted.
         is_old = ev.OffsetDeleted.F not in (self.header.observations or ())
         topic = topic_of(fetch.partition)
-        deletions = excuses.deleted_topic(self.state, topic) if is_old and fetch.offset == NONE_COMMITTED else ()
-        if self.is_excused(READABLE, deletions, fetch.answer, topic):
+        deletions = exemptions.deleted_topic(self.state, topic) if is_old and fetch.offset == NONE_COMMITTED else ()
+        if self.is_exempt(READABLE, deletions, fetch.answer, topic):
             return
         others = f" (or one of the later commits {sorted(other.offset for other in later)})" if later else ""
         why = f". Its record is lost. {commit.loss.explanation}" if commit.loss and commit.loss.explanation else ""

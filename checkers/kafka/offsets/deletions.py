@@ -37,7 +37,7 @@ from fencepost.checkers.kafka.offsets.commits import entry_at
 from fencepost.checkers.kafka.registers.refusals import is_definite_refusal
 from fencepost.checkers.kafka.registers.rules import REQUESTED
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.late_effects import LateEffects, Unanswered
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
@@ -308,8 +308,8 @@ class OffsetDeletions(BaseChecker):
         for deletion in self._deletions[place.group].get(place.partition, ()):
             if all(map(deletion.covers, commits)) and self._is_visible(deletion, commits[-1].partition, begun, event):
                 refusal = self._refusals.get((deletion.event.node, place), -1) if deletion.topic_id else -1
-                kept = excuses.refused_tombstone(place.group, refusal) if refusal >= deletion.since else ()
-                if self.is_excused(STAYS_DELETED, kept, event):
+                kept = exemptions.refused_tombstone(place.group, refusal) if refusal >= deletion.since else ()
+                if self.is_exempt(STAYS_DELETED, kept, event):
                     continue
                 self.report(
                     STAYS_DELETED,

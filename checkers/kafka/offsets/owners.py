@@ -26,7 +26,7 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_ZOOKEEPER, Layer, 
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -177,7 +177,9 @@ class OffsetOwners(BaseChecker):
                 continue
             is_committing = any(one.offsets is None or partition in one.offsets for one in overlapping)
             may_lag = is_committing or (last is not None and last.zxid > zxids[partition])
-            if may_lag and self.is_excused(AGREE, excuses.not_yet_due(event.key, last or event, event.time_us), event):
+            if may_lag and self.is_exempt(
+                AGREE, exemptions.not_yet_due(event.key, last or event, event.time_us), event
+            ):
                 continue
             self.report(
                 AGREE,

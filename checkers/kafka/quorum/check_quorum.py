@@ -25,8 +25,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, timed_rule
-from fencepost.checkers.policy.excuses import Excuse
-from fencepost.checkers.state import excuses
+from fencepost.checkers.policy.exemptions import Exemption
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
@@ -101,10 +101,10 @@ class StaleLeader(DeadlineChecker):
         if 0 < needed <= len(fetches):
             self.restart(self._resignation, max(start, fetches[-needed]), node)
 
-    def _excuses(self, deadline: Deadline, clock: Clock, event: Event) -> Iterator[Excuse]:
+    def _exemptions(self, deadline: Deadline, clock: Clock, event: Event) -> Iterator[Exemption]:
         if self.state.faults.has_moved_clock(clock.node):
-            yield from excuses.moved_clock(clock.node, clock.start, event.time_us)
-        yield from super()._excuses(deadline, clock, event)
+            yield from exemptions.moved_clock(clock.node, clock.start, event.time_us)
+        yield from super()._exemptions(deadline, clock, event)
 
     def _resignation_needs(self, clock: Clock) -> Iterator[Needs]:
         if others := len(set(self.state.voters.of(clock.node)) - {clock.node}):

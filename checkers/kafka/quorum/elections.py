@@ -25,7 +25,7 @@ from fencepost.checkers.core.rule import MECHANISM, MESSAGES_AND_FILES, WITH_QUO
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.quorum_log import QUORUM_STATE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -117,7 +117,7 @@ class RaftElections(BaseChecker):
         if (
             known is not None
             and epoch < known.leader_epoch
-            and not self.is_excused(MONOTONIC_EPOCH, excuses.wiped_epoch(self.state, known, event), event)
+            and not self.is_exempt(MONOTONIC_EPOCH, exemptions.wiped_epoch(self.state, known, event), event)
         ):
             self.report(
                 MONOTONIC_EPOCH,

@@ -45,8 +45,8 @@ from fencepost.checkers.core.rule import MIGRATION, ZK, Layer
 from fencepost.checkers.kafka.deadlines import NO_NODE, Clock, Deadline, DeadlineChecker, timed_rule
 from fencepost.checkers.kafka.recovery.ensemble_failover import EnsembleFailover
 from fencepost.checkers.kafka.recovery.liveness import WORK_GRACE_US
-from fencepost.checkers.policy.excuses import Excuse
-from fencepost.checkers.state import excuses
+from fencepost.checkers.policy.exemptions import Exemption
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
 from fencepost.checkers.state.majorities import lost_majority
@@ -440,12 +440,12 @@ class DuringFaults(DeadlineChecker):
 
     # --- what each deadline needs -------------------------------------------------------------------------------------
 
-    def _excuses(self, deadline: Deadline, clock: Clock, event: Event) -> Iterator[Excuse]:
+    def _exemptions(self, deadline: Deadline, clock: Clock, event: Event) -> Iterator[Exemption]:
         if clock.key:  # A ZooKeeper-mode controller repairs nothing of a topic that is marked for deletion.
-            yield from excuses.deleted_topic(self.state, clock.key if "/" in clock.key else topic_of(clock.key))
+            yield from exemptions.deleted_topic(self.state, clock.key if "/" in clock.key else topic_of(clock.key))
         if self.state.faults.heal:
-            yield from excuses.no_majority(self.state)
-        yield from super()._excuses(deadline, clock, event)
+            yield from exemptions.no_majority(self.state)
+        yield from super()._exemptions(deadline, clock, event)
 
     def _activation_needs(self, clock: Clock) -> list[Needs]:
         if self._is_zookeeper_mode:

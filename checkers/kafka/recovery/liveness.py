@@ -45,7 +45,7 @@ from fencepost.checkers.kafka.recovery.services import (
 )
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.metadata_view import PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
@@ -178,8 +178,8 @@ class Liveness(RecoveryChecker):
             # Only the side that the operator is heading for counts its rules. A procedure has no operator.
             is_goal = bool(end.operator) and read(Operator, end.operator or {}).rolls_back == (self.header.mode == ZK)
             # Without a failed node, an unfinished step breaks a rule of the migration instead.
-            if not (is_goal and self.state.faults.failed) or self.is_exempt(
-                self.rules, excuses.blocked_migration(self.state), end
+            if not (is_goal and self.state.faults.failed) or self.is_exempt_in_advance(
+                self.rules, exemptions.blocked_migration(self.state), end
             ):
                 return
         self._survivors = survivors = Survivors(self.header, self.state)
@@ -199,7 +199,9 @@ class Liveness(RecoveryChecker):
         if (no_majority := lost_majority(self.state)).reason is not None:
             self.compared(LEADER_ELECTED)
             self.report(LEADER_ELECTED, "No leader can be elected any more", end, cause=no_majority)
-        if not self.is_exempt(self.rules[1:], excuses.no_majority(self.state), end):  # all but LEADER_ELECTED
+        if not self.is_exempt_in_advance(
+            self.rules[1:], exemptions.no_majority(self.state), end
+        ):  # all but LEADER_ELECTED
             self._check_quorum()
             self._check_metadata(end)
             self._check_brokers()

@@ -26,7 +26,7 @@ from fencepost.checkers.core.rule import KRAFT, MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.kafka.recovery.liveness import WORK_GRACE_US
 from fencepost.checkers.policy.causes import NODE_MISSING, NOT_OBSERVED, Cause
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
@@ -157,10 +157,10 @@ class UnfinishedWork(RecoveryChecker):
         A request that timed out before the heal has had the whole recovery period to complete or fail.
         """
         self.compared(ANSWERED)
-        left = excuses.departed_member(self.state, event.node) if event.request == "SyncGroupRequest" else ()
+        left = exemptions.departed_member(self.state, event.node) if event.request == "SyncGroupRequest" else ()
         if event.timed_out_us > heal.time_us:
             self.withdraw(ANSWERED, NOT_OBSERVED)  # The run ends too soon to tell.
-        elif not self.is_excused(ANSWERED, left, event):
+        elif not self.is_exempt(ANSWERED, left, event):
             message = (
                 f"Node {event.node} received a {event.request} from node {event.from_}, which gave up at "
                 f"{seconds(event.timed_out_us)}. The process has run ever since, but never responded"
@@ -213,7 +213,9 @@ class UnfinishedWork(RecoveryChecker):
                 continue
             self.compared(REBALANCE, len(due))
             led = [
-                one for one in due if not self.is_excused(REBALANCE, excuses.silent_group_leader(self.state, one), one)
+                one
+                for one in due
+                if not self.is_exempt(REBALANCE, exemptions.silent_group_leader(self.state, one), one)
             ]
             if len(led) >= _FRUITLESS_GENERATIONS:
                 what = f"group {group} has completed {len(due)} joins since the faults, but never got an assignment"

@@ -1,4 +1,4 @@
-"""NoFalseRefusal: a valid request to healthy nodes succeeds. `exceptions` lists when it need not.
+"""NoFalseRefusal: a valid request to healthy nodes succeeds. `allowed` lists when it need not.
 
 *NoFalseRefusal.* Other rules accept an error as a normal response, so a server that refuses too much would pass.
 Example: a leader refuses each acknowledgement of one record, which is delivered five times and archived. A timeout or
@@ -22,7 +22,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.deadlines import RecoveryChecker
-from fencepost.checkers.kafka.refusals.exceptions import (
+from fencepost.checkers.kafka.refusals.allowed import (
     DENIALS,
     FACT_OF,
     FACTS,
@@ -37,8 +37,8 @@ from fencepost.checkers.kafka.refusals.failed_request import FailedRequest, Part
 from fencepost.checkers.kafka.refusals.lasting import LASTING, LastingFailures, OnceOnly
 from fencepost.checkers.kafka.refusals.sequences import Sequences
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause
-from fencepost.checkers.policy.excuses import Excuse
-from fencepost.checkers.state import excuses
+from fencepost.checkers.policy.exemptions import Exemption
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
@@ -161,12 +161,14 @@ class FalseRefusals(RecoveryChecker):
         elif error in FACT_OF:
             self._check_fact(request)
         elif (row := refusal_for(request)) is None or row.applies is None:
-            other = excuses.left_to_other_rule(request.subject, invocation) if row else ()
-            if not self._is_excused(FALSE_REFUSAL, request, _faults(request), other, excuses.tight_timing(self.state)):
+            other = exemptions.left_to_other_rule(request.subject, invocation) if row else ()
+            if not self._is_exempt(
+                FALSE_REFUSAL, request, _faults(request), other, exemptions.tight_timing(self.state)
+            ):
                 self._report(request, "it was valid, and the nodes that it needs were healthy")
 
-    def _is_excused(self, rule: Rule, request: FailedRequest, *found: Iterable[Excuse]) -> bool:
-        return self.is_excused(rule, chain(*found), request.completion, request.subject, began=request.invocation)
+    def _is_exempt(self, rule: Rule, request: FailedRequest, *found: Iterable[Exemption]) -> bool:
+        return self.is_exempt(rule, chain(*found), request.completion, request.subject, began=request.invocation)
 
     def _note_late_failure(self, request: FailedRequest) -> None:
         row = FACT_OF.get(request.error) or refusal_for(request, for_good=True)
@@ -179,16 +181,16 @@ class FalseRefusals(RecoveryChecker):
         if may_be_lost and not self.header.closes_dead_connections:
             self.withdraw(LASTING, NOT_OBSERVED)
             return
-        other = excuses.left_to_other_rule(request.subject, request.invocation) if row else ()
+        other = exemptions.left_to_other_rule(request.subject, request.invocation) if row else ()
         # With a node that stays down, the finding's cause decides. Otherwise other rules report an unhealthy node.
         faults = () if self.state.faults.failed else _faults(request)
-        if not self._is_excused(LASTING, request, other, faults, self._lasting.excuses_of(request)):
+        if not self._is_exempt(LASTING, request, other, faults, self._lasting.exemptions_of(request)):
             self._lasting.take_failure(request)
 
     def _check_fact(self, request: FailedRequest) -> None:
         is_true = FACT_OF[request.error].applies
         if (is_true and is_true(request)) or (
-            may_be_outdated(request) and self._is_excused(FALSE_REFUSAL, request, _faults(request))
+            may_be_outdated(request) and self._is_exempt(FALSE_REFUSAL, request, _faults(request))
         ):
             return
         # A broker records no decision about a resource without ACLs.
@@ -200,7 +202,7 @@ class FalseRefusals(RecoveryChecker):
     def _check_sequence(self, request: FailedRequest, refused: ev.Produce) -> None:
         if (overtaking := self._sequences.overtaking(refused)) is not NO_CAUSE:
             self._report(request, "the client had sent its batches in order", overtaking)
-        elif self._is_excused(FALSE_REFUSAL, request, self._sequences.excuses_of(refused)):
+        elif self._is_exempt(FALSE_REFUSAL, request, self._sequences.exemptions_of(refused)):
             return
         elif self._sequences.is_in_doubt(refused):
             self.withdraw(FALSE_REFUSAL, NOT_OBSERVED)
@@ -214,5 +216,5 @@ class FalseRefusals(RecoveryChecker):
         self.report(FALSE_REFUSAL, message, completion, (request.invocation.index,), cause=cause)
 
 
-def _faults(request: FailedRequest) -> Iterator[Excuse]:
-    yield from excuses.recent_fault(request.subject, request.healthy_since_us - 1)
+def _faults(request: FailedRequest) -> Iterator[Exemption]:
+    yield from exemptions.recent_fault(request.subject, request.healthy_since_us - 1)

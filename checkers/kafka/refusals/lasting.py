@@ -30,11 +30,11 @@ from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.groups.converged_group import GroupDeadlines
 from fencepost.checkers.kafka.recovery.remaining_faults import why_stuck
 from fencepost.checkers.kafka.recovery.services import has_own_rule
-from fencepost.checkers.kafka.refusals.exceptions import RETRIABLE, Member, is_timeout
+from fencepost.checkers.kafka.refusals.allowed import RETRIABLE, Member, is_timeout
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
 from fencepost.checkers.policy.causes import NODE_MISSING, Cause
-from fencepost.checkers.policy.excuses import Excuse
-from fencepost.checkers.state import excuses
+from fencepost.checkers.policy.exemptions import Exemption
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
 from fencepost.histories import vocabulary as ev
@@ -103,17 +103,17 @@ class LastingFailures:
 
     # --- causes -------------------------------------------------------------------------------------------------------
 
-    def excuses_of(self, request: FailedRequest) -> Iterator[Excuse]:
-        """Yield the exceptions for which a late failure may not count."""
+    def exemptions_of(self, request: FailedRequest) -> Iterator[Exemption]:
+        """Yield the exemptions for which a late failure may not count."""
         has_waited, failure = is_timeout(request), request.completion
         if (
             request.error in RETRIABLE
             and (not has_waited or self._state.faults.failed)
             and self._may_be_misdirected(request)
         ):
-            yield from excuses.stale_client(request.subject, failure)
+            yield from exemptions.stale_client(request.subject, failure)
         if has_waited and request.group is not None and isinstance(request.invocation, Member | ev.OffsetFetch):
-            yield from excuses.pending_offsets(self._state, request.group, failure)
+            yield from exemptions.pending_offsets(self._state, request.group, failure)
             yield from self._waits_for_member(request.group, failure)
 
     def _may_be_misdirected(self, request: FailedRequest) -> bool:
@@ -129,8 +129,8 @@ class LastingFailures:
         states = (request.states(log, last.time_us - metadata_spread_us(self._header)) for log in request.logs)
         return any(len({state and (state.topic_id, state.leader_epoch) for state in each}) > 1 for each in states)
 
-    def _waits_for_member(self, group: str, failure: Event) -> Iterator[Excuse]:
-        """Yield an exception if a rebalance of a classic group still lacks a member's request."""
+    def _waits_for_member(self, group: str, failure: Event) -> Iterator[Exemption]:
+        """Yield an exemption if a rebalance of a classic group still lacks a member's request."""
         timeline, metadata, now = self._state.timeline, self._state.metadata, failure.index
         load = timeline.last(now, ev.CoordinatorLoaded, key=metadata.home(OFFSETS_TOPIC, group))
         held = self._state.exchanges.waiting(ev.GroupRequest, load and load.node, group)
@@ -142,7 +142,9 @@ class LastingFailures:
         gone = (one.member for one in timeline.later(since, ev.GroupMemberRemoved, key=group))
         if generation.members.keys() - {*gone, *(request.member for request in held)}:
             timeout_us = max(one.rebalance_timeout_us or 0 for one in timeline.all(ev.GroupRequest, key=group))
-            yield from excuses.not_yet_due(group, held[0], held[0].time_us + timeout_us + self._deadlines.reaction_us)
+            yield from exemptions.not_yet_due(
+                group, held[0], held[0].time_us + timeout_us + self._deadlines.reaction_us
+            )
 
     def cause(self, request: FailedRequest) -> Cause:
         """Return the failed nodes or the lost records that explain the last failure, if any do."""

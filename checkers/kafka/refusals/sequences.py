@@ -7,8 +7,8 @@ from fencepost.checkers.policy.causes import (
     OVERTAKEN_BATCH,
     Cause,
 )
-from fencepost.checkers.policy.excuses import Excuse
-from fencepost.checkers.state import excuses
+from fencepost.checkers.policy.exemptions import Exemption
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -81,11 +81,13 @@ class Sequences:
                 return Cause(OVERTAKEN_BATCH, words, (append.index,))
         return NO_CAUSE
 
-    def excuses_of(self, refused: ev.Produce) -> Iterator[Excuse]:
-        """Yield the exceptions for which the leader's log can have a gap before the refused batch."""
+    def exemptions_of(self, refused: ev.Produce) -> Iterator[Exemption]:
+        """Yield the exemptions for which the leader's log can have a gap before the refused batch."""
         last = self._last_writes.get(self._writer_of(refused))
-        yield from excuses.abandoned_write(self.state, refused.key, [*refused.records, *(last.records if last else ())])
-        yield from excuses.former_topic(self.state, last, refused) if last else ()
+        yield from exemptions.abandoned_write(
+            self.state, refused.key, [*refused.records, *(last.records if last else ())]
+        )
+        yield from exemptions.former_topic(self.state, last, refused) if last else ()
 
     def is_in_doubt(self, refused: ev.Produce) -> bool:
         """Whether an earlier write of that client has failed, so that its sequence is unknown."""

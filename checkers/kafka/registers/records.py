@@ -27,7 +27,7 @@ from fencepost.checkers.kafka.registers.partition_changes import Change, Partiti
 from fencepost.checkers.kafka.registers.refusals import ServerAttempts
 from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED, CAUSED
 from fencepost.checkers.kafka.registers.znodes import is_known_znode
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.change_decisions import CHOOSE_LEADER, has_chosen, public_instead
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.internal_topics import INTERNAL_TOPICS
@@ -88,7 +88,8 @@ class RequestedRecords(BaseChecker):
         """Return False, and count a skipped check, if the quorum has forgotten the state on which a change rests."""
         has_forked = not self._on_zookeeper and self.state.branches.has_forked
         return not (
-            has_forked and self.is_exempt([CAUSED], excuses.forgotten_metadata(self.state), event, METADATA_LOG)
+            has_forked
+            and self.is_exempt_in_advance([CAUSED], exemptions.forgotten_metadata(self.state), event, METADATA_LOG)
         )
 
     # --- what is committed ------------------------------------------------------------------------------------------

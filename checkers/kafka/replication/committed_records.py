@@ -34,7 +34,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import INTACT_RECORDS, MESSAGES_AND_FILES, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NO_CAUSE, UNANSWERED_ATTEMPT, Cause
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.ledger import Ledger, RecordLoss
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
@@ -139,8 +139,8 @@ class CommittedRecords(BaseChecker):
         if (request is not None and not request.is_leftover) or _is_handover(applied):
             return
         earlier = [deletion for deletion in requests.deletions(partition.topic) if deletion.invoked < removal.event]
-        marks = excuses.deletion_mark(self.state, partition.topic, partition.topic_id)
-        if request is None and self.is_excused(LASTS, marks, applied, partition.topic):
+        marks = exemptions.deletion_mark(self.state, partition.topic, partition.topic_id)
+        if request is None and self.is_exempt(LASTS, marks, applied, partition.topic):
             return
         message = (
             f"Topic {partition.topic} ({partition.topic_id}) was removed at {seconds(removal.time_us)}, "

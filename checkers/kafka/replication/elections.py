@@ -1,7 +1,7 @@
 """ElectionIsClean: the controller elects a replica outside the ISR only if it was told to, and has no better one.
 
 The checker follows the committed metadata, `state.metadata`, whose `changes` are those of the current event. A new
-leader is legal unless `Election.is_unclean` holds. Then one of the exceptions below must apply.
+leader is legal unless `Election.is_unclean` holds. Then one of the exemptions below must apply.
 A partition's `key` is `orders-0`; its `name` also has the topic id.
 
 *ElectionIsClean.* Example: the ISR of orders-0 is [1], and broker 1 shuts down. The controller elects broker 2. No

@@ -49,7 +49,7 @@ from fencepost.checkers.core.rule import (
 )
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.change_decisions import REMOVE_FOLLOWER, public_instead
 from fencepost.checkers.state.metadata_view import PartitionChange, identity, max_batch_records
 from fencepost.checkers.state.partition_ledger import PartitionLedger
@@ -213,8 +213,8 @@ class IsrMembership(BaseChecker):
             self.compared(SUPERSET)
             uncounted = [node for node in state.isr if node not in leader.maximal]
             if uncounted and self.is_new(SUPERSET, partition.name, leader.node, state.partition_epoch):
-                old = excuses.unrenewed_epoch(self.state, partition.name, leader.event)
-                if self.is_excused(SUPERSET, old, event, partition.key):
+                old = exemptions.unrenewed_epoch(self.state, partition.name, leader.event)
+                if self.is_exempt(SUPERSET, old, event, partition.key):
                     continue
                 self.report(
                     SUPERSET,

@@ -315,7 +315,7 @@ class Replication(BaseChecker):
         end = min(leader.high_watermark, len(ours.entries))
         if end <= 0 or theirs.holds(ours.entries[end - 1]):
             return
-        if self.state.ledger.is_exempt(partition, theirs):
+        if self.state.ledger.is_being_deleted(partition, theirs):
             self.withdraw(rule, DELETED_TOPIC)
             return
         if not theirs.hosted:
@@ -420,7 +420,7 @@ class Replication(BaseChecker):
         if log.is_exempt_in_committed_isr():
             self.withdraw(CANDIDATES, NOT_YET_DUE)
             return False
-        is_being_deleted = self.state.ledger.is_exempt(partition, log)
+        is_being_deleted = self.state.ledger.is_being_deleted(partition, log)
         if is_being_deleted:
             self.withdraw(CANDIDATES, DELETED_TOPIC)
         return not is_being_deleted

@@ -27,8 +27,8 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.broker_caches import cut_off
 from fencepost.checkers.kafka.recovery import final_state
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US, WORK_GRACE_US
-from fencepost.checkers.policy.excuses import Excuse
-from fencepost.checkers.state import excuses
+from fencepost.checkers.policy.exemptions import Exemption
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
@@ -127,10 +127,10 @@ class NamedState(BaseChecker):
         versions = [version for version in states if version.state.leader_epoch >= deletion.leader_epoch]
         if any(_is_leaving(state, broker) for state, _ in versions):
             return
-        found = excuses.removed_topic(self.state, name)
+        found = exemptions.removed_topic(self.state, name)
         # The broker has learnt of that epoch before any controller has reported it.
-        unreported = () if versions else excuses.not_yet_due(deletion.key, deletion, deletion.time_us)
-        if not self.is_excused(EXISTS, chain(found, unreported), deletion) and states and self.is_new(name, broker):
+        unreported = () if versions else exemptions.not_yet_due(deletion.key, deletion, deletion.time_us)
+        if not self.is_exempt(EXISTS, chain(found, unreported), deletion) and states and self.is_new(name, broker):
             versions = versions or states[-1:]
             # The message shows the last of these states before the deletion, or else the first one after it.
             state, shown = next(
@@ -158,8 +158,8 @@ class NamedState(BaseChecker):
                 if lack is None:
                     continue
                 grace_us = WORK_GRACE_US if lack is _Lack.COORDINATOR else GRACE_US
-                is_excused = self.is_excused(EXISTS, self._excuses(name, node, grace_us), end, node, topic_of(name))
-                if not is_excused and self.is_new(name, node):
+                is_exempt = self.is_exempt(EXISTS, self._exemptions(name, node, grace_us), end, node, topic_of(name))
+                if not is_exempt and self.is_new(name, node):
                     message = f"At {seconds(end.time_us)} broker {node} {lack} {key_of(name)}, but {_named(state)}"
                     self.report(
                         EXISTS, message, end, node=node, key=key_of(name), decisive=self._versions[name][-1].event
@@ -189,14 +189,14 @@ class NamedState(BaseChecker):
         is_loaded = isinstance(last, loaded) and self.state.timeline.following(last, ev.NodeStopped) is None
         return None if is_loaded else _Lack.COORDINATOR
 
-    def _excuses(self, name: str, node: int, grace_us: int) -> Iterator[Excuse]:
-        """Yield the exceptions for which a broker need not have its log or role at the end of the run."""
+    def _exemptions(self, name: str, node: int, grace_us: int) -> Iterator[Exemption]:
+        """Yield the exemptions for which a broker need not have its log or role at the end of the run."""
         change = self._versions[name][-1].event
         changed_us = max(change.time_us, self.state.faults.healthy_since([node]))
         yield from cut_off(self.state, node)
-        yield from excuses.missing_replica(self.state, name, node, topic_of(name) in _COORDINATORS)
-        yield from excuses.deleted_topic(self.state, name)
-        yield from excuses.not_yet_due(node, change, changed_us + grace_us - 1)
+        yield from exemptions.missing_replica(self.state, name, node, topic_of(name) in _COORDINATORS)
+        yield from exemptions.deleted_topic(self.state, name)
+        yield from exemptions.not_yet_due(node, change, changed_us + grace_us - 1)
 
 
 def _is_leaving(state: PartitionMetadata, broker: int) -> bool:

@@ -10,7 +10,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Layer
 from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.settings import CLEANUP_POLICY, RETENTION_TIME, SEGMENT_TIME
@@ -88,8 +88,8 @@ class OverdueRetention(RecoveryChecker):
         wait_us = self._due_us(leader, recovered) - recovered.time_us + 1
         if recovered.time_us <= expiry_us or self.is_recent(EXPIRED_DELETED, partition.key, recovered, wait_us):
             return
-        skew = excuses.moved_clock(partition.key, first, expiry_us + 2 * error_us)
-        if not self.is_excused(EXPIRED_DELETED, skew, recovered, partition.key):
+        skew = exemptions.moved_clock(partition.key, first, expiry_us + 2 * error_us)
+        if not self.is_exempt(EXPIRED_DELETED, skew, recovered, partition.key):
             what = (
                 f"broker {leader} still has offset {log.start} of {partition.key}, which it appended at "
                 f"{seconds(first.time_us)}, although retention.ms is {seconds(retentions_us[-1])}"

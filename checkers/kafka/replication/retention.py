@@ -33,7 +33,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.late_effects import LateEffects, Unanswered
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
@@ -367,10 +367,12 @@ class Retention(BaseChecker):
             return
         self.compared(RETURNS)
         due_us = max(healthy_us, followed.time_us, passed.time_us) + self.header.recovery_us["replicas"]
-        found = [excuse for node in (log.node, leader.node) for excuse in excuses.failed_node(self.state, node)]
-        found += excuses.no_majority(self.state) if has_restarted else ()
-        found += excuses.not_yet_due(log.node, followed, due_us - 1)
-        if not self.is_excused(RETURNS, found, end, log.node, leader.node):
+        found = [
+            exemption for node in (log.node, leader.node) for exemption in exemptions.failed_node(self.state, node)
+        ]
+        found += exemptions.no_majority(self.state) if has_restarted else ()
+        found += exemptions.not_yet_due(log.node, followed, due_us - 1)
+        if not self.is_exempt(RETURNS, found, end, log.node, leader.node):
             self.report(
                 RETURNS,
                 f"At {seconds(end.time_us)} the log of replica {log.node} of {partition.key} still ended at offset "

@@ -17,7 +17,7 @@ from fencepost.checkers.kafka.searching_checker import FailedSearch, SearchingCh
 from fencepost.checkers.kafka.specification.objects import KafkaObject
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause, Reason
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.client_calls import Call
 from fencepost.checkers.state.disturbances import Span
 from fencepost.checkers.state.shared import SharedState
@@ -157,10 +157,10 @@ class ObjectChecker(SearchingChecker):
         about, first = str(subject), min(missable, key=lambda one: one.began.index)
         if span is None:
             last = max(one.ended.time_us for one in missable)
-            found = excuses.not_yet_due(about, first.began, last + spread_us)
+            found = exemptions.not_yet_due(about, first.began, last + spread_us)
         else:
-            found = excuses.recent_fault(about, span.until_us, first.began.index)
-        if not self.is_excused(read.rule, found, read.ended, about, began=read.began):
+            found = exemptions.recent_fault(about, span.until_us, first.began.index)
+        if not self.is_exempt(read.rule, found, read.ended, about, began=read.began):
             return read.began.index
         return min(read.began.index, self.moment(since_us - spread_us))
 

@@ -25,7 +25,7 @@ from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.black_box.refusals import is_denied
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
-from fencepost.checkers.kafka.refusals.exceptions import RETRIABLE
+from fencepost.checkers.kafka.refusals.allowed import RETRIABLE
 from fencepost.checkers.kafka.refusals.lasting import LASTING
 from fencepost.checkers.kafka.specification.checker import uses_specification
 from fencepost.checkers.kafka.specification.explanations import (
@@ -38,7 +38,7 @@ from fencepost.checkers.kafka.specification.explanations import (
 )
 from fencepost.checkers.kafka.specification.polls import Polls
 from fencepost.checkers.kafka.transactions.timeouts import SPURIOUS
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.client_calls import Call
 from fencepost.checkers.state.disturbances import BUSY_US, Span, merged
 from fencepost.histories import vocabulary as ev
@@ -195,8 +195,8 @@ class Failures(BaseChecker):
             spans = merged([Span(0, 0), *explained(), Span(NEVER, NEVER)])
             calm = (Span(before.until_us, after.from_us) for before, after in pairwise(spans))
             found = [stall for span in calm if (stall := _too_long(failed, span, limit_us))]
-            faults = () if found else excuses.recent_fault(what, failed[-1].ended.time_us)
-            if not self.is_excused(LASTING, faults, failed[-1].ended, what, began=failed[0].began):
+            faults = () if found else exemptions.recent_fault(what, failed[-1].ended.time_us)
+            if not self.is_exempt(LASTING, faults, failed[-1].ended, what, began=failed[0].began):
                 whole = Span(failed[0].began.time_us, failed[-1].ended.time_us)
                 yield from (_Stall(what, span, within, key) for span, within in found or [(whole, failed)])
 

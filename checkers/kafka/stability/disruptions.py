@@ -26,7 +26,7 @@ from fencepost.checkers.core.routing import Handler, handles
 from fencepost.checkers.core.rule import MECHANISM, Layer
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.deadlines import timed_rule
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.metadata_view import BrokerChange, PartitionChange
 from fencepost.checkers.state.shared import SharedState
@@ -295,8 +295,11 @@ class Disruptions(BaseChecker):
         """
         self.compared(NEEDLESS)
         has_slack = all(self._slack[kind] for kind in timeouts or self._of_controller)
-        if self.is_excused(
-            NEEDLESS, [*excuses.recent_fault(node, until_us), *excuses.tight_timing(self.state, has_slack)], event, node
+        if self.is_exempt(
+            NEEDLESS,
+            [*exemptions.recent_fault(node, until_us), *exemptions.tight_timing(self.state, has_slack)],
+            event,
+            node,
         ):
             return
         message = (

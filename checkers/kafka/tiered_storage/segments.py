@@ -25,7 +25,7 @@ from fencepost.checkers.core.rule import GUARANTEE, INTACT_RECORDS, KRAFT, MECHA
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.remote_tier import RemoteTier
 from fencepost.checkers.state.replica_logs import ReplicaLog
@@ -105,7 +105,7 @@ class RemoteSegments(BaseChecker):
         The leader of a deleted topic deletes all its segments, perhaps before the other replicas know.
         """
         partition = self.state.ledger.of(event)
-        return self.is_excused(rule, excuses.deleted_topic(self.state, partition.name), event, partition.topic)
+        return self.is_exempt(rule, exemptions.deleted_topic(self.state, partition.name), event, partition.topic)
 
     def _report(
         self, rule: Rule, event: ev.ReplicaEvent, what: str, against: Event | None = None, cause: Cause = NO_CAUSE
@@ -201,8 +201,8 @@ class RemoteSegments(BaseChecker):
         timeline = self.state.timeline
         last = timeline.last(event.index, ev.LogOpened, ev.ReplicaStopped, node=event.node, key=event.key)
         closed = timeline.following(last, ev.NodeStopped) if isinstance(last, ev.LogOpened) else last
-        return closed is not None and self.is_excused(
-            START_SURVIVES, excuses.unwritten_log_start(self.state, event, closed), event, began=closed
+        return closed is not None and self.is_exempt(
+            START_SURVIVES, exemptions.unwritten_log_start(self.state, event, closed), event, began=closed
         )
 
     @handles()

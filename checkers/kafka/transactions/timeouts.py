@@ -33,7 +33,7 @@ from fencepost.checkers.kafka.transactions.base import CHANGES, ENDS, HANGING, I
 from fencepost.checkers.kafka.transactions.disturbances import expiry_behind, has_lost_id
 from fencepost.checkers.kafka.transactions.progress import CLEANUP_INTERVAL, OWN_ERRORS, STATE_ERRORS, AfterFaults
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED, POSTPONED, Reason
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
@@ -200,8 +200,8 @@ class TransactionTimeouts(AfterFaults):
         since_us = max(expiry_us, _pending_until_us(state, event), *self._changes_us(state.partition.key))
         due_us = self.state.faults.ready_since(Needs((event.node,), not_before_us=since_us)) + interval_us + _MARGIN_US
         if event.time_us > due_us:
-            waits = excuses.missing_producer_id(self.state, state.event, event.node, interval_us + _MARGIN_US)
-            if self.is_excused(HANGING, waits, event):
+            waits = exemptions.missing_producer_id(self.state, state.event, event.node, interval_us + _MARGIN_US)
+            if self.is_exempt(HANGING, waits, event):
                 return
             message = (
                 f"The transaction of {event.key} began at {seconds(first.event.time_us)} with a timeout of "

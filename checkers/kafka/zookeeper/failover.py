@@ -15,7 +15,7 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
@@ -70,7 +70,7 @@ class Failover(BaseChecker):
                 isr = metadata.partitions[name].isr
                 if len(isr) == 1 or max(self._changed_at[broker], self._changed_at[name]) >= claim.next_offset:
                     continue
-                if self.is_excused(REMOVES_DEAD, excuses.deleted_topic(self.state, name), event, topic_of(name)):
+                if self.is_exempt(REMOVES_DEAD, exemptions.deleted_topic(self.state, name), event, topic_of(name)):
                     continue
                 self.report(
                     REMOVES_DEAD,

@@ -14,7 +14,7 @@ from fencepost.histories.errors import EXIT_VALID
 from fencepost.histories.modes import MODES, Mode
 from fencepost.nemesis.core.cluster import supports_mode
 
-WHAT = ("kinds", "targets", "points", "scenarios", "examples")
+WHAT = ("kinds", "targets", "points", "scenarios")
 
 
 class FaultListOptions(Options):
@@ -36,8 +36,7 @@ def faults(options: FaultListOptions) -> int:
     fencepost faults
     fencepost faults points --mode zk
     """
-    # `examples` is the earlier name of the scenarios for a cluster.
-    lists = {"kinds": _kinds, "targets": _targets, "points": _points, "scenarios": _scenarios, "examples": _examples}
+    lists = {"kinds": _kinds, "targets": _targets, "points": _points, "scenarios": _scenarios}
     rows = lists[options.what]()
     rows = [row for row in rows if options.mode is None or supports_mode(row["modes"], options.mode)]
     if options.as_json:
@@ -150,10 +149,10 @@ def _scenarios() -> list[dict[str, Any]]:
         {"name": name, "heading": "for an application", "modes": ["kraft", "zk"], "meaning": scenario.description}
         for name, scenario in SCENARIOS.items()
     ]
-    return [*of_applications, *(row | {"heading": "for a cluster"} for row in _examples())]
+    return [*of_applications, *_of_cluster()]
 
 
-def _examples() -> list[dict[str, Any]]:
+def _of_cluster() -> list[dict[str, Any]]:
     from fencepost.harness.simulation.schedules.schedule_file import examples
     from fencepost.histories.store import read_json
 
@@ -161,7 +160,7 @@ def _examples() -> list[dict[str, Any]]:
     return [
         {
             "name": name,
-            "heading": "examples",
+            "heading": "for a cluster",
             "modes": [data["mode"]] if "mode" in data else ["kraft", "zk"],
             "meaning": data["about"],
         }

@@ -61,7 +61,7 @@ def is_read(node: ast.AST, types: dict[str, set[str]]) -> bool:
 
 def gives_reason(function: ast.FunctionDef) -> bool:
     reasons = {name for name, value in vars(causes).items() if isinstance(value, causes.Reason)}
-    return bool(names_in(function) & {*reasons, "Cause", "skip", "withdraw", "waive", "is_excused", "Excuse"})
+    return bool(names_in(function) & {*reasons, "Cause", "skip", "withdraw", "waive", "is_exempt", "Exemption"})
 
 
 def test_only_the_listed_comparisons_read_a_measurement():

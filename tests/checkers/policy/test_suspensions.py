@@ -5,9 +5,9 @@ from written_history import WrittenHistory
 
 from fencepost.checkers.core.rule import Assumption
 from fencepost.checkers.policy import suspensions
-from fencepost.checkers.policy.excuses import Scene
+from fencepost.checkers.policy.exemptions import Scene
 from fencepost.checkers.policy.policy import Policy
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.suite.registry import CHECKERS
 
@@ -28,8 +28,11 @@ class Steps(WrittenHistory):
         for event in self.recorder.events:
             policy.suspensions.take(event)
         rule = next(rule for rule in RULES if rule.name == name and (Assumption.RECORDS in rule.assumes) >= of_records)
-        found, now = excuses.suspended_rule(SharedState(self.header, policy), rule, [node]), len(self.recorder.events)
-        return policy.excuse(found, Scene([node], now, 0, now)) is not None
+        found, now = (
+            exemptions.suspended_rule(SharedState(self.header, policy), rule, [node]),
+            len(self.recorder.events),
+        )
+        return policy.exemption(found, Scene([node], now, 0, now)) is not None
 
 
 def test_a_setting_suspends_its_readers_for_one_process():

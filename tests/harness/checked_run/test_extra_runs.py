@@ -24,7 +24,6 @@ from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.runs.trial import Answer, Trial
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import ReportedViolation
-from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.shrinking.acceptance import acceptance_of, accepted_flaws
@@ -57,7 +56,7 @@ def stuck() -> RunSpec:
 
 def in_campaign(spec: RunSpec, accepted: tuple[str, ...] = ()) -> Campaign:
     campaign = Campaign(CampaignConfig(SimulatedSeeds(spec), spec.seed, 1, 1, Path("store"), accepted=accepted))
-    campaign.add(simulate_seed(campaign.config, spec.seed, Guidance()))
+    campaign.add(simulate_seed(campaign.config, spec.seed))
     return campaign
 
 

@@ -9,7 +9,6 @@ from steady_workload import with_steady_workload
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.harness.checked_run.run import examined, run
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -42,8 +41,8 @@ def test_a_rule_that_is_not_sought_does_not_end_the_run():
 
 def test_a_search_ends_its_run_at_the_same_violation_and_that_run_replays(tmp_path, monkeypatch, capsys):
     order = CampaignConfig(SimulatedSeeds(BROKEN), BROKEN.seed, 1, 1, tmp_path, sought=(RULE,))
-    whole = simulate_seed(order, BROKEN.seed, Guidance())
-    found = simulate_seed(replace(order, search_only=True), BROKEN.seed, Guidance())
+    whole = simulate_seed(order, BROKEN.seed)
+    found = simulate_seed(replace(order, search_only=True), BROKEN.seed)
     assert found.violations[0].rule == RULE
     assert found.violations[0].events == whole.violations[0].events
     assert found.virtual_us < whole.virtual_us / 2

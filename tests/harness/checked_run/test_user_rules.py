@@ -29,7 +29,7 @@ ONE_LEADER = '''class OneLeader:
             check(event.node == first.node, event, f"{event.key} has moved.", [first])
 '''
 SMALL = ("--controllers", 1, "--clients", 1, "--duration", "3s")
-OPTION = ("--user-rules", "rules.py")
+OPTION = ("--plugin", "rules.py")
 
 
 @pytest.fixture

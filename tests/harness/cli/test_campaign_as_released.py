@@ -14,7 +14,6 @@ from fencepost.harness.checked_run.run import run
 from fencepost.harness.cli.commands.campaign.broken_rules import doubtful_runs
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.results.violations.reported import violations_of
-from fencepost.harness.search.branching.rarity import Guidance
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.shrinking import acceptance
@@ -101,7 +100,7 @@ def test_a_run_that_fails_with_only_accepted_flaws_is_named_as_doubtful(
     campaign = Campaign(
         CampaignConfig(SimulatedSeeds(flawed("REASSIGNMENT-STUCK")), 0, 1, 1, tmp_path, accepted=(accepted,))
     )
-    campaign.add(simulate_seed(campaign.config, 0, Guidance()))
+    campaign.add(simulate_seed(campaign.config, 0))
     assert (campaign.count("invalid"), doubtful_runs(campaign)) == (1, named)
 
 
@@ -143,7 +142,7 @@ def test_an_attribution_is_reused_unless_a_verdict_depends_on_it(
     subject = SimulatedSeeds(flawed("REASSIGNMENT-STUCK"))
     campaign = Campaign(CampaignConfig(subject, 0, 4, 1, tmp_path, accepted=accepted))
     for seed in range(4):
-        campaign.add(simulate_seed(campaign.config, seed, Guidance(), 0, campaign.earlier_flaws(seed)))
+        campaign.add(simulate_seed(campaign.config, seed, 0, campaign.earlier_flaws(seed)))
     assert [any(one.seed == seed for one in reruns) for seed in range(4)] == traced
     assert [(one.runs, one.flaw_ids) for one in campaign.broken.worst_first()] == [(4, ("REASSIGNMENT-STUCK",))]
 

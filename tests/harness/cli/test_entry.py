@@ -80,7 +80,7 @@ def test_help_imports_nothing_heavy():
         (["run", "--seed", "1", "--mode", "zk", "--bug", "KAFKA-10661"], "this bug needs --mode kraft, not zk"),
         (["run", "--seed", "1", "--duration", "soon"], "'soon' is not a duration; use a number with a unit"),
         (["run", "--seed", "1", "--duration", "0s"], "--duration: must be at least 1s"),
-        (["soak", "--seeds", "1", "--duration", "10ms"], "--duration: must be at least 1s"),
+        (["soak", "--runs", "1", "--duration", "10ms"], "--duration: must be at least 1s"),
         (["run", "--seed", "1", "--controllers", "0"], "'0' must be a whole number from 1, such as 3"),
         (["run", "--seed", "1", "--controllers", "8"], "controllers=8: must be a whole number from 1 to 7"),
         (["run", "--seed", "1", "--brokers", "-1"], "'-1' must be a whole number from 1, such as 3"),
@@ -150,7 +150,7 @@ def test_help_imports_nothing_heavy():
         (["replay", "."], "it has no spec.json"),
         (["replay", ".", "--at", "later"], "'later' is not a duration"),
         (["check", "none"], "none: no such run directory or history"),
-        (["campaign", "--seeds", "0"], "'0' must be a whole number from 1, such as 60"),
+        (["campaign", "--runs", "0"], "'0' must be a whole number from 1, such as 60"),
     ],
 )
 def test_bad_arguments_are_one_line(fencepost, arguments, words):
@@ -349,8 +349,7 @@ def test_a_missing_package_is_named():
 def test_the_usual_words_lead_to_our_commands_and_options(monkeypatch, capsys, tmp_path):
     monkeypatch.chdir(tmp_path)
     fencepost = in_process(monkeypatch, capsys)
-    assert fencepost("run", "--scenario", "none") == fencepost("run", "--schedule", "none")
-    assert "no fault would be injected" in fencepost("exec", "--", "true", "--scenario", "zombie")[2]
+    assert "no fault would be injected" in fencepost("exec", "--", "true", "--schedule", "zombie")[2]
     assert {"lost-ack", "kip-101"} <= set(fencepost("faults", "scenarios")[1].split())
     (tmp_path / "server.properties").write_text("broker.id=7\nzookeeper.connect=zk:2181\n")
     shown = fencepost("advise", "server.properties", "--show-input")

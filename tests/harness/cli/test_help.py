@@ -56,25 +56,7 @@ def test_the_brief_help_fits_one_screen(
     assert max(map(len, out.splitlines())) <= 80
 
 
-@pytest.mark.parametrize(
-    ("names", "shown", "earlier"),
-    [
-        ("exec client advise kafka campaign soak hunt conform", "--runs 3", "--seeds 3"),
-        ("advise campaign hunt", "--seed 3", "--first 3"),
-        ("kafka", "--resume --runs 3", "--resume-campaign --runs 3"),
-        ("kafka", "--unpause wake --resume", "--resume wake --resume"),
-        ("kafka", "--unpause wake", "--resume=wake"),
-        ("zookeeper", "--zookeepers 5", "--nodes 5"),
-        ("hunt", "--time-limit 3s", "--budget 3s"),
-        ("check", "--time-limit 3s", "--timeout 3s"),
-    ],
-)
-def test_an_earlier_spelling_works_and_is_hidden(names: str, shown: str, earlier: str) -> None:
-    by_name = {command.name: command for command in commands(cli)}
-    for name in names.split():
-        needed = ["aiokafka"] if name == "client" else []
-        new, old, plain = (by_name[name].make_context(name, needed + line.split()) for line in (shown, earlier, ""))
-        assert new.params == old.params != plain.params
-        words = plain.get_help().replace(",", " ").split()
-        assert shown.split()[0] in words
-        assert earlier.split()[0] not in set(words) - set(shown.split())
+def test_the_only_hidden_spelling_is_one_that_the_manual_has_shown() -> None:
+    options = [one for command in commands(cli) for one in command.params if isinstance(one, click.Option)]
+    further = {flag for one in options for flag in one.opts[0 if one.hidden else 1 :] if flag.startswith("--")}
+    assert further == {"--no-excuses"}

@@ -154,7 +154,7 @@ def test_names_complete_by_tab(
         ("kinds", "kill"),
         ("targets", "leader PARTITION"),
         ("points", "broker.appended"),
-        ("examples", "kip-101"),
+        ("scenarios", "kip-101"),
     ],
 )
 def test_the_names_of_a_schedule_are_listed(fencepost: Command, what: str, line: str) -> None:
@@ -172,7 +172,7 @@ def test_the_names_of_a_schedule_are_listed(fencepost: Command, what: str, line:
     [
         (["run", "--duration"], "such as --duration 30s"),
         (["check", "--memory"], "such as --memory 2GiB"),
-        (["campaign", "--seeds"], "such as --seeds 60"),
+        (["campaign", "--runs"], "such as --runs 60"),
         (["replay", "--at"], "such as --at 12.5s"),
     ],
 )

@@ -6,7 +6,7 @@ import sys
 import pytest
 from command_line import in_process
 
-ONE_SEED = ("--seeds", 1, "--jobs", 1, "--duration", "2s", "--branches", 1)
+ONE_SEED = ("--runs", 1, "--jobs", 1, "--duration", "2s", "--branches", 1)
 PRODUCER = """\
 import asyncio, os, sys
 from aiokafka import AIOKafkaProducer
@@ -73,7 +73,7 @@ def test_a_valid_campaign(lines):
 @pytest.mark.soak
 def test_a_campaign_tells_its_failure_once_and_shrunk(lines):
     bug = ("--schedule", "zombie-controller", "--bug", "ZOMBIE-CTRL")
-    out = lines(1, "campaign", *bug, "--seeds", 1, "--branches", 0, "--jobs", 1, "--budget", "0s")
+    out = lines(1, "campaign", *bug, "--runs", 1, "--branches", 0, "--jobs", 1, "--budget", "0s")
     assert (out.count("It must refuse this request"), out.count("INVALID"), out.count(" replay fencepost")) == (1, 1, 1)
     assert re.search(r"because .* shrunk .* replay fencepost replay store/\S+-shrunk debug ", out)
     assert not re.search(r"\b(\d+) (?:faults?|operations?|nodes?) to \1\b", out)
@@ -110,7 +110,7 @@ def test_known_bugs(lines, bug):
 @pytest.mark.soak
 def test_a_hunt_prints_where_its_failure_is(lines):
     assert re.search(
-        r"report store/\S+/report.html", lines(0, "bugs", "hunt", "UNCLEAN-DEFAULT", "--jobs", 1, "--budget", "30s")
+        r"report store/\S+/report.html", lines(0, "bugs", "hunt", "UNCLEAN-DEFAULT", "--jobs", 1, "--time-limit", "30s")
     )
 
 

@@ -28,7 +28,7 @@ def test_every_option_of_every_command_is_of_that_class() -> None:
     ("line", "said"),
     [
         ("run --schedule a.json --schedule b.json", "--schedule: it is given twice"),
-        ("run --schedule a.json --scenario=b.json", "--schedule: it is given twice"),
+        ("run --schedule a.json --schedule=b.json", "--schedule: it is given twice"),
         ("exec --verify secret --verify true -- app", "--verify: it is given twice"),
         ("campaign --shrink --no-shrink", "--shrink: it is given with --no-shrink"),
         ("run --producer-property acks=secret --producer-property acks=all", "--producer-property acks: it is given"),

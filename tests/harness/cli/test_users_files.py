@@ -58,7 +58,7 @@ ARGUMENTS = {
     "real kafka": (),
     "real zookeeper": (),
     "run": ("--duration", "1s"),
-    "campaign": ("--branches", "0", "--seeds", "1", "--duration", "1s", "--jobs", "1"),
+    "campaign": ("--branches", "0", "--runs", "1", "--duration", "1s", "--jobs", "1"),
     "exec": ("--", "true"),
     "cluster": (),
     "client": ("aiokafka",),
@@ -67,7 +67,7 @@ ARGUMENTS = {
     "check": (RUN,),
     "convert": (RUN, "--to", "edn"),
     "compare": ("--partitions", "5", "--what", "broker-crash", "--jobs", "1"),
-    "soak": ("--seeds", "1", "--duration", "1s", "--jobs", "1"),
+    "soak": ("--runs", "1", "--duration", "1s", "--jobs", "1"),
 }
 USERS_FILES = [
     b'<?xml version="1.0" encoding="utf-8"?>\n<project><artifactId>orders</artifactId></project>\n',

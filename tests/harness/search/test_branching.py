@@ -12,14 +12,8 @@ from command_line import in_process
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.runtime import forking
-from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
+from fencepost.harness.runtime.pool import Pool
 from fencepost.harness.search.branching.cases import branch_cases
-from fencepost.harness.search.branching.rarity import (
-    Guidance,
-    Rarity,
-    default_plain_seeds,
-)
-from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.failovers.handovers import Handover, HandoverKind, handovers
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
@@ -39,7 +33,7 @@ SMALL = RunSpec(0, shape=Shape(clients=1), duration_us=3_000_000, draw_from="kil
 
 def outcome_of(store: Path, branches: int, spec: RunSpec = SMALL, **more: bool) -> SeedOutcome:
     outcome = simulate_seed(
-        CampaignConfig(SimulatedSeeds(spec, branches=branches), 0, 1, 1, store, **more), 0, Guidance(), branches
+        CampaignConfig(SimulatedSeeds(spec, branches=branches), 0, 1, 1, store, **more), 0, branches
     )
     return replace(outcome, cpu_seconds=0)
 
@@ -144,79 +138,24 @@ def test_a_branch_gets_the_checks_of_recovery(tmp_path, monkeypatch):
     assert outcome_of(tmp_path, 1, replace(SMALL, draw_from="reset")).branches.failed == 1
 
 
-def test_the_first_seeds_are_plain_and_then_unusual_ones_get_branches():
-    rarity, usual = Rarity(100, plain_seeds=6), frozenset({1, 2, 500})
-    for seed in range(100, 106):
-        assert rarity.awaited(seed) < 100
-        assert not rarity.guidance(seed).is_worth_branches(frozenset(range(99)))
-        rarity.add([1, 2, seed, -seed])
-    assert rarity.awaited(106) == 105
-    assert rarity.guidance(106).is_worth_branches(usual), "even the shortest campaign has branches"
-    assert [rarity.guidance(107).is_worth_branches(one) for one in (usual, usual | {501})] == [False, True]
-    limits = ((1,), (12,), (500,), (None, 12), (None, 3600))
-    assert [default_plain_seeds(*limit) for limit in limits] == [0, 6, 25, 2, 25]
-
-
-class Backwards(Pool):
-    """Ends the latest of its seeds first. A seed's digest shows what it knew."""
-
-    def run(self, items, deadline=None):
-        begun = []
-        while True:
-            while len(begun) < self.workers and not isinstance(item := next(items, NotYet()), NotYet):
-                begun.append(item)
-            if not begun:
-                return
-            item = begun.pop()
-            seed, guidance = item.number, item.case.perform.guidance
-            yield TaskResult(
-                item,
-                SeedOutcome(seed, "valid", str((sorted(guidance.usual), guidance.least_unusual)), states=(seed // 4,)),
-            )
-
-
-@pytest.mark.parametrize("plain_seeds", [0, 25])
-def test_a_seed_knows_the_same_with_any_number_of_workers_and_after_resuming(tmp_path, plain_seeds):
-    def interrupt(campaign):
-        if campaign.done == 50:
-            raise KeyboardInterrupt
-
-    config = CampaignConfig(SimulatedSeeds(SMALL, branches=8, plain_seeds=plain_seeds), 0, 90, 1, tmp_path)
-    alone, many = (run_campaign(replace(config, jobs=jobs), lambda _: None, make_pool=Backwards) for jobs in (1, 40))
-    run_campaign(config, interrupt, make_pool=Backwards)
-    resumed = run_campaign(config, lambda _: None, make_pool=Backwards, resume=True)
-    known = "([0, 1, 2, 3, 4, 5], 1)" if plain_seeds else "([], 0)"
-    assert (alone.outcomes[89].digest, resumed.resumed) == (known, 50)
-    assert alone.digest == many.digest == resumed.digest
-
-
-@pytest.mark.parametrize(
-    "options",
-    [
-        ("--guide", "coverage", "--schedule", "schedule.json"),
-        ("--branches", 4, "--schedule", "schedule.json"),
-        ("--guide", "coverage", "--branches", 0),
-    ],
-)
-def test_options_that_contradict_each_other_are_refused(options, tmp_path, monkeypatch, capsys):
+def test_branches_are_refused_beside_a_schedule(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     Path("schedule.json").write_text('[{"kind": "kill", "at": "2s", "duration": "1s", "target": "broker"}]')
-    code, _, error = in_process(monkeypatch, capsys)("campaign", *options)
+    code, _, error = in_process(monkeypatch, capsys)("campaign", "--branches", 4, "--schedule", "schedule.json")
     assert code == 254
-    assert f"cannot be used with {options[2]}" in error
+    assert "cannot be used with --schedule" in error
 
 
 @pytest.mark.parametrize(
     ("arguments", "branches"),
     [
         ("campaign", 0),
-        ("campaign --guide coverage", 16),
+        ("campaign --branches 16", 16),
         ("campaign --branches 0", 0),
         ("campaign --schedule kip-101", 0),
         ("soak", 0),
         ("bugs hunt KIP-497", 0),
-        ("bugs hunt KIP-497 --guide coverage", 16),
-        ("bugs hunt KIP-497 --guide coverage --branches 5", 5),
+        ("bugs hunt KIP-497 --branches 5", 5),
     ],
 )
 def test_branches_must_be_asked_for(arguments, branches, tmp_path, monkeypatch, capsys):

@@ -320,7 +320,7 @@ def test_progress_shows_how_many_runs_are_done_and_failed(config):
 
 def test_a_seed_that_was_not_stored_is_run_again_with_the_options_of_its_campaign(config):
     typed = [
-        "--seeds",
+        "--runs",
         "9",
         "--duration",
         "1500ms",

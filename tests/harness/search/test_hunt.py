@@ -30,7 +30,7 @@ def test_a_bug_is_found_and_its_failure_shrunk(fencepost, monkeypatch, tmp_path)
     """Shrinking gets almost no time here."""
     monkeypatch.setattr(hunts, "shrink_failures", lambda campaign, _, *more: shrink_failures(campaign, 0, *more))
     code, out, _ = fencepost(
-        "bugs", "hunt", "KAFKA-15489", "--budget", "10m", "--jobs", 1, "--store", tmp_path, "--json"
+        "bugs", "hunt", "KAFKA-15489", "--time-limit", "10m", "--jobs", 1, "--store", tmp_path, "--json"
     )
     assert code == 0
     data = json.loads(out)
@@ -43,7 +43,7 @@ def test_a_bug_is_found_and_its_failure_shrunk(fencepost, monkeypatch, tmp_path)
 
 def test_a_bug_is_not_found_when_the_time_runs_out(fencepost, monkeypatch, tmp_path):
     monkeypatch.setattr("fencepost.harness.search.campaign.run_case", pool_tasks.fake_seed)  # its first seed is valid
-    code, out, _ = fencepost("bugs", "hunt", "KAFKA-10661", "--budget", "0s", "--jobs", 1, "--store", tmp_path)
+    code, out, _ = fencepost("bugs", "hunt", "KAFKA-10661", "--time-limit", "0s", "--jobs", 1, "--store", tmp_path)
     assert code == 2
     assert "not found" in out
     assert "median" not in out
@@ -184,7 +184,7 @@ def test_a_table_that_is_too_wide_becomes_paragraphs(capsys, monkeypatch):
 @pytest.mark.soak
 def test_several_first_seeds_give_the_median_search(fencepost, tmp_path):
     """The bug needs an opt-in kind of fault."""
-    firsts = [word for first in ("0", "100", "200") for word in ("--first", first)]
+    firsts = [word for first in ("0", "100", "200") for word in ("--seed", first)]
     code, out, _ = fencepost(
         "bugs", "hunt", "KAFKA-13104", *firsts, "--no-shrink", "--jobs", "1", "--json", "--store", str(tmp_path)
     )

@@ -161,11 +161,11 @@ def test_failures_beyond_the_first_are_not_stored(config, monkeypatch):
 
 
 def test_a_branch_that_was_not_stored_is_repeated_by_its_campaign(config, monkeypatch):
-    monkeypatch.setattr("sys.argv", ["fencepost", "campaign", "--guide", "coverage"])
+    monkeypatch.setattr("sys.argv", ["fencepost", "campaign", "--branches", "2"])
     assert [
         campaign_output.replay_of(Campaign(config), SeedOutcome(3, "unknown", branches=branches))
         for branches in (BranchCounts(), BranchCounts(Counter(controller=1), failed=1))
-    ] == ["fencepost run --mode kraft --seed 3", "fencepost campaign --guide coverage"]
+    ] == ["fencepost run --mode kraft --seed 3", "fencepost campaign --branches 2"]
 
 
 def test_another_campaign_or_version_resumes_nothing(config, monkeypatch):

@@ -335,7 +335,7 @@ def test_a_campaign_shrinks_the_failure_it_hunted(fencepost, tmp_path):
         "campaign",
         "--bug",
         "KAFKA-15489",
-        "--seeds",
+        "--runs",
         3,
         "--until-failure",
         "--schedule",

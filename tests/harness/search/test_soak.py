@@ -174,7 +174,7 @@ def test_an_unwritable_log_is_reported(session):
 
 def test_the_command_prints_the_totals(session, monkeypatch, capsys, tmp_path):
     fencepost = in_process(monkeypatch, capsys)
-    arguments = ("soak", "--seeds", 2, "--jobs", 1, "--ledger", session.ledger, "--store", tmp_path / "store")
+    arguments = ("soak", "--runs", 2, "--jobs", 1, "--log", session.ledger, "--store", tmp_path / "store")
     code, out, _ = fencepost(*arguments, "--json")
     assert code == 0
     data = json.loads(out)
@@ -222,7 +222,7 @@ def test_the_results_of_an_interrupted_batch_are_printed(session, monkeypatch, c
     monkeypatch.setattr(campaign_output, "progress_callback", interrupting)
     monkeypatch.setattr(soaks, "BATCH_SEEDS", 100)
     fencepost = in_process(monkeypatch, capsys)
-    arguments = ("soak", "--seeds", 100, "--jobs", 1, "--ledger", session.ledger, "--store", tmp_path / "store")
+    arguments = ("soak", "--runs", 100, "--jobs", 1, "--log", session.ledger, "--store", tmp_path / "store")
     exit_code, out, _ = fencepost(*arguments)
     assert exit_code == code
     assert words in out
@@ -241,7 +241,7 @@ def test_a_log_that_becomes_unwritable_loses_only_one_line(session, monkeypatch,
         raise StoreError("soak.jsonl: the soak log cannot be written: No space left on device")
 
     monkeypatch.setattr(soaks, "_append", full)
-    arguments = ("soak", "--seeds", seeds, "--jobs", 1, "--ledger", session.ledger, "--store", tmp_path / "store")
+    arguments = ("soak", "--runs", seeds, "--jobs", 1, "--log", session.ledger, "--store", tmp_path / "store")
     exit_code, out, err = in_process(monkeypatch, capsys)(*arguments)
     assert exit_code == code
     assert re.search(rf"2/{seeds} seeds in 0:\d\d; kraft, \d( to \d)? brokers, 30 s simulated each", out)

@@ -210,7 +210,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
         '[{"kind": "kill", "at": "1s", "at": "2s", "duration": "1s", "target": "broker"}]',
     ],
 )
-@pytest.mark.parametrize("command", [("run", "--seed", "1"), ("campaign", "--seeds", "2")])
+@pytest.mark.parametrize("command", [("run", "--seed", "1"), ("campaign", "--runs", "2")])
 def test_bad_schedules_end_a_command_with_one_line(
     fencepost: Command, tmp_path: Path, text: str, command: tuple[str, ...]
 ) -> None:

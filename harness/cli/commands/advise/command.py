@@ -126,7 +126,7 @@ class AdviseOptions(SimulationOptions):
 @Option("--assume", _FACTS, "Assert facts that the files do not show, or that differ in production.", multiple=True)
 @Option("--permanent", Text("topic,..."), "Topics whose records must never expire. * matches any text.", multiple=True)
 @Option(
-    "--ordinary-topics --not-a-store ordinary_topics",
+    "--ordinary-topics",
     Text("topic,..."),
     "Treat these topics as ordinary ones, even if their names suggest that they hold the state of a tool such as "
     "Connect.",

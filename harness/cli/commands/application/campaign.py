@@ -67,8 +67,7 @@ class SeedKind(CaseKind[ApplicationSubject, SeedResults]):
         self, plan: ApplicationPlan, schedules: Sequence[Schedule], options: ApplicationOptions, extras: Extras
     ) -> None:
         check_options(plan, schedules, options)
-        first = options.seed if options.first is None else options.first
-        super().__init__(plan, replace(options, first=first, jobs=wanted_jobs(plan, options)), schedules, 1)
+        super().__init__(plan, replace(options, first=options.seed, jobs=wanted_jobs(plan, options)), schedules, 1)
         self._extras = extras
 
     def subject(self, watched: Watched) -> ApplicationSubject:
@@ -186,7 +185,7 @@ def _smallest(campaign: Campaign, reduced: Mapping[str, Reduced]) -> dict[str, F
 def _retest(campaign: Campaign, outcome: SeedOutcome, reduction: Reduced | None = None) -> Retest:
     """Return the command that runs the program under the faults of a failure, or of its shrunk form."""
     directory = outcome.run_directory if reduction is None else reduction.run_directory
-    of_campaign, seed = ["--runs", "--seed", "--first", "--time-limit"], ["--seed", str(outcome.seed)]
+    of_campaign, seed = ["--runs", "--seed", "--time-limit"], ["--seed", str(outcome.seed)]
     if outcome.case is not None:
         command = narrowed_command(["--case", outcome.case], ["--case", "--sweep", "--faults", *of_campaign])
     elif directory is None or campaign.config.subject.about.draw_from is None:

@@ -145,7 +145,6 @@ CAMPAIGN = (
         "failures are reproducible.",
     ),
     shared.RUNS.here(help="Run N times with random faults, after one run without faults."),
-    Option("--first", IntRange(0, 7), "An earlier spelling of --seed for --runs.", hidden=True),
     shared.FAULTS.here("`all` selects those that Kafka survives without loss."),
     shared.JOBS.here(
         "Real-time runs mostly wait, so this may exceed the CPU count. Parallel runs must not share files.",

@@ -45,7 +45,7 @@ def refuse_misplaced_schedule(words: Sequence[str]) -> None:
     if flag := next((word for word in words if word in ("--sweep", "--quick")), None):
         raise InputError(f"{flag} comes after the command, so no fault would be injected; put it before the command")
     for option, name in pairwise(words):
-        if option in ("--schedule", "--scenario") and {*name.split(",")} <= {"all", *SCENARIOS}:
+        if option == "--schedule" and {*name.split(",")} <= {"all", *SCENARIOS}:
             raise InputError(
                 f"{option} {name} comes after the command, so no fault would be injected; put it before the "
                 f"command, or write {option}={name} if it is the command's own"

@@ -164,7 +164,6 @@ class HuntOptions(VerdictOptions):
     runs: int | None = None
     first: tuple[int, ...]
     branches: int | None = None
-    guide: str | None = None
     shrinks: bool
     jobs: int
     dask: str | None = None
@@ -180,11 +179,11 @@ class HuntOptions(VerdictOptions):
 @shared.KAFKA_VERSION.here(
     "Bugs that need a mode or feature missing from that release are skipped.", "4.0 or 4.4; on ZooKeeper 3.9"
 )
-@Option("--time-limit --budget budget", TIME, "Wall-clock limit for each search, including shrinking.", default="5m")
+@Option("--time-limit budget", TIME, "Wall-clock limit for each search, including shrinking.", default="5m")
 @shared.RUNS.here("If none finds the bug, give up.", "no limit")
 @shared.FIRST_SEED.here("Repeat the option to search several times and report the median.", multiple=True, default=[0])
 @shared.BRANCHES.here(unset="0")
-@declared(shared.WORKLOAD, shared.SHRINK, shared.GUIDE, shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
+@declared(shared.WORKLOAD, shared.SHRINK, shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
 @reads(HuntOptions)
 def hunt(options: HuntOptions) -> int:
     """Run the default campaign against each bug until it is found, then shrink the failure."""
@@ -203,7 +202,7 @@ def hunt(options: HuntOptions) -> int:
         raise InputError(f"--mode {options.mode}: none of these bugs is of that mode")
     if options.kafka_version is not None:
         hunted = _of_release(hunted, options.kafka_version, options.mode or "kraft")
-    branches = shared.branches_asked(options.branches, options.guide)
+    branches = options.branches or 0
     check_store(options.store)
     done: list[hunts.BugSearchResult] = []
     with (

@@ -40,7 +40,6 @@ _SEEDS = 120
 class CampaignOptions(SearchOptions, SimulationOptions):
     first: int = 0
     branches: int | None = None
-    guide: str | None = None
     sweep: bool = False
     accept: tuple[str, ...] = ()
 
@@ -62,7 +61,7 @@ class CampaignOptions(SearchOptions, SimulationOptions):
     multiple=True,
 )
 @shared.BRANCHES.here(unset="0")
-@declared(shared.BUDGET, shared.FIRST_SEED, shared.JOBS, shared.DASK, shared.GUIDE, shared.KEEP, shared.TIME_LIMIT)
+@declared(shared.BUDGET, shared.FIRST_SEED, shared.JOBS, shared.DASK, shared.KEEP, shared.TIME_LIMIT)
 @declared(shared.RESUME, *shared.SIMULATED_RUN)
 @reads(CampaignOptions)
 def campaign(options: CampaignOptions) -> int:
@@ -95,7 +94,7 @@ def run_seeds(options: CampaignOptions) -> int:
     from fencepost.model.bugs.catalogue import all_entries
 
     if options.real_kafka:
-        shared.refuse(["sweep", "branches", "guide"], "it traces the model's failovers; leave it or --real-kafka out")
+        shared.refuse(["sweep", "branches"], "it traces the model's failovers; leave it or --real-kafka out")
         options = options if shared.typed_parameters(["budget"]) else replace(options, budget=shared.REAL_BUDGET_US)
     run_options, subject, seeds = _sweep(options) if options.sweep else _seeds(options)
     config = campaign_config(
@@ -143,25 +142,23 @@ def run_seeds(options: CampaignOptions) -> int:
 def _seeds(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", int | None]:
     """Return what the options describe, the campaign's subject, and its number of seeds. Raises InputError."""
     from fencepost.harness.run_options.run_spec import build_spec
-    from fencepost.harness.search.branching.rarity import default_plain_seeds
     from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
     run_options = build_spec(options.first, options, is_campaign=True)
     if run_options.spec.faults is not None and run_options.spec.procedure is None:
         shared.refuse(["faults"], BESIDE_SCHEDULE)
-    branches = shared.branches_asked(options.branches, options.guide)
+    branches = options.branches or 0
     if branches and run_options.spec.faults is not None:
-        option = f"--guide {options.guide}" if options.guide else f"--branches {branches}"
-        raise InputError(f"{option}: cannot be used with --schedule, because branches add faults of their own")
+        raise InputError(
+            f"--branches {branches}: cannot be used with --schedule, because branches add faults of their own"
+        )
     seeds = options.runs or (None if options.time_limit else _SEEDS)
     if (spec := run_options.spec).whole_kafka is not None:
         from fencepost.harness.engines.choice import engine_of
 
         engine_of(spec).fingerprint(spec)  # downloads and compiles once, or raises InputError
-    is_breadth_first = branches and options.branches is None
-    plain_seeds = default_plain_seeds(seeds, (options.time_limit or 0) / 1e6) if is_breadth_first else 0
-    return run_options, SimulatedSeeds(run_options.spec, branches, plain_seeds), seeds
+    return run_options, SimulatedSeeds(run_options.spec, branches), seeds
 
 
 def _sweep(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", int | None]:
@@ -172,7 +169,7 @@ def _sweep(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", i
     from fencepost.harness.search.sweep.subject import FailoverSweep
     from fencepost.nemesis.generators.selection import ALL
 
-    for flag, value in (("--runs", options.runs), ("--branches", options.branches), ("--guide", options.guide)):
+    for flag, value in (("--runs", options.runs), ("--branches", options.branches)):
         if value:
             raise InputError(
                 f"{flag}: a sweep has its own cases; leave it out, and shorten the sweep with --time-limit"

@@ -55,7 +55,7 @@ class SoakOptions(VerdictOptions, ModelOptions):
     shared.JSON,
 )
 @Option(
-    "--log --ledger ledger",
+    "--log ledger",
     PATH,
     "The file that records finished seeds. The next soak starts after them.",
     default="store/soak.jsonl",

@@ -72,7 +72,7 @@ class CheckOptions(VerdictOptions):
 @Option("--initial", Text("JSON"), "The object's initial value, such as 0 or '{\"x\": 0}'.")
 @Option("--only", Text("F,F"), "Keep only these functions.")
 @declared(*shared.HISTORY_FORMAT)
-@Option("--time-limit --timeout timeout", TIME, "Wall-clock limit; if it is exceeded, the verdict is UNKNOWN.", "60s")
+@Option("--time-limit timeout", TIME, "Wall-clock limit; if it is exceeded, the verdict is UNKNOWN.", "60s")
 @Option("--memory", SIZE, "Memory limit; if it is exceeded, the verdict is UNKNOWN.", "2GiB")
 @Option("--option", _MODEL_OPTION, "A model's option, such as exact=no.", multiple=True)
 @Option("--engine", Choice(["auto", "pure", "compiled"]), "The search engine.", "auto")
@@ -109,7 +109,7 @@ def check(options: CheckOptions) -> int:
         if not options.history:
             raise InputError("--model: name the history to check: a file, a run directory, or - for standard input")
         if options.no_excuses:
-            raise InputError("--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost")
+            raise InputError("--strict: cannot be used with --model; it is for runs of Fencepost")
         with memory_error_as_input_error(options.history[0]):
             return _check_against_model(
                 options.history, options.model, replace(options, explain=options.explain or options.verbose)

@@ -55,7 +55,7 @@ REAL_CAMPAIGN = (
     shared.RUNS.here("The seeds count up from --seed."),
     shared.TIME_LIMIT,
     shared.UNTIL_FAILURE,
-    Option("--resume --resume-campaign resume", FLAG, "Continue the interrupted campaign with these options."),
+    Option("--resume", FLAG, "Continue the interrupted campaign with these options."),
     Option(
         "--jobs", IntRange(1, 2), "Number of clusters at a time. In real time, each needs about two CPUs.", default=1
     ),
@@ -84,7 +84,7 @@ class RealZooKeeperOptions(WorkloadOptions):
 
 
 @real.command(cls=RealCommand, first=("duration", "faults"), short_help="Test a ZooKeeper ensemble.")
-@Option("--zookeepers --nodes nodes", IntRange(1, 3), "Number of servers, 1 to 7.", default=3)
+@Option("--zookeepers nodes", IntRange(1, 3), "Number of servers, 1 to 7.", default=3)
 @shared.CLIENTS.here(default=5)
 @Option("--zookeeper-version", Text("VERSION"), "The release, from Maven Central.", "3.9.4")
 @Option("--zookeeper-home", PATH, "Use this unpacked distribution instead of fetching one.", "ZOOKEEPER_HOME")

@@ -12,7 +12,6 @@ import os
 import re
 from dataclasses import replace
 from functools import partial
-from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -103,24 +102,8 @@ _OWN = {
 _UPGRADE_STEP_US = 30_000_000
 
 
-class _KafkaCommand(RealCommand):
-    """A command that also takes two earlier spellings.
-
-    `--resume COMMAND` means `--unpause`, since the flag `--resume` has no value. `--scenario FLAW` means `--flaw`.
-    """
-
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        for position, (word, following) in enumerate(pairwise([*args, "-"])):
-            if word.startswith("--resume=") or (word == "--resume" and not following.startswith("-")):
-                args[position] = word.replace("--resume", "--unpause", 1)
-            option, _, value = word.partition("=")
-            if option == "--scenario" and (value or following) in _FLAWS:
-                args[position] = word.replace("--scenario", "--flaw", 1)
-        return super().parse_args(ctx, args)
-
-
 @click.command(
-    cls=_KafkaCommand,
+    cls=RealCommand,
     first=("virtual-time", "kafka-version", "duration", "faults"),
     short_help="Test a Kafka cluster.",
 )

@@ -134,6 +134,11 @@ def _shown(line: CommandLine) -> str:
     return shlex.join(["fencepost", *without_typed_secrets(line.arguments, ())])
 
 
+def _current_spelling(option: str) -> str:
+    """Return the name that an option of a stored line has in this version."""
+    return {"seeds": "runs", "first": "seed", "scenario": "schedule"}.get(option, option)
+
+
 def _with_plan(command: StoredCommand, use: Callable[[ApplicationPlan, VirtualTime], int]) -> int:
     """Parse the stored command line into its plan, and pass that plan to `use` instead of running it."""
     line = command.line
@@ -153,7 +158,10 @@ def _with_plan(command: StoredCommand, use: Callable[[ApplicationPlan, VirtualTi
     place = "" if line.directory == os.getcwd() else f" in {line.directory}"
     remark(f"running seed {command.run.seed} again{place}: {_shown(line)}")
     root.meta[STORED_COMMAND] = True
-    with contextlib.chdir(line.directory), stored.make_context(name, arguments, root, obj=take) as context:
+    with (
+        contextlib.chdir(line.directory),
+        stored.make_context(name, arguments, root, obj=take, token_normalize_func=_current_spelling) as context,
+    ):
         return int(stored.invoke(context))
 
 

@@ -379,7 +379,7 @@ def test_a_restart_on_ephemeral_storage_passes_only_if_the_loss_of_the_disk_does
         "--assume=right-guesses",
         "--jobs",
         1,
-        "--seeds",
+        "--runs",
         1,
         "--budget",
         0,

@@ -163,6 +163,7 @@ def test_the_command_in_a_run_of_format_1_needs_consent(fencepost: Command) -> N
     stored = Path(result_of(fencepost, *SMALL, "--schedule", "lost-ack")["run_directory"])
     data = json.loads((stored / "command.json").read_text())
     data |= kept_command(data.pop("line")) | {"format": 1}
+    data["arguments"][data["arguments"].index("--schedule")] = "--scenario"  # as it could be spelled then
     (stored / "command.json").write_text(json.dumps(data))
     assert "needs --run-application: fencepost exec" in fencepost("replay", stored)[2]
     code, out, _ = fencepost("replay", "--run-application", stored)

@@ -114,7 +114,7 @@ def test_run_and_campaign_print_skipped_faults(fencepost: Command, tmp_path: Pat
     ]
     _, printed, _ = fencepost("run", "--seed", 1, *options, "--json")
     assert [(skip["fault"], skip["time_us"]) for skip in json.loads(printed)["skipped"]] == [(1, 2_500_000), (2, None)]
-    _, printed, _ = fencepost("campaign", "--seeds", 1, "--first", 1, "--jobs", 1, *options)
+    _, printed, _ = fencepost("campaign", "--runs", 1, "--seed", 1, "--jobs", 1, *options)
     assert "skipped 1 x the node is down already (pause 1)" in " ".join(printed.split())
 
 

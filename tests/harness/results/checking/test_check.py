@@ -353,8 +353,8 @@ def test_a_budget_says_which_limit_it_was() -> None:
         ),
         (
             GOOD,
-            ["--model", "register", "--timeout", "soon"],
-            "Invalid value for '--time-limit' / '--timeout': 'soon' is not a duration; "
+            ["--model", "register", "--time-limit", "soon"],
+            "Invalid value for '--time-limit': 'soon' is not a duration; "
             "use a number with a unit, such as 30s, "
             "500ms or 2m "
             "(see `fencepost check --help`)",
@@ -369,12 +369,12 @@ def test_a_budget_says_which_limit_it_was() -> None:
         (
             GOOD,
             ["--model", "register", "--no-excuses"],
-            "--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost",
+            "--strict: cannot be used with --model; it is for runs of Fencepost",
         ),
         (
             GOOD,
             ["--model", "register", "--strict"],
-            "--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost",
+            "--strict: cannot be used with --model; it is for runs of Fencepost",
         ),
         (GOOD, ["--per-key"], "--per-key: use it with --model"),
         (GOOD, ["--whole"], "--whole: use it with --model"),

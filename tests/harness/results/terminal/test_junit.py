@@ -95,7 +95,7 @@ def test_a_history_against_a_model(fencepost: Command, value: int | None, outcom
 @pytest.mark.parametrize(
     "arguments",
     [
-        ("campaign", "--seeds", "x"),
+        ("campaign", "--runs", "x"),
         ("run", "--bug", "NOPE"),
         ("campaign", "--time-limit", "0"),
         ("check", "missing"),

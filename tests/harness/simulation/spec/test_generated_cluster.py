@@ -130,7 +130,7 @@ def test_any_cluster_option_turns_the_variation_off(
 
 @pytest.mark.soak
 def test_a_failure_of_a_campaign_names_its_release_and_generated_settings(fencepost: Command, tmp_path: Path) -> None:
-    options = "--branches=0 --bug=KAFKA-13959 --seeds=8 --duration=1s --no-shrink --jobs=1"
+    options = "--branches=0 --bug=KAFKA-13959 --runs=8 --duration=1s --no-shrink --jobs=1"
     fencepost("campaign", *options.split(), "--store", tmp_path)
     releases = set()
     for report in tmp_path.glob("*/report.html"):

@@ -29,9 +29,8 @@ from fencepost.model.configuration.shape import Shape
         ("--workload transactions --consumer-property enable.auto.commit=TRUE", "cannot be used with transactions"),
         ("--workload share --consumer-property isolation.level=read_committed", "takes no consumer properties"),
         ("--workload transactions --clients 2", "at least 3"),
-        ("--scenario late-join --brokers 5", "--brokers: cannot be used with --flaw"),
-        ("--scenario=late-join --brokers 5", "--brokers: cannot be used with --flaw"),
-        ("--scenario late-proposal --flaw late-join", "--schedule: cannot be used with --flaw"),
+        ("--flaw late-join --brokers 5", "--brokers: cannot be used with --flaw"),
+        ("--schedule late-proposal --flaw late-join", "--schedule: cannot be used with --flaw"),
         ("--control", "use it with --flaw"),
     ],
 )

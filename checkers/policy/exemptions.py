@@ -1,9 +1,9 @@
-"""The type that states an exception to a rule: its reason, its object, its beginning and its end.
+"""The type that states an exemption from a rule: its reason, its object, its beginning and its end.
 
 Example: a client asks at event 412 to delete the topic orders. From then on, a broker may lack its log of orders-0.
 That says nothing about event 411, or about the topic payments.
 
-`state.excuses` makes them, and `Policy.excuse` applies them. The check then counts as not checked.
+`state.exemptions` makes them, and `Policy.exemption` applies them. The check then counts as not checked.
 """
 
 from collections.abc import Collection
@@ -14,15 +14,15 @@ from fencepost.checkers.policy.causes import Reason
 
 
 class End(NamedTuple):
-    """The index of the last event that an exception covers, and the last time. The earlier one ends it."""
+    """The index of the last event that an exemption covers, and the last time. The earlier one ends it."""
 
     event: int = NEVER
     time_us: int = NEVER
 
 
-#: The end of an exception whose cause is permanent.
+#: The end of an exemption whose cause is permanent.
 END_OF_RUN = End()
-#: The object of an exception that concerns all nodes and keys.
+#: The object of an exemption that concerns all nodes and keys.
 WHOLE_CLUSTER = "(cluster)"
 #: A node's id, or a name: that of a topic, a partition, a group, a transactional id or a resource.
 Subject = int | str | None
@@ -37,8 +37,8 @@ class Scene(NamedTuple):
     last: int
 
 
-class Excuse(NamedTuple):
-    """An exception to a rule. since: the index of the first event that it covers."""
+class Exemption(NamedTuple):
+    """An exemption from a rule. since: the index of the first event that it covers."""
 
     reason: Reason
     about: Subject

@@ -1,6 +1,6 @@
-"""Each exception ends, and is about one object: a finding that is moved beyond it is a violation.
+"""Each exemption ends, and is about one object: a finding that is moved beyond it is a violation.
 
-A *use* is a call of a function of `state.excuses` by a checker. Its examples are the tolerated histories of
+A *use* is a call of a function of `state.exemptions` by a checker. Its examples are the tolerated histories of
 `tolerance_pairs` and `tolerance_scenarios`.
 """
 
@@ -20,17 +20,17 @@ from tolerance_pairs import PAIRS
 from tolerance_pairs.pair import Pair
 from tolerance_scenarios import SCENARIOS, Scenario
 
-from fencepost.checkers.policy.excuses import END_OF_RUN, WHOLE_CLUSTER, End, Excuse, Scene
+from fencepost.checkers.policy.exemptions import END_OF_RUN, WHOLE_CLUSTER, End, Exemption, Scene
 from fencepost.checkers.policy.policy import Policy
-from fencepost.checkers.state import excuses
+from fencepost.checkers.state import exemptions
 
-CHECKERS = Path(excuses.__file__).parents[1]
+CHECKERS = Path(exemptions.__file__).parents[1]
 MAKERS = {
     name: function
-    for name, function in inspect.getmembers(excuses, inspect.isfunction)
-    if function.__module__ == excuses.__name__ and not name.startswith("_")
+    for name, function in inspect.getmembers(exemptions, inspect.isfunction)
+    if function.__module__ == exemptions.__name__ and not name.startswith("_")
 }
-#: The exceptions whose cause is permanent, and those that concern all nodes and keys.
+#: The exemptions whose cause is permanent, and those that concern all nodes and keys.
 UNTIL_THE_RUN_ENDS = {
     *("deleted_topic", "removed_topic", "deletion_mark", "refused_tombstone"),
     *("lost_records", "shortened_log", "resumed_epoch", "abandoned_write"),
@@ -64,9 +64,9 @@ def find_uses() -> dict[tuple[str, int, str], Use]:
     """Return the uses by their file, line and maker."""
     found: dict[tuple[str, int, str], Use] = {}
     for path in sorted((CHECKERS / "kafka").rglob("*.py")):
-        for function, call in calls_in(path) if "import excuses" in path.read_text() else ():
-            if (name := ast.unparse(call.func)).startswith("excuses."):
-                use = Use(str(path.relative_to(CHECKERS / "kafka")), function, name.removeprefix("excuses."), 0)
+        for function, call in calls_in(path) if "import exemptions" in path.read_text() else ():
+            if (name := ast.unparse(call.func)).startswith("exemptions."):
+                use = Use(str(path.relative_to(CHECKERS / "kafka")), function, name.removeprefix("exemptions."), 0)
                 found[str(path), call.lineno, use.maker] = use._replace(
                     number=sum(other[:3] == use[:3] for other in found.values())
                 )
@@ -75,22 +75,22 @@ def find_uses() -> dict[tuple[str, int, str], Use]:
 
 USES = find_uses()
 Example = Pair | Scenario
-Move = Callable[[Scene, Excuse], Scene]
+Move = Callable[[Scene, Exemption], Scene]
 
 
 def applied_in(
     pair: Example, moved: Use | None = None, move: Move | None = None
-) -> tuple[dict[Use, Excuse], list[str]]:
+) -> tuple[dict[Use, Exemption], list[str]]:
     """Check a pair's tolerated history, and move the findings that one use covers.
 
-    Return an exception of each use that has covered a finding, and the violated rules.
+    Return an exemption of each use that has covered a finding, and the violated rules.
     """
-    made: dict[int, tuple[Use, Excuse]] = {}
-    applied: dict[Use, Excuse] = {}
-    apply = Policy.excuse
+    made: dict[int, tuple[Use, Exemption]] = {}
+    applied: dict[Use, Exemption] = {}
+    apply = Policy.exemption
 
-    def noting(name: str) -> Callable[..., list[Excuse]]:
-        def maker(*arguments: object, **named: object) -> list[Excuse]:
+    def noting(name: str) -> Callable[..., list[Exemption]]:
+        def maker(*arguments: object, **named: object) -> list[Exemption]:
             caller, found = sys._getframe(1), list(MAKERS[name](*arguments, **named))
             if use := USES.get((caller.f_code.co_filename, caller.f_lineno, name)):
                 made.update((id(one), (use, one)) for one in found)
@@ -98,57 +98,61 @@ def applied_in(
 
         return maker
 
-    def moving(policy: Policy, candidates: list[Excuse], scene: Scene) -> Excuse | None:
-        excuse = apply(policy, candidates, scene)
-        if excuse is None or id(excuse) not in made:
-            return excuse
-        use, _ = made[id(excuse)]
-        applied[use] = excuse
-        return apply(policy, [excuse], move(scene, excuse)) if move and use == moved else excuse
+    def moving(policy: Policy, candidates: list[Exemption], scene: Scene) -> Exemption | None:
+        exemption = apply(policy, candidates, scene)
+        if exemption is None or id(exemption) not in made:
+            return exemption
+        use, _ = made[id(exemption)]
+        applied[use] = exemption
+        return apply(policy, [exemption], move(scene, exemption)) if move and use == moved else exemption
 
     with ExitStack() as patches:
-        patches.enter_context(patch.object(Policy, "excuse", moving))
+        patches.enter_context(patch.object(Policy, "exemption", moving))
         for name in MAKERS:
-            patches.enter_context(patch.object(excuses, name, noting(name)))
+            patches.enter_context(patch.object(exemptions, name, noting(name)))
         results = pair.build(False if isinstance(pair, Pair) else None)
     return applied, [violation.rule for result in results for violation in result.violations]
 
 
 @cache
-def examples() -> list[tuple[Use, Example, Excuse]]:
+def examples() -> list[tuple[Use, Example, Exemption]]:
     checked = [(pair, *applied_in(pair)) for pair in (*PAIRS, *SCENARIOS)]
-    return [(use, pair, excuse) for pair, applied, broken in checked if not broken for use, excuse in applied.items()]
+    return [
+        (use, pair, exemption) for pair, applied, broken in checked if not broken for use, exemption in applied.items()
+    ]
 
 
-def past_the_end(scene: Scene, excuse: Excuse) -> Scene:
-    index, time_us = excuse.until
+def past_the_end(scene: Scene, exemption: Exemption) -> Scene:
+    index, time_us = exemption.until
     if index < END_OF_RUN.event:
         return scene._replace(first=index + 1, last=index + 1)
     return scene._replace(first_us=time_us + 1)
 
 
-def before_the_beginning(scene: Scene, excuse: Excuse) -> Scene:
-    return scene._replace(first=excuse.since - 1, last=excuse.since - 1)
+def before_the_beginning(scene: Scene, exemption: Exemption) -> Scene:
+    return scene._replace(first=exemption.since - 1, last=exemption.since - 1)
 
 
-def to_another_object(scene: Scene, _: Excuse) -> Scene:
+def to_another_object(scene: Scene, _: Exemption) -> Scene:
     return scene._replace(subjects=["another"])
 
 
-def is_shown_by(use: Use, pair: Example, excuse: Excuse) -> bool:
-    assert (excuse.until == END_OF_RUN) <= (use.maker in UNTIL_THE_RUN_ENDS)
-    assert (excuse.about == WHOLE_CLUSTER) <= (use.maker in OF_THE_WHOLE_CLUSTER)
-    moves = [before_the_beginning if excuse.until == END_OF_RUN else past_the_end]
-    return all(applied_in(pair, use, move)[1] for move in moves + [to_another_object] * (excuse.about != WHOLE_CLUSTER))
+def is_shown_by(use: Use, pair: Example, exemption: Exemption) -> bool:
+    assert (exemption.until == END_OF_RUN) <= (use.maker in UNTIL_THE_RUN_ENDS)
+    assert (exemption.about == WHOLE_CLUSTER) <= (use.maker in OF_THE_WHOLE_CLUSTER)
+    moves = [before_the_beginning if exemption.until == END_OF_RUN else past_the_end]
+    return all(
+        applied_in(pair, use, move)[1] for move in moves + [to_another_object] * (exemption.about != WHOLE_CLUSTER)
+    )
 
 
 @pytest.mark.parametrize("use", USES.values(), ids=str)
-def test_a_finding_beyond_an_exception_is_a_violation(use: Use) -> None:
+def test_a_finding_beyond_an_exemption_is_a_violation(use: Use) -> None:
     has_example = any(is_shown_by(*example) for example in examples() if example[0] == use)
-    assert has_example, "add a pair to `tolerance_pairs` whose tolerated history is valid only by this exception"
+    assert has_example, "add a pair to `tolerance_pairs` whose tolerated history is valid only by this exemption"
 
 
-def test_each_exception_is_used() -> None:
+def test_each_exemption_is_used() -> None:
     assert {use.maker for use in USES.values()} == MAKERS.keys()
 
 
@@ -163,11 +167,11 @@ def test_each_exception_is_used() -> None:
         (Scene(["b", 1], 5, 0, 5), False),
     ],
 )
-def test_the_limits_of_an_exception_are_inclusive(scene: Scene, is_covered: bool) -> None:
-    assert Excuse(PAIRS[0].reason, "a", 5, End(9, 100)).covers(scene) is is_covered
+def test_the_limits_of_an_exemption_are_inclusive(scene: Scene, is_covered: bool) -> None:
+    assert Exemption(PAIRS[0].reason, "a", 5, End(9, 100)).covers(scene) is is_covered
 
 
-#: The checks that are still left out in another way than by an exception or for lack of evidence. Do not add to it.
+#: The checks that are still left out in another way than by an exemption or for lack of evidence. Do not add to it.
 OTHER_SKIPS = {
     # The mechanisms themselves, which rules of users may call.
     "checker.py": 4,
@@ -193,13 +197,15 @@ OTHER_SKIPS = {
 }
 
 
-def test_new_code_states_its_exceptions_in_one_way() -> None:
+def test_new_code_states_its_exemptions_in_one_way() -> None:
     skips = Counter[str]()
     for path in sorted(CHECKERS.rglob("*.py")):
         name = path.relative_to(CHECKERS).as_posix()
         for _, call in calls_in(path) if name.startswith(("kafka", "state", "suite")) else ():
             called = ast.unparse(call.func)
-            assert called != "Excuse" or name == "state/excuses.py", f"{name}: move this exception to state/excuses.py"
+            assert called != "Exemption" or name == "state/exemptions.py", (
+                f"{name}: move this exemption to state/exemptions.py"
+            )
             if called in ("self.skip", "self.withdraw", "self.skip_clock") and "application" not in name:
                 skips[name.removeprefix("kafka/")] += not ast.unparse(call.args[-1]).endswith("NOT_OBSERVED")
-    assert dict(+skips) == OTHER_SKIPS, "use `is_excused`"
+    assert dict(+skips) == OTHER_SKIPS, "use `is_exempt`"

@@ -1,6 +1,6 @@
-"""The exceptions to the rules of the four invariants and of recovery. Each function yields those of one kind.
+"""The exemptions from the rules of the four invariants and of recovery. Each function yields those of one kind.
 
-A checker first finds a breach, and then passes them to `BaseChecker.is_excused`. The docstring of each is its row in
+A checker first finds a breach, and then passes them to `BaseChecker.is_exempt`. The docstring of each is its row in
 the reference.
 """
 
@@ -10,7 +10,7 @@ from itertools import pairwise
 from fencepost.checkers.core.observations import METADATA_LOG, has_known_timing
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.policy import causes
-from fencepost.checkers.policy.excuses import END_OF_RUN, WHOLE_CLUSTER, End, Excuse, Subject
+from fencepost.checkers.policy.exemptions import END_OF_RUN, WHOLE_CLUSTER, End, Exemption, Subject
 from fencepost.checkers.policy.suspensions import STABILITY
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
@@ -26,7 +26,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import TimingName
 from fencepost.histories.partition_names import key_of, topic_id_of, topic_of
 
-Excuses = Iterator[Excuse]
+Exemptions = Iterator[Exemption]
 #: Kafka's highest producer epoch.
 _MAX_PRODUCER_EPOCH = 32767
 _UNTIL_CHECKPOINT: tuple[TimingName, ...] = (
@@ -35,123 +35,125 @@ _UNTIL_CHECKPOINT: tuple[TimingName, ...] = (
 )
 
 
-def recent_fault(about: Subject, until_us: int, since: int = 0) -> Excuses:
+def recent_fault(about: Subject, until_us: int, since: int = 0) -> Exemptions:
     """A fault on a needed node explains an error, a disruption or a delay, until the nodes have had time to recover."""
-    yield Excuse(causes.POSTPONED, about, since, End(time_us=until_us))
+    yield Exemption(causes.POSTPONED, about, since, End(time_us=until_us))
 
 
-def not_yet_due(about: Subject, since: Event, until_us: int) -> Excuses:
+def not_yet_due(about: Subject, since: Event, until_us: int) -> Exemptions:
     """Work that takes time, such as a rebalance or the spread of a change, need not be done until its limit."""
-    yield Excuse(causes.NOT_YET_DUE, about, since.index, End(time_us=until_us))
+    yield Exemption(causes.NOT_YET_DUE, about, since.index, End(time_us=until_us))
 
 
-def no_candidate(about: Subject, since: Event, now: Event) -> Excuses:
+def no_candidate(about: Subject, since: Event, now: Event) -> Exemptions:
     """A time limit does not run while no node could meet it, such as a partition without a replica that may lead."""
-    yield Excuse(causes.NO_CANDIDATE, about, since.index, End(now.index))
+    yield Exemption(causes.NO_CANDIDATE, about, since.index, End(now.index))
 
 
-def moved_clock(about: Subject, since: Event, until_us: int) -> Excuses:
+def moved_clock(about: Subject, since: Event, until_us: int) -> Exemptions:
     """A node whose wall clock a fault has moved may be late by that error."""
-    yield Excuse(causes.MOVED_CLOCK, about, since.index, End(time_us=until_us))
+    yield Exemption(causes.MOVED_CLOCK, about, since.index, End(time_us=until_us))
 
 
-def failed_node(state: SharedState, node: int) -> Excuses:
+def failed_node(state: SharedState, node: int) -> Exemptions:
     """A node that a permanent fault affects need not catch up after the heal."""
     if node in state.faults.failed and state.faults.heal:
-        yield Excuse(causes.NODE_MISSING, node, state.faults.heal.index, END_OF_RUN)
+        yield Exemption(causes.NODE_MISSING, node, state.faults.heal.index, END_OF_RUN)
 
 
-def no_majority(state: SharedState) -> Excuses:
+def no_majority(state: SharedState) -> Exemptions:
     """Nothing that needs a controller or ZooKeeper has to happen once no leader can be elected any more."""
     if lost_majority(state).reason is not None:
-        yield Excuse(
+        yield Exemption(
             causes.MAJORITY_LOST, WHOLE_CLUSTER, state.faults.heal.index if state.faults.heal else 0, END_OF_RUN
         )
 
 
-def blocked_migration(state: SharedState) -> Excuses:
+def blocked_migration(state: SharedState) -> Exemptions:
     """A migration whose operator waits for a node that stays down has no final state."""
     if state.faults.failed and state.faults.heal:
-        yield Excuse(causes.NODE_MISSING, WHOLE_CLUSTER, state.faults.heal.index, END_OF_RUN)
+        yield Exemption(causes.NODE_MISSING, WHOLE_CLUSTER, state.faults.heal.index, END_OF_RUN)
 
 
-def wiped_epoch(state: SharedState, before: ev.RaftState, after: ev.RaftState) -> Excuses:
+def wiped_epoch(state: SharedState, before: ev.RaftState, after: ev.RaftState) -> Exemptions:
     """A voter whose disk was wiped has forgotten its epoch when it starts again."""
     for loss in state.timeline.later(before.index, ev.DiskLost, node=before.node, key=QUORUM_STATE):
         if loss.wiped:
-            yield Excuse(causes.WIPED_DISK, loss.node, loss.index, End(after.index))
+            yield Exemption(causes.WIPED_DISK, loss.node, loss.index, End(after.index))
 
 
-def forgotten_metadata(state: SharedState) -> Excuses:
+def forgotten_metadata(state: SharedState) -> Exemptions:
     """Once the quorum has lost synced metadata, its records and images need not follow from the earlier ones."""
     for loss in state.timeline.all(ev.DiskLost):
         if loss.key.startswith(METADATA_LOG) and (loss.wiped or loss.damaged):
-            yield Excuse(causes.QUORUM_WIPED, METADATA_LOG, loss.index, END_OF_RUN)
+            yield Exemption(causes.QUORUM_WIPED, METADATA_LOG, loss.index, END_OF_RUN)
 
 
-def deleted_log(broker: int, deletion: Event, now: Event) -> Excuses:
+def deleted_log(broker: int, deletion: Event, now: Event) -> Exemptions:
     """A coordinator need not know that its log is gone, until it loads that partition again."""
-    yield Excuse(causes.NOT_YET_DUE, broker, deletion.index, End(now.index))
+    yield Exemption(causes.NOT_YET_DUE, broker, deletion.index, End(now.index))
 
 
-def missing_replica(state: SharedState, name: str, broker: int, is_of_coordinator: bool) -> Excuses:
+def missing_replica(state: SharedState, name: str, broker: int, is_of_coordinator: bool) -> Exemptions:
     """A fenced broker need not open a log, and a coordinator cannot load one that permanent faults keep unavailable."""
     survivors = Survivors(state.timeline.header, state)
     if not state.metadata.is_unfenced(broker) or (is_of_coordinator and survivors.unavailable(key_of(name)).reason):
-        yield Excuse(causes.NODE_MISSING, broker, 0, END_OF_RUN)
+        yield Exemption(causes.NODE_MISSING, broker, 0, END_OF_RUN)
 
 
-def departed_member(state: SharedState, coordinator: int) -> Excuses:
+def departed_member(state: SharedState, coordinator: int) -> Exemptions:
     """Kafka does not answer the SyncGroup of a member that has left its group since."""
     leaves = []
     for sync in (one for one in state.exchanges.open_at(ev.GroupRequest, coordinator) if one.api == "sync"):
         removals = state.timeline.later(sync.index, ev.GroupMemberRemoved, node=coordinator, key=sync.key)
         leaves.append(next((one.index for one in removals if (one.member, one.why) == (sync.member, "left")), NOW))
     if leaves:
-        yield Excuse(causes.LEFT_MEMBER, coordinator, max(leaves), END_OF_RUN)
+        yield Exemption(causes.LEFT_MEMBER, coordinator, max(leaves), END_OF_RUN)
 
 
-def silent_group_leader(state: SharedState, generation: ev.GroupGeneration) -> Excuses:
+def silent_group_leader(state: SharedState, generation: ev.GroupGeneration) -> Exemptions:
     """A generation gets no assignment if its leader was closed while its JoinGroup waited, and others go on."""
     senders = {one.member for one in state.timeline.later(generation.index, ev.GroupRequest, key=generation.key)}
     if senders and generation.leader not in senders:
-        yield Excuse(causes.BUSY_APPLICATION, generation.key, generation.index, End(generation.index))
+        yield Exemption(causes.BUSY_APPLICATION, generation.key, generation.index, End(generation.index))
 
 
-def suspended_rule(state: SharedState, rule: Rule, servers: Collection[int]) -> Excuses:
+def suspended_rule(state: SharedState, rule: Rule, servers: Collection[int]) -> Exemptions:
     """A step of a procedure suspends a rule while it makes that rule's assumption false, for the nodes concerned."""
     for suspension in state.policy.suspensions.of(rule):
         is_general = suspension.node is None or not servers or rule.name in STABILITY
         until = END_OF_RUN if suspension.end is None else End(suspension.end.index)
-        yield Excuse(causes.SUSPENDED, WHOLE_CLUSTER if is_general else suspension.node, suspension.start.index, until)
+        yield Exemption(
+            causes.SUSPENDED, WHOLE_CLUSTER if is_general else suspension.node, suspension.start.index, until
+        )
 
 
-def tight_timing(state: SharedState, has_slack: bool = True) -> Excuses:
+def tight_timing(state: SharedState, has_slack: bool = True) -> Exemptions:
     """With simulated work, or a timeout too close to its heartbeat interval, even a healthy node can be late."""
     if not (has_slack and has_known_timing(state.timeline.header)):
-        yield Excuse(causes.TIGHT_TIMING, WHOLE_CLUSTER, 0, END_OF_RUN)
+        yield Exemption(causes.TIGHT_TIMING, WHOLE_CLUSTER, 0, END_OF_RUN)
 
 
-def left_to_other_rule(about: Subject, request: Event) -> Excuses:
+def left_to_other_rule(about: Subject, request: Event) -> Exemptions:
     """A listed error whose condition another rule checks is not judged again."""
-    yield Excuse(causes.OTHER_RULE, about, request.index, END_OF_RUN)
+    yield Exemption(causes.OTHER_RULE, about, request.index, END_OF_RUN)
 
 
-def stale_client(about: Subject, failure: Event) -> Excuses:
+def stale_client(about: Subject, failure: Event) -> Exemptions:
     """A client may ask a former leader or controller, until a failure has told it so."""
-    yield Excuse(causes.NOT_YET_DUE, about, 0, End(failure.index))
+    yield Exemption(causes.NOT_YET_DUE, about, 0, End(failure.index))
 
 
-def pending_offsets(state: SharedState, group: str, timeout: Event) -> Excuses:
+def pending_offsets(state: SharedState, group: str, timeout: Event) -> Exemptions:
     """A fetch of a group's offsets may wait while a transaction is open in its log. NoHangingTransaction ends that."""
     home = state.metadata.home(OFFSETS_TOPIC, group)
     if state.timeline.all(ev.TxnOffsetsAccepted, key=group):
         for record in state.transaction_logs.open_at_end():
             if record.partition.key == home:
-                yield Excuse(causes.NOT_YET_DUE, group, record.event.index, End(timeout.index))
+                yield Exemption(causes.NOT_YET_DUE, group, record.event.index, End(timeout.index))
 
 
-def deleted_topic(state: SharedState, name: str, created: int | None = None) -> Excuses:
+def deleted_topic(state: SharedState, name: str, created: int | None = None) -> Exemptions:
     """A topic may be gone, and nothing repairs it, once a request may be deleting it. That spares its successor."""
     # `name` is "orders-0/<topic id>", or "orders" for all of that name. `created` is needed if `state` lacks the topic.
     topic, requests = name, state.requests.deletions(name)
@@ -162,23 +164,23 @@ def deleted_topic(state: SharedState, name: str, created: int | None = None) -> 
             if created is None
             else state.requests.deletions_of(topic, topic_id, created)
         )
-    return (Excuse(causes.DELETED_TOPIC, topic, request.invoked, END_OF_RUN) for request in requests)
+    return (Exemption(causes.DELETED_TOPIC, topic, request.invoked, END_OF_RUN) for request in requests)
 
 
-def removed_topic(state: SharedState, name: str) -> Excuses:
+def removed_topic(state: SharedState, name: str) -> Exemptions:
     """A broker may delete a log of a topic that the metadata removes, even before a controller reports that."""
     if name not in state.metadata.partitions:
-        yield Excuse(causes.DELETED_TOPIC, key_of(name), 0, END_OF_RUN)
+        yield Exemption(causes.DELETED_TOPIC, key_of(name), 0, END_OF_RUN)
 
 
-def unrenewed_epoch(state: SharedState, name: str, start: int) -> Excuses:
+def unrenewed_epoch(state: SharedState, name: str, start: int) -> Exemptions:
     """ZooKeeper mode elects no leader in a topic that is being deleted, so a restarted one starts with an old ISR."""
     if state.timeline.header.zookeepers:
         for request in state.deletions(topic_of(name), topic_id_of(name)):
-            yield Excuse(causes.DELETED_TOPIC, key_of(name), request.invoked, End(start))
+            yield Exemption(causes.DELETED_TOPIC, key_of(name), request.invoked, End(start))
 
 
-def deletion_mark(state: SharedState, topic: str, topic_id: str) -> Excuses:
+def deletion_mark(state: SharedState, topic: str, topic_id: str) -> Exemptions:
     """ZooKeeper deletes a topic by its name, so an unfinished deletion can also remove the next topic of that name."""
     topic_ids = state.metadata.ids_of(topic)
     if topic_id in topic_ids:
@@ -187,34 +189,34 @@ def deletion_mark(state: SharedState, topic: str, topic_id: str) -> Excuses:
                 yield from deleted_topic(state, topic)
 
 
-def refused_tombstone(group: str, refusal: int) -> Excuses:
+def refused_tombstone(group: str, refusal: int) -> Exemptions:
     """The offset of a deleted topic stays if the coordinator's log has refused its tombstone."""
-    yield Excuse(causes.DELETED_TOPIC, group, refusal, END_OF_RUN)
+    yield Exemption(causes.DELETED_TOPIC, group, refusal, END_OF_RUN)
 
 
-def resumed_epoch(state: SharedState, group: str, loads: Sequence[ev.CoordinatorLoaded]) -> Excuses:
+def resumed_epoch(state: SharedState, group: str, loads: Sequence[ev.CoordinatorLoaded]) -> Exemptions:
     """In ZooKeeper mode, a coordinator that restarts within its epoch loads an older state, for that epoch."""
     for first, load in pairwise(loads):
         start = state.timeline.last(load.index, ev.LeaderStart, node=load.node, key=load.key)
         if start is not None and start.index > first.index:
-            yield Excuse(causes.RESUMED_EPOCH, group, start.index, END_OF_RUN)
+            yield Exemption(causes.RESUMED_EPOCH, group, start.index, END_OF_RUN)
 
 
-def disordered_epochs(log: PartitionLedger) -> Excuses:
+def disordered_epochs(log: PartitionLedger) -> Exemptions:
     """After a leader has resumed an old epoch, epochs can go back in a log, and Kafka's cache drops entries."""
     for start in log.starts:
         if start.missing_in_epoch or (start.entries and start.entries[-1].epoch > start.epoch):
-            yield Excuse(causes.RESUMED_EPOCH, log.key, start.event.index, END_OF_RUN)
+            yield Exemption(causes.RESUMED_EPOCH, log.key, start.event.index, END_OF_RUN)
 
 
-def reported_loss(key: str, sent: Event) -> Excuses:
+def reported_loss(key: str, sent: Event) -> Exemptions:
     """The clients of a partition that has lost an acknowledged record have seen two logs, not one."""
-    yield Excuse(causes.LOST_WITH_LOG, key, sent.index, END_OF_RUN)
+    yield Exemption(causes.LOST_WITH_LOG, key, sent.index, END_OF_RUN)
 
 
 def lost_records(
     state: SharedState, log: PartitionLedger, entries: Iterable[LogEntry], event: Event, is_by_design: bool = False
-) -> Excuses:
+) -> Exemptions:
     """A record whose loss has been reported need not be there any more."""
     for entry in entries:
         if (
@@ -223,17 +225,17 @@ def lost_records(
             else not state.ledger.is_required(log, entry, event)
         ):
             loss = log.loss_of(entry)
-            yield Excuse(causes.LOST_WITH_LOG, log.key, loss.start.event.index if loss else event.index, END_OF_RUN)
+            yield Exemption(causes.LOST_WITH_LOG, log.key, loss.start.event.index if loss else event.index, END_OF_RUN)
 
 
-def abandoned_write(state: SharedState, key: str, records: Iterable[str]) -> Excuses:
+def abandoned_write(state: SharedState, key: str, records: Iterable[str]) -> Exemptions:
     """A producer's sequence may have a gap once a leader has begun without one of its last records."""
     for log, entry in (place for record in records for place in state.ledger.written(key, record)):
         for start in (start for start in log.starts if start.follows(entry) and not start.holds(entry)):
-            yield Excuse(causes.LOST_WITH_LOG, key, start.event.index, END_OF_RUN)
+            yield Exemption(causes.LOST_WITH_LOG, key, start.event.index, END_OF_RUN)
 
 
-def former_topic(state: SharedState, write: ev.Produce, refusal: Event) -> Excuses:
+def former_topic(state: SharedState, write: ev.Produce, refusal: Event) -> Exemptions:
     """A broker that still leads a deleted topic of the same name lacks the writes to its successor."""
     written = [log for record in write.records for log, _ in state.ledger.written(write.key, record)]
     for name, log in state.ledger.partitions.items():
@@ -243,22 +245,22 @@ def former_topic(state: SharedState, write: ev.Produce, refusal: Event) -> Excus
             and all(log is not other for other in written)
             and any(one.running for one in log.leaders.values())
         ):
-            yield Excuse(causes.DELETED_TOPIC, write.key, write.index, End(refusal.index))
+            yield Exemption(causes.DELETED_TOPIC, write.key, write.index, End(refusal.index))
 
 
-def shortened_log(log: PartitionLedger, committed: int, offset: int) -> Excuses:
+def shortened_log(log: PartitionLedger, committed: int, offset: int) -> Exemptions:
     """A log need not reach an end that was committed before a loss below that end, or before a restart in its epoch."""
     for loss in log.losses():
         if committed < loss.start.event.index and any(entry.offset <= offset for entry in loss.entries):
-            yield Excuse(causes.LOST_WITH_LOG, log.key, loss.start.event.index, END_OF_RUN)
+            yield Exemption(causes.LOST_WITH_LOG, log.key, loss.start.event.index, END_OF_RUN)
     for start in log.starts:
         if start.resumed and committed < start.event.index:
-            yield Excuse(causes.RESUMED_EPOCH, log.key, start.event.index, END_OF_RUN)
+            yield Exemption(causes.RESUMED_EPOCH, log.key, start.event.index, END_OF_RUN)
 
 
 def unexposed_commit(
     state: SharedState, commit: ev.OffsetsAccepted | ev.Tombstone, offset: int, answer: ev.OffsetFetch
-) -> Excuses:
+) -> Exemptions:
     """A fetch without requireStable may lack a commit, until its coordinator's high watermark has passed it."""
     passed = answer.index
     for position in state.timeline.earlier(answer.index, ev.LeaderStart, ev.HighWatermark, key=commit.partition):
@@ -268,10 +270,10 @@ def unexposed_commit(
             if position.high_watermark <= offset:
                 break
             passed = commit.index if isinstance(position, ev.LeaderStart) else position.index
-    yield Excuse(causes.NOT_YET_DUE, commit.key, commit.index, End(passed))
+    yield Exemption(causes.NOT_YET_DUE, commit.key, commit.index, End(passed))
 
 
-def unwritten_log_start(state: SharedState, opened: ev.LogOpened, closed: Event) -> Excuses:
+def unwritten_log_start(state: SharedState, opened: ev.LogOpened, closed: Event) -> Exemptions:
     """What a replica deleted before its topic was tiered can come back with a crash, until its next checkpoint."""
     timeline, node, key = state.timeline, opened.node, opened.key
     deletion = timeline.last(closed.index, ev.LogStart, node=node, key=key)
@@ -282,10 +284,10 @@ def unwritten_log_start(state: SharedState, opened: ev.LogOpened, closed: Event)
         faults = [fault for fault in timeline.faults if node in fault.nodes and fault.time_us < closed.time_us]
         since_us = max([deletion.time_us, *(timeline.fault_end_us(fault) or 0 for fault in faults)])
         due_us = since_us + sum(timeline.header.timing.get(name, 0) for name in _UNTIL_CHECKPOINT)
-        yield Excuse(causes.NOT_YET_DUE, key, deletion.index, End(time_us=due_us))
+        yield Exemption(causes.NOT_YET_DUE, key, deletion.index, End(time_us=due_us))
 
 
-def missing_producer_id(state: SharedState, ongoing: ev.TxnStateWritten, broker: int, within_us: int) -> Excuses:
+def missing_producer_id(state: SharedState, ongoing: ev.TxnStateWritten, broker: int, within_us: int) -> Exemptions:
     """An abort that needs a new producer id (KIP-890) waits until the broker can get a block from a controller."""
     timeline, header = state.timeline, state.timeline.header
     highest = int(header.properties.get("fencepost.producer.epoch.max", _MAX_PRODUCER_EPOCH))
@@ -302,4 +304,4 @@ def missing_producer_id(state: SharedState, ongoing: ev.TxnStateWritten, broker:
     else:
         settle_us = sum(header.recovery_us.get(part, 0) for part in ("connections", "quorum"))
         since_us = state.faults.ready_since(Needs((broker,), state.voters.counted, settle_us))
-    yield Excuse(causes.POSTPONED, ongoing.key, ongoing.index, End(time_us=since_us + within_us))
+    yield Exemption(causes.POSTPONED, ongoing.key, ongoing.index, End(time_us=since_us + within_us))
