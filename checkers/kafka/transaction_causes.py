@@ -40,22 +40,29 @@ def cause_for(header: Header, state: SharedState, subject: FindingBasis) -> Caus
     A transaction is only as durable as each log that it is written to, including its coordinator's.
     """
     is_real = header.is_real_kafka
-    loss = _real_loss(header, state, subject) if is_real else loss_behind(state, subject)
+    has_logs = header.is_tapped or not is_real
+    loss = loss_behind(state, subject) if has_logs else _requested_loss(state, subject)
+    loss = loss or (_weak_setting(header, state, subject) if is_real else None)
     return loss or known_flaw(state, subject, is_real) or NO_CAUSE
 
 
-def _real_loss(header: Header, state: SharedState, subject: FindingBasis) -> Cause | None:
-    """Return the loss or the weak setting that can explain a finding on a real cluster.
+def _involved(state: SharedState, subject: FindingBasis) -> set[str]:
+    return {*subject.partitions(state), *([TRANSACTIONS_TOPIC] if subject.ids else ())}
 
-    A real cluster does not show what a coordinator wrote for a transaction. So any loss in an involved partition
-    counts, or without the logs any requested unclean election. Failing that, name a weak setting with which a failover
-    may have lost records; the finding then stays a violation.
-    """
-    involved = {*subject.partitions(state), *([TRANSACTIONS_TOPIC] if subject.ids else ())}
-    for key, begin, end, cause in _real_losses(header, state):
-        is_involved = key in involved or topic_of(key) in involved
-        if is_involved and begin < subject.shown_by and _may_linger(state, subject, end):
-            return cause
+
+def _requested_loss(state: SharedState, subject: FindingBasis) -> Cause | None:
+    """Without the logs, any requested unclean election in an involved partition can explain a finding."""
+    involved = _involved(state, subject)
+    for one in unclean_elections(state.timeline):
+        is_involved = one.asked.key in involved or topic_of(one.asked.key) in involved
+        if is_involved and one.asked.index < subject.shown_by and _may_linger(state, subject, one.end):
+            return one.cause
+    return None
+
+
+def _weak_setting(header: Header, state: SharedState, subject: FindingBasis) -> Cause | None:
+    """Name a weak setting with which a real failover may have lost records. The finding stays a violation."""
+    involved = _involved(state, subject)
     before = state.timeline.last(subject.since + 1, ev.TransactionalOperation)
     since_us = 0 if before is None else before.time_us
     # A partition with one replica has no failover.
@@ -68,18 +75,6 @@ def _real_loss(header: Header, state: SharedState, subject: FindingBasis) -> Cau
         if setting is not None:
             return Cause(explanation=f"With {setting}, a failover of {key} may have lost records")
     return None
-
-
-def _real_losses(header: Header, state: SharedState) -> list[tuple[str, int, int, Cause]]:
-    """Return the partition of each possible loss, the indexes of its first and its last event, and its cause."""
-    if not header.is_tapped:
-        return [(one.asked.key, one.asked.index, one.end, one.cause) for one in unclean_elections(state.timeline)]
-    return [
-        (partition.key, loss.start.event.index, loss.start.event.index, loss.consequence())
-        for partition in state.ledger.partitions.values()
-        for loss in partition.losses()
-        if loss.entries
-    ]
 
 
 def _may_linger(state: SharedState, subject: FindingBasis, end: int) -> bool:

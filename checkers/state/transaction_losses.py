@@ -6,7 +6,8 @@ because the log and the coordinator now disagree about that id. It cannot explai
 that was over before offset 10 was written, nor a read of an aborted record before the loss.
 
 The disagreement ends when the id commits a transaction in an epoch that it had not used before the loss, and none of
-its older records is still open in the partitions concerned. The loss explains nothing that begins after that.
+its older records is still open in the partitions concerned. The loss explains nothing that begins after that. A Java
+producer does not tell its epoch, so there the id's next commit counts.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -86,7 +87,7 @@ def _commits_after(state: SharedState, transactional_id: str, event: Event) -> I
 
 
 def loss_behind(state: SharedState, subject: FindingBasis) -> Cause | None:
-    """Return the loss in a simulated cluster that can have caused the finding, or None."""
+    """Return the loss of committed records that can have caused the finding, or None."""
     states = state.transaction_logs.states
     homes = (states[each][0].partition.key if each in states else TRANSACTIONS_TOPIC for each in subject.ids)
     involved = {*subject.partitions(state), *homes}
@@ -108,14 +109,16 @@ def _has_hit(state: SharedState, subject: FindingBasis, partition: PartitionLedg
             return True
         if partition.topic == OFFSETS_TOPIC and subject.since < start.event.index and _has_moved(state, position, loss):
             return True
-    if subject.ids and not state.timeline.header.offers(ev.TxnStateWritten.F):
-        return True  # The history does not show what was written for an id.
+    header = state.timeline.header
     for transactional_id, end_index in subject.ids.items():
         if _has_recovered(state, transactional_id, start.event, subject):
             continue
+        if not header.offers(ev.TxnStateWritten.F):
+            return True  # The history does not show what was written for an id.
         for written in _written_for(state, transactional_id):
             matters = written.partition is partition and written.event.index < end_index
-            if matters and written.replicated is not None and _is_lost(written, loss):
+            # Whole Kafka may have committed a record without sending a high watermark that shows it.
+            if matters and (written.replicated is not None or header.is_tapped) and _is_lost(written, loss):
                 return True
     return False
 
@@ -168,7 +171,8 @@ def _has_recovered(state: SharedState, transactional_id: str, loss: Event, subje
             used[each.producer_id] = max(each.producer_epoch, used.get(each.producer_id, -1))
     for commit in _commits_after(state, transactional_id, loss):
         end = commit.completion
-        if end.index < subject.since and end.producer_epoch > used.get(end.producer_id, -1):
+        is_new_epoch = end.producer_id < 0 or end.producer_epoch > used.get(end.producer_id, -1)
+        if end.index < subject.since and is_new_epoch:
             return not _has_older_open_record(state, commit, subject)
     return False
 

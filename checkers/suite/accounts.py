@@ -176,7 +176,9 @@ def _refused_requests(header: Header, events: ByKind) -> dict[str, int]:
         return Counter(FENCING_ERRORS[event.error].value for event in refused)
 
     # The transport sees all requests between servers. Some of them are events too, and older histories have only those.
-    of_servers = Counter(header.refused_requests) | refusals(ev.RequestFenced, ev.AlterPartition, ev.BrokerHeartbeat)
+    of_servers = Counter(header.refused_requests)
+    if not header.is_tapped:  # Whole Kafka's events include Raft's refusals, whose error is that of a partition.
+        of_servers |= refusals(ev.RequestFenced, ev.AlterPartition, ev.BrokerHeartbeat)
     refused = of_servers + refusals(ev.StaleRequest) | refusals(ev.GroupResponse, ev.TxnResponse)
     return {kind.value: refused[kind] for kind in FencedEpoch}
 

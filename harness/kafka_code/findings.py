@@ -59,6 +59,8 @@ class CodeFindings(NamedTuple):
     both: those that break with both, or because of a known flaw that both have.
     unclear: those for which it is open whether a known flaw is the cause.
     slowed_nodes: those whose Raft client has polled or fetched in a busy loop, which the simulation has slowed down.
+    unapplied: the rules on the patch's modules for which whole Kafka gives no evidence.
+    new_errors: the first ERROR line of each kind that the servers log only with the patch.
     """
 
     first_difference: DifferentDecision | None = None
@@ -68,6 +70,8 @@ class CodeFindings(NamedTuple):
     both: Sequence[str] = ()
     unclear: Sequence[str] = ()
     slowed_nodes: Sequence[int] = ()
+    unapplied: Sequence[str] = ()
+    new_errors: Sequence[str] = ()
 
     @property
     def rules(self) -> dict[str, Sequence[str]]:
@@ -80,6 +84,8 @@ class CodeFindings(NamedTuple):
             "exceptions": [one._asdict() for one in self.exceptions],
             **{name: list(rules) for name, rules in self.rules.items()},
             **({"slowed_nodes": list(self.slowed_nodes)} if self.slowed_nodes else {}),
+            **({"unapplied": list(self.unapplied)} if self.unapplied else {}),
+            **({"new_errors": list(self.new_errors)} if self.new_errors else {}),
         }
 
     @classmethod
@@ -91,6 +97,8 @@ class CodeFindings(NamedTuple):
             first = data["first_difference"] and DifferentDecision(**data["first_difference"])
             thrown = [JavaException(**one) for one in data["exceptions"]]
             broke, fixed, both, unclear = (list(map(str, data[name])) for name in cls().rules)
-            return cls(first, thrown, broke, fixed, both, unclear, list(map(int, data.get("slowed_nodes", ()))))
+            slowed = list(map(int, data.get("slowed_nodes", ())))
+            unapplied, errors = (list(map(str, data.get(name, ()))) for name in ("unapplied", "new_errors"))
+            return cls(first, thrown, broke, fixed, both, unclear, slowed, unapplied, errors)
         except (LookupError, TypeError, ValueError):
             raise InputError("the stored run: kafka_findings is damaged; run it again") from None

@@ -13,9 +13,12 @@ BYTES_PER_RECORD = 64
 
 
 class BrokerState(Observation, f="broker-state", section=Section.BROKERS):
-    """A broker's lifecycle state changed."""
+    """A broker's lifecycle state changed.
 
-    state: Literal["STARTING", "RECOVERY", "RUNNING", "PENDING_CONTROLLED_SHUTDOWN", "SHUTTING_DOWN"]
+    Whole Kafka shows only the requests to register and their success, so `state` is null there.
+    """
+
+    state: Literal["STARTING", "RECOVERY", "RUNNING", "PENDING_CONTROLLED_SHUTDOWN", "SHUTTING_DOWN"] | None
     incarnation_id: str
     broker_epoch: Epoch
 
@@ -65,11 +68,13 @@ class ReplicaEvent(KeyedObservation, section=Section.BROKERS, key="partition"):
 class LogPosition(ReplicaEvent):
     """An observation with the end offset and the high watermark of a replica's log.
 
-    On whole Kafka, that high watermark is a lower bound: the last that the process has sent.
+    On whole Kafka, the high watermark is not known. `is_lower_bound` is then true, and the field has the last one that
+    the process has sent in its role, or else the log start offset.
     """
 
     end_offset: int
     high_watermark: int
+    is_lower_bound: bool = False
 
 
 class RecordsEvent(ReplicaEvent):

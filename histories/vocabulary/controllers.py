@@ -178,10 +178,10 @@ class ControllerClaimed(ControllerEvent, f="controller-claimed"):
 class ControllerRenounced(ControllerEvent, f="controller-renounced"):
     """The controller resigned.
 
-    `reverted_to` is the metadata offset to which it rolled its state back.
+    `reverted_to` is the metadata offset to which it rolled its state back. Whole Kafka does not show it.
     """
 
-    reverted_to: int
+    reverted_to: int | None
 
 
 class MetadataWrite(ControllerEvent, f="metadata-write"):

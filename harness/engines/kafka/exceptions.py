@@ -1,4 +1,4 @@
-"""Finds the exceptions of a patch in the servers' logs. Kafka logs most of them and goes on, so no rule may break."""
+"""Finds exceptions and errors in the servers' logs. Kafka logs most of them and goes on, so no rule may break."""
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
@@ -13,6 +13,40 @@ _FRAME = re.compile(r"\s+at (?:\S*/)?((?:org\.apache\.)?kafka\.\S+)\.([^.(]+)\(.
 _OF_SHUTDOWN = "java.lang.InterruptedException"
 #: A class that was not compiled again throws these.
 _OF_LINKING = ("java.lang.NoSuchMethodError", "java.lang.NoSuchFieldError", "java.lang.AbstractMethodError")
+#: `HostLogger` ends a line with the name of its logger.
+_ERROR = re.compile(r"ERROR (.*?)(?: \(([\w$.]+)\))?")
+#: A word with a digit, and a list: what differs between two runs of one statement.
+_ARGUMENT = re.compile(r"\[.*?\]|\(.*?\)|\S*\d\S*")
+_KIND_WORDS = 5
+
+
+class ErrorLine(NamedTuple):
+    """A line of the level ERROR."""
+
+    time_us: int
+    node: int
+    text: str
+    logger: str
+
+    @property
+    def kind(self) -> tuple[str, ...]:
+        """What the lines of one statement in the source have in common."""
+        return self.logger, *_ARGUMENT.sub("", self.text).split()[:_KIND_WORDS]
+
+
+def error_lines(node: int, log: Iterable[tuple[int, str]]) -> list[ErrorLine]:
+    """Return the errors in a result of `VirtualJvm.log_of`."""
+    found = ((time_us, _ERROR.fullmatch(line)) for time_us, line in log)
+    return [ErrorLine(time_us, node, line[1], line[2] or "") for time_us, line in found if line]
+
+
+def new_error_lines(own: Iterable[ErrorLine], usual: Iterable[ErrorLine]) -> Iterator[ErrorLine]:
+    """Yield the first line of each kind that the baseline's run lacks."""
+    seen = {one.kind for one in usual}
+    for one in sorted(own):
+        if one.kind not in seen:
+            seen.add(one.kind)
+            yield one
 
 
 class Logged(NamedTuple):

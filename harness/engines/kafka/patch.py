@@ -9,8 +9,16 @@ from itertools import chain, zip_longest
 from weakref import WeakKeyDictionary
 
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
-from fencepost.harness.engines.kafka.exceptions import Logged, logged_exceptions, new_exceptions
+from fencepost.harness.engines.kafka.exceptions import (
+    ErrorLine,
+    Logged,
+    error_lines,
+    logged_exceptions,
+    new_error_lines,
+    new_exceptions,
+)
 from fencepost.harness.engines.kafka.jvms import Agent
+from fencepost.harness.engines.kafka.unapplied_rules import unapplied_rules
 from fencepost.harness.jvm.trace import Difference, Output, first_difference
 from fencepost.harness.jvm.virtual_jvm import VirtualJvm
 from fencepost.harness.kafka_code.choice import KafkaCode
@@ -46,6 +54,7 @@ class MeasuredBuild:
         self.agent = Agent(options, tools_class_path(), build.digest + build.stamp, is_baseline)
         self.findings = CodeFindings()
         self._hits, self._trace, self._exceptions = Hits(), list[str](), list[Logged]()
+        self._errors: list[ErrorLine] = []
         #: The JVM's time at the beginning of the history.
         self._origin_us = 0
 
@@ -59,6 +68,10 @@ class MeasuredBuild:
         jvm, build = cluster.clock.jvm, self._code.running_build
         self._hits, self._trace, self._origin_us = _hits_in(jvm), jvm.trace(), cluster.clock.origin_us or 0
         self._exceptions = [one for node in cluster.hosts for one in logged_exceptions(node, jvm.log_of(node))]
+        servers = {*cluster.brokers, *cluster.controllers, *cluster.zookeepers}
+        self._errors = [one for node in sorted(servers) for one in error_lines(node, jvm.log_of(node))]
+        changed = (change.place.class_name for change in self._changes)
+        self.findings = CodeFindings(unapplied=unapplied_rules(changed, cluster.setup.spec.mode))
         if was_rebuilt(build):
             cluster.distrust(f"{build.name} was rebuilt or removed during the test; repeat the command")
         if self.agent.is_of_baseline:
@@ -70,7 +83,11 @@ class MeasuredBuild:
         difference = first_difference(self._trace, baseline._trace)
         first = difference and self._decision(difference, events, usual_events)
         thrown = map(self._described, new_exceptions(self._exceptions, baseline._exceptions, self._changes))
-        self.findings = CodeFindings(first, list(thrown))
+        errors = [
+            f"at {seconds(self._since(one))}, node {one.node} logged {one.text:.300}"
+            for one in new_error_lines(self._errors, baseline._errors)
+        ]
+        self.findings = self.findings._replace(first_difference=first, exceptions=list(thrown), new_errors=errors)
         header = coverage_header(self._code, self._changes, self._hits, baseline._hits)
         header.different_decisions = int(first is not None)
         header.may_differ_by_stall = difference is not None and difference.may_be_stall
@@ -97,7 +114,7 @@ class MeasuredBuild:
         when = self._since(logged), logged.node
         return JavaException(*when, "", logged.message, frames, "logged an exception", is_new=True, role="node")
 
-    def _since(self, output: Output | Logged) -> int:
+    def _since(self, output: Output | Logged | ErrorLine) -> int:
         return max(0, output.time_us - self._origin_us)
 
 

@@ -276,6 +276,8 @@ def _observation(event: Event, who: str, history_index: HistoryIndex) -> str:
                 kind = "log rebuilt"
             case ev.NodeStopped(exit_code=int()):
                 kind = "node exited"
+            case ev.BrokerState(state=None):
+                value.update(state="registered" if event.broker_epoch >= 0 else "registering")
             case ev.ZkAnswered(path=None):
                 value.update(path="several znodes")
     template = _SENTENCES.get(kind) or _SENTENCES.get(event.f, "{who}: {f}")

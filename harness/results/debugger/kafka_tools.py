@@ -201,7 +201,7 @@ def _log_end(state: ClusterState, name: str) -> int | None:
         return None
     partition = state.partition(name)
     replica = partition.on.get(partition.leader)
-    return None if replica is None else int(replica["high_watermark"])
+    return None if replica is None or replica["high_watermark"] is None else int(replica["high_watermark"])
 
 
 def _status(state: ClusterState) -> list[str]:

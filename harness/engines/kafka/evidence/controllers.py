@@ -75,7 +75,7 @@ class KraftControllers:
                 self._renounce(node, term)
 
     def _renounce(self, node: int, term: _Term) -> None:
-        self._journal.add(ev.ControllerRenounced, node, None, {"reverted_to": -1}, controller_epoch=term.epoch)
+        self._journal.add(ev.ControllerRenounced, node, None, {"reverted_to": None}, controller_epoch=term.epoch)
 
     def _take_write(self, replica: RaftReplica, batch: Batch) -> None:
         self._claim(replica.node, self._terms[replica.node])
@@ -107,7 +107,7 @@ class KraftControllers:
         incarnation, broker_epoch = exchange.request["incarnationId"], exchange.response.get("brokerEpoch", -1)
         if exchange.response.get("errorCode") is None and (incarnation, broker_epoch >= 0) not in self._registrations:
             self._registrations.add((incarnation, broker_epoch >= 0))
-            value = {"state": "STARTING", "incarnation_id": incarnation}
+            value = {"state": None, "incarnation_id": incarnation}
             self._journal.add(ev.BrokerState, exchange.client, None, value, broker_epoch=broker_epoch)
 
 

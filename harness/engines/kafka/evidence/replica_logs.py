@@ -6,9 +6,10 @@ copies show followers.
 
 import struct
 import zlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from itertools import groupby
+from typing import Any, NamedTuple
 
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.harness.engines.kafka.evidence.journal import Journal
@@ -29,7 +30,6 @@ class Partition:
     """What the replicas of one partition of one topic id share.
 
     batches: (base offset, leader epoch, checksum) -> the ids of the records that the batch had when it was written.
-    compactors: offset -> a broker that has compacted it away.
     log_start: the highest log start offset so far, and the broker that has it.
     led_epochs: those for which there is a `leader-start`.
     highest_sent: the highest high watermark in any response.
@@ -38,7 +38,6 @@ class Partition:
     key: str
     topic_id: str
     batches: dict[tuple[int, int, int], list[str]] = field(default_factory=dict)
-    compactors: dict[int, int] = field(default_factory=dict)
     log_start: tuple[int, int] = (0, -1)
     led_epochs: set[int] = field(default_factory=set)
     highest_sent: int = 0
@@ -48,11 +47,24 @@ class Partition:
         return identity(self.key, self.topic_id)
 
 
+class Source(NamedTuple):
+    """A leader when it answered a fetch: its `Replica.compacted_at`, and the index of the next event."""
+
+    node: int
+    compacted_at: Mapping[int, int]
+    index: int  # type: ignore[assignment]  # shadows tuple.index
+
+    def lacked(self, offset: int) -> bool:
+        return self.compacted_at.get(offset, self.index) < self.index
+
+
 class Replica:
     """One broker's replica. Implements `LogListener`.
 
     role: the event with which its process began the newest role that it has shown.
     isr, partition_epoch: of a leader, as far as the committed metadata and the controller's responses show them.
+    compacted_at: each offset that its log lacks because of a compaction -> the index of the event that showed that.
+    source: of a follower, the leader that has last sent it this partition.
     """
 
     def __init__(self, journal: Journal, node: int, partition: Partition) -> None:
@@ -62,6 +74,8 @@ class Replica:
         self.isr: Sequence[int] = ()
         self.partition_epoch = -1
         self.watermarks = SentWatermarks()
+        self.compacted_at: dict[int, int] = {}
+        self.source: Source | None = None
         #: The index of the event with which its process has opened the log, or -1.
         self.opened_index = -1
         self._journal = journal
@@ -89,7 +103,7 @@ class Replica:
     def _position(self) -> dict[str, Any]:
         """Return the log's end, and the least that its high watermark can be."""
         least = max(self.watermarks.highest or 0, self._start_offset)
-        return {"end_offset": self._end_offset, "high_watermark": min(least, self._end_offset)}
+        return {"end_offset": self._end_offset, "high_watermark": min(least, self._end_offset), "is_lower_bound": True}
 
     # --- roles --------------------------------------------------------------------------------------------------------
 
@@ -141,7 +155,8 @@ class Replica:
                 self.act(header.leader_epoch, self.node)
             if _identity(batch) not in known:
                 known[_identity(batch)] = _record_ids(self.partition.key, batch)
-            value = {"role": "leader" if is_leader else "follower", **self._skip_to(batch), **_of_producer(batch)}
+            skipped = self._skip_to(batch, is_leader)
+            value = {"role": "leader" if is_leader else "follower", **skipped, **_of_producer(batch)}
             self._append(batch.base_offset, known[_identity(batch)], header.leader_epoch, value)
             if header.record_count < batch.end_offset - batch.base_offset:
                 self._record_compaction(range(batch.base_offset, batch.end_offset), [batch])
@@ -150,17 +165,22 @@ class Replica:
         self.record(ev.LogAppend, {"base_offset": base_offset, "records": records, **value}, leader_epoch=epoch)
         self._end_offset = base_offset + len(records)
 
-    def _skip_to(self, batch: Batch) -> dict[str, int]:
-        """Explain the offsets between the log's end and a batch. Return the fields for that batch's event."""
-        gap, compactors = range(self._end_offset, batch.base_offset), self.partition.compactors
-        if gap and all(offset in compactors for offset in gap):
-            return {"compacted_by": self._leader(compactors[gap[0]])}
-        if gap:
-            self._append(gap[0], [_SKIPPED] * len(gap), batch.header.leader_epoch, {})
-        return {}
+    def _skip_to(self, batch: Batch, is_leader: bool) -> dict[str, int]:
+        """Explain the offsets between the log's end and a batch. Return the fields for that batch's event.
 
-    def _leader(self, default: int) -> int:
-        return self.role.leader if isinstance(self.role, ev.FollowerStart) else default
+        A follower may skip only what the leader that has sent the batch had compacted away by then.
+        """
+        source, fields = None if is_leader else self.source, dict[str, int]()
+        gap = range(self._end_offset, batch.base_offset)
+        for is_compacted, run in groupby(gap, lambda offset: source is not None and source.lacked(offset)):
+            offsets = list(run)
+            if source is not None and is_compacted:
+                self.compacted_at.update(dict.fromkeys(offsets, self._journal.next_index))
+                fields = {"compacted_by": source.node}
+            else:
+                self._append(offsets[0], [_SKIPPED] * len(offsets), batch.header.leader_epoch, fields)
+                fields = {}
+        return fields
 
     def truncated(self, old_end_offset: int) -> None:
         position = self._position()
@@ -176,6 +196,8 @@ class Replica:
     def _cut(self) -> None:
         self._end_offset = min(self._end_offset, self.files.end_offset)
         self._start_offset = min(self._start_offset, self._end_offset)
+        # A new mapping, because a response that is under way refers to the former one.
+        self.compacted_at = {offset: index for offset, index in self.compacted_at.items() if offset < self._end_offset}
 
     def synced(self) -> None:
         """Do nothing: a power loss shows what was not synced."""
@@ -204,7 +226,7 @@ class Replica:
 
     def _record_compaction(self, offsets: Iterable[int], kept: Sequence[Batch]) -> None:
         if removed := sorted(set(offsets).difference(_offsets_in(kept))):
-            self.partition.compactors.update(dict.fromkeys(removed, self.node))
+            self.compacted_at.update(dict.fromkeys(removed, self._journal.next_index))
             self.record(ev.LogCompacted, {"end_offset": removed[-1] + 1, "removed": removed})
 
 

@@ -12,7 +12,7 @@ from fencepost.harness.engines.kafka.evidence.messages import (
     Subscription,
     parts_of,
 )
-from fencepost.harness.engines.kafka.evidence.replica_logs import Replica
+from fencepost.harness.engines.kafka.evidence.replica_logs import Replica, Source
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import FIRST_CLIENT_ID
 from fencepost.histories.partition_names import topic_of
@@ -34,11 +34,15 @@ class ReplicaRoles:
         self._journal = journal
         #: By connection, the leader epoch of each partition in its fetch session (KIP-227).
         self._sessions: dict[int, dict[Place, int]] = {}
+        #: By the connection of a follower, what the leader had of each partition in its unread response.
+        self._sources: dict[int, dict[str, Source]] = {}
 
     def subscriptions(self) -> Iterator[Subscription]:
         yield ("Fetch", "OffsetForLeaderEpoch"), Moment.REQUEST_WRITTEN, self._take_follower
         yield ("Fetch",), Moment.REQUEST_READ, self._update_session
         yield _WITH_LEADER_EPOCH, Moment.RESPONSE_WRITTEN, self._take_read
+        yield ("Fetch",), Moment.RESPONSE_WRITTEN, self._note_sources
+        yield ("Fetch",), Moment.RESPONSE_READ, self._take_sources
         yield ("ListOffsets",), Moment.RESPONSE_WRITTEN, self._take_earliest_offsets
         yield ("Produce",), Moment.RESPONSE_WRITTEN, self._take_acknowledgements
         yield ("AlterPartition",), Moment.REQUEST_WRITTEN, self._take_proposals
@@ -98,6 +102,19 @@ class ReplicaRoles:
         elif replica.partition.highest_sent < high_watermark <= replica.files.end_offset:
             replica.record(ev.HighWatermark, {"high_watermark": high_watermark}, leader_epoch=epoch)
         replica.partition.highest_sent = max(replica.partition.highest_sent, high_watermark)
+
+    def _note_sources(self, exchange: Exchange) -> None:
+        if exchange.client < FIRST_CLIENT_ID:
+            self._sources[exchange.connection] = {
+                replica.partition.key: Source(replica.node, replica.compacted_at, self._journal.next_index)
+                for replica, _, answer in self._parts(exchange.server, exchange, of_response=True)
+                if answer["errorCode"] is None
+            }
+
+    def _take_sources(self, exchange: Exchange) -> None:
+        for key, source in self._sources.pop(exchange.connection, {}).items():
+            if (follower := self.replicas.get((exchange.client, key))) is not None:
+                follower.source = source
 
     def _take_earliest_offsets(self, exchange: Exchange) -> None:
         """A follower asks for this before it begins again. After DeleteRecords, nothing else may have shown it."""

@@ -24,6 +24,8 @@ class PatchTotals:
         self._first: dict[tuple[str, str], str] = {}
         self._exceptions: dict[tuple[str, ...], tuple[str, JavaException]] = {}
         self._slowed_runs = 0
+        self._unapplied: dict[str, None] = {}
+        self._errors: list[str] = []
 
     def add(self, findings: CodeFindings | None, name: str = "") -> None:
         """Count a run. name: such as "seed 7"; empty for a single run."""
@@ -36,6 +38,9 @@ class PatchTotals:
             self._exceptions.setdefault(tuple(exception.frames[:1]), (name, exception))
         if findings.slowed_nodes:
             self._slowed_runs += 1
+        self._unapplied |= dict.fromkeys(findings.unapplied)
+        errors = (f"{name}: {line}" if name else line for line in findings.new_errors)
+        self._errors = [*self._errors, *errors][:_MOST_EXCEPTIONS]
 
     def _rules(self, group: str) -> dict[str, int]:
         """Return the runs by rule. A rule is not fixed if any run with the patch breaks it."""
@@ -52,6 +57,10 @@ class PatchTotals:
             yield "exception", [f"{name}: {first}" if name else first, *frames]
         if self._slowed_runs:
             yield "busy loop", [f"Kafka's Raft did not wait, and was slowed down in {count(self._slowed_runs, 'run')}"]
+        if self._errors:
+            yield "new errors", self._errors
+        if self._unapplied:
+            yield "no evidence", [f"these rules on the patch's modules did not apply: {', '.join(self._unapplied)}"]
 
     def _where(self, group: str, rule: str, runs: int) -> str:
         name = self._first[group, rule]
@@ -61,7 +70,9 @@ class PatchTotals:
         """Return the field `kafka_findings` of a campaign: the numbers of runs by rule, and the exceptions."""
         exceptions = [{"run": name, **exception._asdict()} for name, exception in self._exceptions.values()]
         slowed = {"slowed_runs": self._slowed_runs} if self._slowed_runs else {}
-        return {**{group: self._rules(group) for group in _MEANINGS}, "exceptions": exceptions, **slowed}
+        further = {"unapplied": list(self._unapplied), "new_errors": self._errors}
+        further = {name: listed for name, listed in further.items() if listed}
+        return {**{group: self._rules(group) for group in _MEANINGS}, "exceptions": exceptions, **slowed, **further}
 
 
 def finding_rows(findings: CodeFindings | None) -> list[tuple[str, list[str]]]:

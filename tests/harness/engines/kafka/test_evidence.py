@@ -78,6 +78,16 @@ class Cluster:
         body = {"errorCode": None, "responses": [{**topic, "partitions": [part]}]}
         self.evidence.take_message([Moment.RESPONSE_WRITTEN, number, body])
 
+    def deliver(self) -> None:
+        """Let broker 2 fetch from broker 1, and read the response."""
+        self.serve(number := self.fetch(epoch=0))
+        self.evidence.take_message([Moment.RESPONSE_READ, number])
+
+    def compact(self, node: int, cleaned: bytes) -> None:
+        self.write(node, 0, cleaned, ".cleaned")
+        for old, new in ((".cleaned", ".swap"), ("", ".deleted"), (".swap", "")):
+            self.rename(node, 0, old, new)
+
     def fetch(self, epoch: int) -> int:
         return self.ask("Fetch", 2, 1, {"topicId": str(TOPIC_ID)}, currentLeaderEpoch=epoch)
 
@@ -171,13 +181,22 @@ def test_a_swap_is_a_compaction_and_its_copy_shows_no_leader(cluster: Cluster) -
     cleaned = batch(1, None, "c")
     cluster.write(1, 0, batch(0, "a") + batch(1, "b", "c"))
     cluster.write(1, 3, batch(3, "d"))
-    cluster.write(1, 0, cleaned, ".cleaned")
-    for old, new in ((".cleaned", ".swap"), ("", ".deleted"), (".swap", "")):
-        cluster.rename(1, 0, old, new)
+    cluster.compact(1, cleaned)
+    cluster.deliver()
     cluster.write(2, 0, cleaned)
     copy = cluster.all(ev.LogAppend)[-1]
     assert [(one.node, one.removed) for one in cluster.all(ev.LogCompacted)] == [(1, [0, 1]), (2, [1])]
     assert (copy.role, copy.compacted_by, copy.records, cluster.all(ev.LogStart)) == ("follower", 1, ["b", "c"], [])
+
+
+def test_a_follower_may_not_skip_what_its_leader_compacts_only_after_the_response(cluster: Cluster) -> None:
+    cluster.write(1, 0, batch(0, "a") + batch(1, "b"))
+    cluster.write(1, 2, batch(2, "c"))
+    cluster.deliver()
+    cluster.compact(1, batch(1, "b"))
+    cluster.write(2, 0, batch(1, "b"))
+    copies = [(one.records, one.compacted_by) for one in cluster.all(ev.LogAppend) if one.node == 2]
+    assert copies == [(["(no record)"], None), (["b"], None)]
 
 
 def test_a_gap_that_a_power_loss_leaves_before_a_new_segment_stays_visible(cluster: Cluster) -> None:
