@@ -166,10 +166,6 @@ class DeadlineChecker(BaseChecker):
     def before_stop(self, event: NodeStopped) -> None:
         """Override this to look at the state in which a node was when it stopped."""
 
-    def exemption(self, clock: Clock) -> Reason | None:
-        """Override this to return why a clock that has used up its time is not checked."""
-        return None
-
     @property
     def now_us(self) -> int:
         """The time of the last event."""
@@ -211,9 +207,6 @@ class DeadlineChecker(BaseChecker):
 
     def _postpone(self, deadline: Deadline, clock: Clock, event: Event) -> int:
         """Skip or report a clock that has used up its time. Return when it must be examined again."""
-        if (reason := self.exemption(clock)) is not None:
-            self.skip_clock(deadline, clock, reason)
-            return FOREVER_US
         scene = Scene((clock.node, topic_of(clock.key)), event.index, event.time_us, event.index)
         if (exemption := self.state.policy.exemption(self._exemptions(deadline, clock, event), scene)) is not None:
             self.skip_clock(deadline, clock, exemption.reason)

@@ -1,4 +1,4 @@
-"""The exemptions from the rules of the four invariants and of recovery. Each function yields those of one kind.
+"""The exemptions from the rules about the cluster. Each function yields those of one kind.
 
 A checker first finds a breach, and then passes them to `BaseChecker.is_exempt`. The docstring of each is its row in
 the reference.
@@ -15,16 +15,16 @@ from fencepost.checkers.policy.suspensions import STABILITY
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.majorities import lost_majority
-from fencepost.checkers.state.partition_ledger import PartitionLedger
+from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.quorum_log import QUORUM_STATE
-from fencepost.checkers.state.replica_logs import LogEntry
+from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import TimingName
-from fencepost.histories.partition_names import key_of, topic_id_of, topic_of
+from fencepost.histories.partition_names import index_of, key_of, topic_id_of, topic_of
 
 Exemptions = Iterator[Exemption]
 #: Kafka's highest producer epoch.
@@ -87,6 +87,22 @@ def forgotten_metadata(state: SharedState) -> Exemptions:
     for loss in state.timeline.all(ev.DiskLost):
         if loss.key.startswith(METADATA_LOG) and (loss.wiped or loss.damaged):
             yield Exemption(causes.QUORUM_WIPED, METADATA_LOG, loss.index, END_OF_RUN)
+
+
+def forgotten_epoch(state: SharedState, event: ev.ReplicaEvent, field: str, epoch: int) -> Exemptions:
+    """A broker may use an epoch that the quorum has forgotten, if the changes that it ever committed can reach that."""
+    if event.topic_id not in state.metadata.forgotten:
+        return
+    records = {
+        (offset, applied.digest): fields
+        for applied in state.timeline.all(ev.MetadataApplied)
+        for offset, _, fields in applied.records
+        if (fields.get("topic_id"), fields.get("partition")) == (event.topic_id, index_of(event.key))
+    }
+    # A PartitionRecord states the epoch. Each change record can raise it by one.
+    whole = [fields[field] for fields in records.values() if field in fields]
+    if epoch <= int(max(whole, default=0)) + len(records) - len(whole):
+        yield Exemption(causes.QUORUM_WIPED, event.key, 0, End(event.index))
 
 
 def deleted_log(broker: int, deletion: Event, now: Event) -> Exemptions:
@@ -305,3 +321,116 @@ def missing_producer_id(state: SharedState, ongoing: ev.TxnStateWritten, broker:
         settle_us = sum(header.recovery_us.get(part, 0) for part in ("connections", "quorum"))
         since_us = state.faults.ready_since(Needs((broker,), state.voters.counted, settle_us))
     yield Exemption(causes.POSTPONED, ongoing.key, ongoing.index, End(time_us=since_us + within_us))
+
+
+def untruncated_loss(
+    state: SharedState, partition: PartitionLedger, logs: Iterable[ReplicaLog], offset: int, now: Event
+) -> Exemptions:
+    """A replica may keep a lost record until it has fetched from the leader that began without it."""
+    for log in (log for log in logs if not state.ledger.is_required(partition, log.entries[offset], now)):
+        loss = partition.loss_of(log.entries[offset])
+        if loss is None or log.entries[-1].epoch < loss.start.epoch + loss.start.resumed:
+            yield Exemption(causes.LOST_WITH_LOG, partition.key, loss.start.event.index if loss else 0, End(now.index))
+
+
+def forked_log(partition: PartitionLedger, offset: int) -> Exemptions:
+    """Replicas may differ at the offsets that a leader has lost before it resumed its epoch (ZooKeeper mode)."""
+    if (fork := partition.fork_at(offset)) is not None:
+        yield Exemption(causes.LOST_WITH_LOG, partition.key, fork.start.event.index, END_OF_RUN)
+
+
+def lost_or_forked(state: SharedState, partition: PartitionLedger, log: ReplicaLog, now: Event) -> Exemptions:
+    """A candidate need not have a record whose loss has been reported, or one at which replicas may differ."""
+    for entry in partition.missing(log):
+        if (fork := partition.fork_behind(entry, log.entries)) is not None:
+            yield Exemption(causes.LOST_WITH_LOG, partition.key, fork.start.event.index, END_OF_RUN)
+        yield from lost_records(state, partition, (entry,), now)
+
+
+def lost_tail(log: ReplicaLog, now: Event, leader: LeaderView | None = None) -> Exemptions:
+    """A member of an ISR may lack what a disk fault has taken, until it has fetched that again or has left the ISR."""
+    for fault in log.outstanding:
+        if fault.exempt_in_committed_isr if leader is None else log.node in leader.exempt:
+            yield Exemption(causes.NOT_YET_DUE, log.node, fault.event, End(now.index))
+
+
+def reassigned_replica(
+    state: SharedState, partition: PartitionLedger, leader: LeaderView, log: ReplicaLog, now: Event
+) -> Exemptions:
+    """A replaced leader may list a replica that was reassigned since, and has begun again with an empty log."""
+    current = state.metadata.partitions.get(partition.name)
+    # A broker that was down deletes the log when it starts, without a report.
+    is_new = current and (log.deleted or (log.node in current.adding and log.node not in current.isr))
+    if current and is_new and leader.epoch < current.leader_epoch:
+        yield Exemption(causes.NOT_YET_DUE, log.node, leader.event, End(now.index))
+
+
+def early_commit(
+    state: SharedState,
+    commit: ev.RaftHighWatermark,
+    voters: tuple[int, ...],
+    previous: ev.RaftHighWatermark | None,
+    synced_end: int,
+) -> Exemptions:
+    """In some releases the only voter commits before its fsync, but only when it has synced its earlier commits."""
+    is_alone = state.timeline.header.only_voter_commits_early and voters == (commit.node,)
+    if is_alone and (previous is None or previous.high_watermark <= synced_end):
+        yield Exemption(causes.EARLY_COMMIT, commit.node, commit.index, End(commit.index))
+
+
+def wiped_promise(loss: ev.DiskLost) -> Exemptions:
+    """A server forgets its votes and its accepted epochs when its disk is wiped."""
+    if loss.wiped:
+        yield Exemption(causes.WIPED_DISK, loss.node, loss.index, End(loss.index))
+
+
+def other_topic_id(
+    state: SharedState, topic: str, earlier: ev.ConsumerRebalanced, later: ev.ConsumerRebalanced
+) -> Exemptions:
+    """The consumer protocol assigns by topic id, so two members may own the partitions of two topics of one name."""
+    ids = {gain.topic_ids.get(topic) for gain in (earlier, later)}
+    may_differ = len(ids) > 1
+    if None in ids:  # A classic member is told no ids. It can have any that the coordinator has had since its epoch.
+        changes = state.timeline.all(ev.ConsumerGroupChanged, key=later.key)
+        since = (one.topics for one in changes if one.group_epoch >= min(earlier.generation, later.generation))
+        ids.update(topics[topic][0] for topics in since if topic in topics)
+        may_differ = len(ids - {None}) > 1 or state.may_be_deleted(topic, earlier.index)
+    for request in state.requests.deletions(topic) if may_differ else ():
+        yield Exemption(causes.DELETED_TOPIC, later.key, request.invoked, End(later.index))
+
+
+def missing_topic(state: SharedState, topic: str, since: int, now: Event) -> Exemptions:
+    """A coordinator writes no marker to a topic that it may have seen as deleted during the transaction."""
+    if state.may_be_deleted(topic, since):
+        yield Exemption(causes.DELETED_TOPIC, topic, since, End(now.index))
+
+
+def deleted_destination(
+    state: SharedState, keys: Iterable[str], invocation: Event, failure: ev.TransactionalOperation
+) -> Exemptions:
+    """A transaction may fail if one of its topics may be deleted, or its producer's last batch went to a former one."""
+    appended = state.transaction_logs.appended_for(failure.key)
+    for key in keys:
+        batches = [each for each in appended if each.partition.key == key and each.verdict is None]
+        earlier = sum(batch.event.index < invocation.index for batch in batches)
+        was_removed = any(one.partition.topic_id in state.metadata.removed for one in batches[max(earlier - 1, 0) :])
+        if was_removed or state.may_be_deleted(topic_of(key), invocation.index):
+            yield Exemption(causes.DELETED_TOPIC, failure.key, invocation.index, End(failure.index))
+
+
+def first_attempts(transactional_id: str, last: Event) -> Exemptions:
+    """A producer's first transactions after the faults may fail, while it finds its coordinator and its epoch."""
+    yield Exemption(causes.NOT_YET_DUE, transactional_id, 0, End(last.index))
+
+
+def removed_record(state: SharedState, key: str, record: str) -> Exemptions:
+    """No read returns a record of a topic that has been deleted."""
+    for log, _ in state.ledger.written(key, record):
+        if (removal := state.metadata.removed.get(log.topic_id)) is not None:
+            yield Exemption(causes.DELETED_TOPIC, key, removal.event, END_OF_RUN)
+
+
+def abandoned_log(state: SharedState, log: PartitionLedger) -> Exemptions:
+    """A transaction may stay open in a deleted topic, or in one whose deletion a failed node holds up."""
+    if log.topic_id in state.metadata.removed or Survivors(state.timeline.header, state).not_deleted(log.name).reason:
+        yield Exemption(causes.DELETED_TOPIC, log.key, 0, END_OF_RUN)

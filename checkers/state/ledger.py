@@ -131,14 +131,6 @@ class Ledger(ReplicaState):
                 return False
         return True
 
-    def is_being_deleted(self, partition: PartitionLedger, log: ReplicaLog) -> bool:
-        """Whether the rules skip this log, because the broker is deleting the topic.
-
-        In ZooKeeper mode, a broker may host the replica again, empty, after an interrupted deletion.
-        """
-        created = self.view.created.get(partition.topic_id, 0)
-        return log.deleted and self.requests.is_deletion_requested(partition.topic, partition.topic_id, created)
-
     def is_lost_by_design(self, partition: PartitionLedger, entry: LogEntry, event: Event) -> bool:
         """Whether the entry is lost and the loss is expected. The loss may be recorded by this call."""
         return not self.is_required(partition, entry, event) and bool(

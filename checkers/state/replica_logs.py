@@ -190,10 +190,6 @@ class ReplicaLog:
         self.removed.update((entry.offset, entry) for entry in self.entries[self.start : start])
         self.start = max(self.start, start)
 
-    def is_exempt_in_committed_isr(self) -> bool:
-        """Whether the replica may lack committed records because of a disk fault, although it is in the ISR."""
-        return any(fault.exempt_in_committed_isr for fault in self.outstanding)
-
     def cut(self, end: int) -> list[LogEntry]:
         """Remove and return the entries at or above `end`."""
         dropped = self.entries[end:]

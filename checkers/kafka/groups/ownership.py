@@ -25,7 +25,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.groups.assignments import GivenAssignments, MemberKey
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
-from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
+from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.group_losses import loss_of_member
 from fencepost.checkers.state.roles import ConsumerInstance
 from fencepost.checkers.state.shared import SharedState
@@ -90,34 +91,16 @@ class Ownership(ConsumerChecker):
                 # Its next rebalance shows whether it has really missed this one.
                 self._gained_by_others.setdefault(owner.name, []).append((partition, gain))
                 return
-        elif self._may_differ(topic_of(partition), owner.owned[partition], gain):
-            # The topic was deleted and created again. The consumer protocol assigns by topic id, so these are two.
-            self.skip(DOUBLE_OWNER, DELETED_TOPIC)
+        elif self.is_exempt_in_advance(
+            [DOUBLE_OWNER],
+            exemptions.other_topic_id(self.state, topic_of(partition), owner.owned[partition], gain),
+            gain,
+        ):
             return
         elif not all(of_consumer_protocol):
             self.skip(DOUBLE_OWNER, NOT_OBSERVED)  # a generation and a member epoch cannot be compared
             return
         self._report_double(partition, gain, owner, gain, owner.owned[partition].index)
-
-    def _may_differ(self, topic: str, earlier: ev.ConsumerRebalanced, later: ev.ConsumerRebalanced) -> bool:
-        """Whether two assignments may mean different topics of one name.
-
-        A classic member is not told topic ids. For it, the ids that the coordinator has had since that member's epoch
-        are used.
-        """
-        if not self.state.requests.deletions(topic):
-            return False
-        ids = {gain.topic_ids.get(topic) for gain in (earlier, later)}
-        if None not in ids:
-            return len(ids) > 1
-        first_epoch = min(earlier.generation, later.generation)
-        changes = self.state.timeline.all(ev.ConsumerGroupChanged, key=later.key)
-        ids.update(
-            change.topics[topic][0]
-            for change in changes
-            if change.group_epoch >= first_epoch and topic in change.topics
-        )
-        return len(ids - {None}) > 1 or self.state.may_be_deleted(topic, earlier.index)
 
     def _report_double(
         self, partition: str, gain: ev.ConsumerRebalanced, owner: ConsumerInstance, event: Event, *others: int

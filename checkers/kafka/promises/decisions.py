@@ -20,13 +20,12 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, MESSAGES_AND_FILES, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import QUORUM_WIPED
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import index_of
 from fencepost.histories.text.durations import seconds
 
 DECIDED = Rule(
@@ -149,31 +148,15 @@ class Decisions(BaseChecker):
         state = self.state.metadata.partitions.get(identity(event.key, event.topic_id))
         if state is None:
             return
-        if epoch <= getattr(state, field):
-            self.compared(DECIDED)
-        elif event.topic_id in self.state.metadata.forgotten and epoch <= self._highest_possible(event, field):
-            self.skip(DECIDED, QUORUM_WIPED)
-        else:
-            self.compared(DECIDED)
+        self.compared(DECIDED)
+        forgotten = exemptions.forgotten_epoch(self.state, event, field, epoch)
+        if epoch > getattr(state, field) and not self.is_exempt(DECIDED, forgotten, event):
             self._report(
                 event,
                 f"used the {field.replace('_', ' ')} {epoch} of {event.key}, but only {getattr(state, field)} "
                 "is committed",
                 self.state.last_committed(event.key, event.index),
             )
-
-    def _highest_possible(self, event: ev.ReplicaEvent, field: str) -> int:
-        """Return the epoch that a partition would have after every change that was ever committed, on any branch."""
-        partition = event.topic_id, index_of(event.key)
-        records = {
-            (offset, applied.digest): fields
-            for applied in self.state.timeline.all(ev.MetadataApplied)
-            for offset, _, fields in applied.records
-            if (fields.get("topic_id"), fields.get("partition")) == partition
-        }
-        # A PartitionRecord states the epoch. Each change record can raise it by one.
-        whole = [fields[field] for fields in records.values() if field in fields]
-        return int(max(whole, default=0)) + len(records) - len(whole)
 
     def _check_majority(self, event: Event, did: str, agreed: set[Any], members: int) -> None:
         self.compared(DECIDED)

@@ -27,7 +27,7 @@ from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, MESSAGES_AND_FILES, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.policy.causes import WIPED_DISK
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -94,10 +94,13 @@ class Promises(BaseChecker):
     @handles()
     def _on_disk_lost(self, event: ev.DiskLost) -> None:
         # The key names the lost file. These two hold the KRaft vote and ZooKeeper's accepted epoch.
-        if event.wiped and event.key in ("quorum-state", "zookeeper-accepted-epoch"):
-            forgotten = self._votes.pop(event.node, None), self._accepted.pop(event.node, None)
-            if any(forgotten):
-                self.skip(KEPT, WIPED_DISK)
+        promises = self._votes, self._accepted
+        is_forgotten = event.key in ("quorum-state", "zookeeper-accepted-epoch") and any(
+            event.node in one for one in promises
+        )
+        if is_forgotten and self.is_exempt_in_advance([KEPT], exemptions.wiped_promise(event), event):
+            for kept in promises:
+                kept.pop(event.node, None)
 
     @handles()
     def _on_promise(self, event: ev.Promise) -> None:

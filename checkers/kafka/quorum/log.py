@@ -39,6 +39,7 @@ from fencepost.checkers.core.rule import KRAFT, MECHANISM, MESSAGES_AND_FILES, W
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.quorum_log import Batch, Commit, QuorumLedger, VoterLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -470,8 +471,9 @@ class RaftLogRules(BaseChecker):
                 unsynced += f", with {whose} synced only to {end}"
         if len(holders) > len(commit.voters) // 2:
             return
-        if self._is_early_commit(commit, synced.get(commit.node)):
-            self.withdraw(MAJORITY, causes.EARLY_COMMIT)
+        previous = self._high_watermarks.get(commit.node)
+        early = exemptions.early_commit(self.state, event, commit.voters, previous, synced.get(commit.node) or 0)
+        if self.is_exempt(MAJORITY, early, event):
             return
         self._require_majority(
             event,
@@ -482,12 +484,6 @@ class RaftLogRules(BaseChecker):
             f"At {seconds(event.time_us)} leader {commit.node} of epoch {commit.epoch} moved its high watermark to "
             f"{commit.end}{unsynced}",
         )
-
-    def _is_early_commit(self, commit: Commit, synced_end: int | None) -> bool:
-        """Whether the only voter commits before its fsync, as its release does, but has synced its earlier commits."""
-        previous = self._high_watermarks.get(commit.node)
-        is_alone = self.header.only_voter_commits_early and commit.voters == (commit.node,)
-        return is_alone and (previous is None or previous.high_watermark <= (synced_end or 0))
 
     def _require_majority(
         self,

@@ -48,7 +48,6 @@ from fencepost.checkers.core.rule import (
     Rule,
 )
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import LOST_WITH_LOG
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.change_decisions import REMOVE_FOLLOWER, public_instead
 from fencepost.checkers.state.metadata_view import PartitionChange, identity, max_batch_records
@@ -254,10 +253,9 @@ class IsrMembership(BaseChecker):
             reached = max([log.end, *(fault.end for fault in log.outstanding)])
             if node in leader.isr or node == leader.node or reached >= required or log.deleted:
                 continue
-            # ZooKeeper mode: a leader lost this offset and resumed its epoch, so the replicas may differ there.
-            if partition.fork_at(reached) is not None:
-                self.withdraw(IN_SYNC, LOST_WITH_LOG)
-            elif self.is_new(IN_SYNC, partition.name, node, event.index):
+            if self.is_exempt(IN_SYNC, exemptions.forked_log(partition, reached), event, partition.key):
+                continue
+            if self.is_new(IN_SYNC, partition.name, node, event.index):
                 self.report(
                     IN_SYNC,
                     f"Broker {leader.node}, the leader of {partition.key} in epoch {epoch}, proposed replica "

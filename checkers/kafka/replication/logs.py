@@ -40,7 +40,8 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, MESSAGES_AND_FILES, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.policy.causes import DELETED_TOPIC, LOST_WITH_LOG, NO_CAUSE, NOT_OBSERVED, NOT_YET_DUE, Cause
+from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog, first_difference
@@ -265,8 +266,8 @@ class Replication(BaseChecker):
                 continue
             offset, cause = _difference(partition, log, other, end)
             mine, theirs = log.entries[offset], other.entries[offset]
-            if cause is NO_CAUSE and any(self._keeps_lost(partition, one, offset, event) for one in (log, other)):
-                self.withdraw(MATCHING, LOST_WITH_LOG)
+            kept = exemptions.untruncated_loss(self.state, partition, (log, other), offset, event)
+            if cause is NO_CAUSE and self.is_exempt(MATCHING, kept, event, partition.key):
                 continue
             if self.is_new(MATCHING, partition, cause.reason or (log.node, other.node, mine.epoch)):
                 self.report(
@@ -315,14 +316,16 @@ class Replication(BaseChecker):
         end = min(leader.high_watermark, len(ours.entries))
         if end <= 0 or theirs.holds(ours.entries[end - 1]):
             return
-        if self.state.ledger.is_being_deleted(partition, theirs):
-            self.withdraw(rule, DELETED_TOPIC)
+        if self._is_being_deleted(rule, partition, theirs, event):
             return
         if not theirs.hosted:
             self.withdraw(rule, NOT_OBSERVED)
             return
-        if self._begins_again(partition, leader, theirs) or self._is_exempt(rule, leader, theirs):
-            self.withdraw(rule, NOT_YET_DUE)
+        if self.is_exempt(
+            rule, exemptions.reassigned_replica(self.state, partition, leader, theirs, event), event, member
+        ):
+            return
+        if self.is_exempt(rule, exemptions.lost_tail(theirs, event, leader if rule is WEAK else None), event, member):
             return
         offset, cause = _difference(partition, ours, theirs, end)
         # A truncated log ends at its last batch, which is before the records that the member had compacted away.
@@ -332,8 +335,8 @@ class Replication(BaseChecker):
             return
         entry = ours.entries[offset]
         held = theirs.entries[offset] if offset < theirs.end else None
-        if cause is NO_CAUSE and not self.state.ledger.is_required(partition, entry, event):
-            self.withdraw(rule, LOST_WITH_LOG)
+        lost = exemptions.lost_records(self.state, partition, (entry,), event)
+        if cause is NO_CAUSE and self.is_exempt(rule, lost, event, partition.key):
             return
         if not self.is_new(rule, partition, cause.reason or (leader.node, member, leader.epoch)):
             return
@@ -352,20 +355,11 @@ class Replication(BaseChecker):
             details=Details(nodes=(member,)),
         )
 
-    def _begins_again(self, partition: PartitionLedger, leader: LeaderView, member: ReplicaLog) -> bool:
-        """Whether a replaced leader lists a replica that was reassigned since."""
-        state = self.state.metadata.partitions.get(partition.name)
-        if state is None or leader.epoch >= state.leader_epoch:
-            return False
-        # A broker that was down deletes the log when it starts, without a report.
-        return member.deleted or (member.node in state.adding and member.node not in state.isr)
-
-    def _is_exempt(self, rule: Rule, leader: LeaderView, member: ReplicaLog) -> bool:
-        if not member.outstanding:
-            return False
-        if rule == WEAK:
-            return member.node in leader.exempt
-        return member.is_exempt_in_committed_isr()
+    def _is_being_deleted(self, rule: Rule, partition: PartitionLedger, log: ReplicaLog, event: Event) -> bool:
+        """In ZooKeeper mode, a broker may host the replica again, empty, after an interrupted deletion."""
+        created = self.state.metadata.created.get(partition.topic_id, 0)
+        deletions = exemptions.deleted_topic(self.state, partition.name, created)
+        return log.deleted and self.is_exempt(rule, deletions, event, partition.topic)
 
     def _check_candidates(self, partition: PartitionLedger, event: Event) -> None:
         """Check that every electable replica has all committed records."""
@@ -378,7 +372,7 @@ class Replication(BaseChecker):
         # acknowledged without being below the newest leader's high watermark (`acknowledged_only`).
         if not partition.acknowledged_only and not (members := partition.without(partition.committed[-1], members)):
             return
-        incomplete = [node for node in members if self._lacks(partition, node)]
+        incomplete = [node for node in members if self._lacks(partition, node, event)]
         if not incomplete or self.state.ledger.is_unsettled(partition):
             return
         for node in incomplete:
@@ -389,10 +383,11 @@ class Replication(BaseChecker):
                 if partition.fork_behind(entry, log.entries) is None
                 and self.state.ledger.is_required(partition, entry, event)
             ]
-            if not missing:
-                self.withdraw(CANDIDATES, LOST_WITH_LOG)
-            elif self.is_new(CANDIDATES, partition, node, -1, missing[0].offset):
-                self._report_candidate(partition, node, missing, event)
+            lost = exemptions.lost_or_forked(self.state, partition, log, event)
+            if missing or not self.is_exempt(CANDIDATES, lost, event, partition.key):
+                missing = missing or partition.missing(log)
+                if self.is_new(CANDIDATES, partition, node, -1, missing[0].offset):
+                    self._report_candidate(partition, node, missing, event)
 
     def _report_candidate(self, partition: PartitionLedger, node: int, missing: list[LogEntry], event: Event) -> None:
         log, entry = partition.replica(node), missing[0]
@@ -409,7 +404,7 @@ class Replication(BaseChecker):
             partition.key,
         )
 
-    def _lacks(self, partition: PartitionLedger, node: int) -> bool:
+    def _lacks(self, partition: PartitionLedger, node: int, event: Event) -> bool:
         """Whether a replica lacks committed records and is not exempt. An exemption is counted as not checked."""
         log = partition.replica(node)
         if not partition.missing(log):
@@ -417,26 +412,8 @@ class Replication(BaseChecker):
         if not log.hosted:
             self.withdraw(CANDIDATES, NOT_OBSERVED)
             return False
-        if log.is_exempt_in_committed_isr():
-            self.withdraw(CANDIDATES, NOT_YET_DUE)
-            return False
-        is_being_deleted = self.state.ledger.is_being_deleted(partition, log)
-        if is_being_deleted:
-            self.withdraw(CANDIDATES, DELETED_TOPIC)
-        return not is_being_deleted
-
-    def _keeps_lost(self, partition: PartitionLedger, log: ReplicaLog, offset: int, event: Event) -> bool:
-        """Whether the log has a record at this offset that is already known to be lost, and may still keep it.
-
-        A replica may keep such a record until it has fetched from the leader that started without it.
-        """
-        if self.state.ledger.is_required(partition, log.entries[offset], event):
-            return False
-        loss = partition.loss_of(log.entries[offset])
-        if loss is None:
-            return True
-        first_new_epoch = loss.start.epoch + 1 if loss.start.resumed else loss.start.epoch
-        return log.entries[-1].epoch < first_new_epoch
+        is_refetching = self.is_exempt(CANDIDATES, exemptions.lost_tail(log, event), event, node)
+        return not (is_refetching or self._is_being_deleted(CANDIDATES, partition, log, event))
 
 
 def _difference(partition: PartitionLedger, one: ReplicaLog, other: ReplicaLog, end: int) -> tuple[int, Cause]:

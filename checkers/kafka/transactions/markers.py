@@ -40,7 +40,8 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.record_rules import ORDER
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, FENCING, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.kafka.transactions.disturbances import overtaking
-from fencepost.checkers.policy.causes import DELETED_TOPIC, PRODUCER_EXPIRED, Cause
+from fencepost.checkers.policy.causes import PRODUCER_EXPIRED, Cause
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
@@ -235,9 +236,12 @@ class Markers(TransactionChecker):
         }
         for partition in decision.partitions:
             self.compared(DECISION)
-            if partition not in marked and self._may_have_seen_deleted(event.node, partition, decision):
-                self.withdraw(DECISION, DELETED_TOPIC)
-            elif partition not in marked and self._has_log(partition):
+            if partition in marked:
+                continue
+            deletions = exemptions.missing_topic(
+                self.state, topic_of(partition), self._oldest_view(event.node, decision), event
+            )
+            if not self.is_exempt(DECISION, deletions, event, topic_of(partition)) and self._has_log(partition):
                 self.report(
                     DECISION,
                     f"{words}, but {partition} had not replicated its marker",
@@ -253,8 +257,8 @@ class Markers(TransactionChecker):
         """
         return topic_of(partition) != OFFSETS_TOPIC or partition in self.state.ledger.named
 
-    def _may_have_seen_deleted(self, coordinator: int, partition: str, decision: State) -> bool:
-        """Whether the coordinator may have seen the partition's topic as deleted during the transaction.
+    def _oldest_view(self, coordinator: int, decision: State) -> int:
+        """Return the index of the first event whose deletion the coordinator can have seen during the transaction.
 
         A coordinator may learn during a transaction of a deletion from before it, if its metadata was behind.
         """
@@ -262,7 +266,7 @@ class Markers(TransactionChecker):
         if (known := timeline.last(began, ev.MetadataApplied, node=coordinator)) is not None:
             unknown = (event.index for event in timeline.all(ev.MetadataApplied) if event.end_offset > known.end_offset)
             began = min(began, next(unknown, began))
-        return self.state.may_be_deleted(topic_of(partition), began)
+        return began
 
     @handles()
     def _note_offsets(self, event: ev.TxnOffsetsAccepted) -> None:

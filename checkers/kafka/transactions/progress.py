@@ -30,8 +30,8 @@ from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.kafka.transactions.base import ENDS, HANGING, TransactionChecker
-from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
@@ -40,7 +40,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header, TimingName
-from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.histories.partition_names import key_of
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 
@@ -102,24 +102,13 @@ class AfterFaults(TransactionChecker):
         of `rule`.
         """
         keys = {key for key, _, _ in event.sends} if isinstance(event, ev.Txn) else set()
-        if any(self._is_deleted_for(event.key, key, invocation) for key in keys):
-            self.skip(rule, causes.DELETED_TOPIC)
+        if self.is_exempt_in_advance(
+            [rule], exemptions.deleted_destination(self.state, keys, invocation, event), event
+        ):
             return True
         removed = self.state.metadata.removed
         hosted = (key for key, partition in self.state.ledger.named.items() if partition.topic_id not in removed)
         return not keys <= {*hosted, *map(key_of, self.state.metadata.partitions)}
-
-    def _is_deleted_for(self, transactional_id: str, key: str, invocation: Event) -> bool:
-        """Whether a deletion of the partition's topic can affect this operation.
-
-        A producer's sequence continues from its last batch, even if that went to a former topic of the same name.
-        """
-        appended = self.state.transaction_logs.appended_for(transactional_id)
-        batches = [each for each in appended if each.partition.key == key and each.verdict is None]
-        earlier = len([batch for batch in batches if batch.event.index < invocation.index])
-        return self.state.may_be_deleted(topic_of(key), invocation.index) or any(
-            batch.partition.topic_id in self.state.metadata.removed for batch in batches[max(earlier - 1, 0) :]
-        )
 
     def why_stuck(self, ids: list[str], places: list[str], since: Event, until: Event | None = None) -> Cause:
         """Return what explains that these transactional ids are stuck: lost records, or nodes that are down for good.
@@ -218,10 +207,11 @@ class TransactionProgress(AfterFaults):
             return self.not_applicable()
         self.compared(ENDS, len({*self._committed, *self._failures}))
         for key, failures in self._failures.items():
-            if self._is_stuck(key, failures, heal):
+            last, is_stuck = failures[-1].completion, self._is_stuck(key, failures, heal)
+            if is_stuck or not (
+                key in self._committed or self.is_exempt(ENDS, exemptions.first_attempts(key, last), last)
+            ):
                 self._report_id(key, failures, heal)
-            elif key not in self._committed:
-                self.withdraw(ENDS, causes.NOT_YET_DUE)
         finals = self.state.transactions.final_reads
         self.compared(HANGING, len(finals))
         for partition, final in finals.items():
@@ -269,8 +259,9 @@ class TransactionProgress(AfterFaults):
             candidates = owners + [each for each in _senders(writers, partition, (None,)) if each not in owners]
         is_too_early = any(self._may_be_open(candidate, final) for candidate in candidates)
         is_held = not owners and any(self._may_hold(each, partition, final) for each in history.open)
-        if is_too_early or is_held or read.invocation.index < heal.index:
-            self.withdraw(HANGING, causes.NOT_YET_DUE)
+        may_be_open = is_too_early or is_held or read.invocation.index < heal.index
+        waiting = exemptions.not_yet_due(partition, read.invocation, read.completion.time_us)
+        if may_be_open and self.is_exempt(HANGING, waiting, read.completion, partition):
             return
         owner = f" The record there belongs to the {candidates[0]}." if len(candidates) == 1 else ""
         message = (

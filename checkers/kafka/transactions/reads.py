@@ -34,6 +34,7 @@ from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.log_starts import LogStarts
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.checkers.state.transactions import FinalReadCommitted, Read, Transaction
@@ -228,12 +229,6 @@ class TransactionReads(TransactionChecker):
         self._unchecked.append(record)
         return False
 
-    def _was_deleted(self, partition: str, record: str) -> bool:
-        """Whether the record was written to a topic that has been deleted since."""
-        return any(
-            each.topic_id in self.state.metadata.removed for each, _ in self.state.ledger.written(partition, record)
-        )
-
     def _report_skip(self, read: Read, first: int, last: int, offset: int, record: str, other: Read) -> None:
         writer = self.state.transactions.writers.get(record)
         self.report(
@@ -262,9 +257,8 @@ class TransactionReads(TransactionChecker):
                 if self._is_missing_on_real_brokers(transaction, partition, record, offset):
                     missing.append((partition, record, finals[partition]))
             elif final is not None and _covers(final, transaction, offset):
-                if self._was_deleted(partition, record):
-                    self.withdraw(ATOMICITY, DELETED_TOPIC)
-                else:
+                deletions = exemptions.removed_record(self.state, partition, record)
+                if not self.is_exempt(ATOMICITY, deletions, final.call.completion, partition):
                     missing.append((partition, record, final))
         if not missing:
             return

@@ -32,12 +32,11 @@ from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.transactions.base import CHANGES, ENDS, HANGING, INTACT_RECORDS_AND_CLOCKS, is_in_memory
 from fencepost.checkers.kafka.transactions.disturbances import expiry_behind, has_lost_id
 from fencepost.checkers.kafka.transactions.progress import CLEANUP_INTERVAL, OWN_ERRORS, STATE_ERRORS, AfterFaults
-from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED, POSTPONED, Reason
+from fencepost.checkers.policy.causes import NOT_OBSERVED, Reason
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.survivors import Survivors
 from fencepost.checkers.state.transaction_logs import COMPLETED, ONGOING, OPEN, PREPARED, Appended, State
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
@@ -199,10 +198,11 @@ class TransactionTimeouts(AfterFaults):
         expiry_us = self._expiry_us(first, event)
         since_us = max(expiry_us, _pending_until_us(state, event), *self._changes_us(state.partition.key))
         due_us = self.state.faults.ready_since(Needs((event.node,), not_before_us=since_us)) + interval_us + _MARGIN_US
-        if event.time_us > due_us:
-            waits = exemptions.missing_producer_id(self.state, state.event, event.node, interval_us + _MARGIN_US)
-            if self.is_exempt(HANGING, waits, event):
-                return
+        if event.time_us <= min(due_us, first.event.time_us + timeout_us + interval_us + _MARGIN_US):
+            return
+        faults = exemptions.recent_fault(event.key, due_us, first.event.index)
+        waits = exemptions.missing_producer_id(self.state, state.event, event.node, interval_us + _MARGIN_US)
+        if not (self.is_exempt(HANGING, faults, event) or self.is_exempt(HANGING, waits, event)):
             message = (
                 f"The transaction of {event.key} began at {seconds(first.event.time_us)} with a timeout of "
                 f"{seconds(timeout_us)}, but was still open at {seconds(event.time_us)}. Broker {event.node} was "
@@ -210,8 +210,6 @@ class TransactionTimeouts(AfterFaults):
             )
             cause = self.cause_in((), [event.key], first.event)
             self.report(HANGING, message, event, (first.event.index,), cause=cause)
-        elif event.time_us > first.event.time_us + timeout_us + interval_us + _MARGIN_US:
-            self.withdraw(HANGING, POSTPONED)
 
     def _is_in_memory(self, state: State) -> bool:
         return is_in_memory(self.header, self.state, state)
@@ -270,15 +268,14 @@ class TransactionTimeouts(AfterFaults):
         """Check that the coordinator knows of a record whose transaction is still open at the end of the history."""
         self.compared(HANGING)
         logs = self.state.transaction_logs
-        removed = self.state.metadata.removed
         partition = record.partition
         key = logs.ids.get(record.producer_id, "")
         state = logs.last_committed_state(key)
         is_open = state is not None and state.producer_id == record.producer_id and state.name in OPEN
         if state and is_open and partition.key in state.partitions:
             return
-        if partition.topic_id in removed or Survivors(self.header, self.state).not_deleted(partition.name).reason:
-            self.withdraw(HANGING, DELETED_TOPIC)
+        end = self.state.faults.end or record.event
+        if self.is_exempt(HANGING, exemptions.abandoned_log(self.state, partition), end, partition.key):
             return
         first = next(iter(record.open_records()), record)
         known = "has no state for it" if state is None else f"has the state {state.name} for {key}, without it"
@@ -286,7 +283,6 @@ class TransactionTimeouts(AfterFaults):
             f"A transaction of producer {record.producer_id} hangs in {partition.key} from offset "
             f"{first.entry.offset}: its coordinator {known}, so no marker will end it"
         )
-        end = self.state.faults.end or record.event
         shown = [one.event.index for one in (first, state) if one]
         cause = self.cause_in([partition.key], [key], first.event)
         self.report(HANGING, message, end, shown, key=partition.key, cause=cause, decisive=first.event)

@@ -33,6 +33,7 @@ from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.kafka.zookeeper.trees import CommittedTrees
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -289,15 +290,14 @@ class ZooKeeperLog(BaseChecker):
                 self._logs[node] = _Log()
             else:
                 self._log(node).truncate(event.from_offset)
-        elif event.key in _EPOCH_FILES and not event.wiped:
-            self._check_kept(event, node, int(str(event.kept)))
-        elif event.key in _EPOCH_FILES:
-            known = self._epochs.pop(node, None)
-            self._established.pop(node, None)
-            if known is not None:
-                self.skip(MONOTONIC_EPOCH, causes.WIPED_DISK)
+        elif event.key in _EPOCH_FILES and (node in self._epochs or not event.wiped):
+            if self.is_exempt_in_advance([MONOTONIC_EPOCH], exemptions.wiped_promise(event), event):
+                known = self._epochs.pop(node)
+                self._established.pop(node, None)
                 others = [other for other in self._epochs.values() if other.accepted_epoch >= known.accepted_epoch]
                 self._note_forgotten(event, len(others))
+            else:
+                self._check_kept(event, node, int(str(event.kept)))
 
     def _check_kept(self, event: Event, node: int, kept: int) -> None:
         """Check an epoch file after a power loss. The log cannot restore an epoch in which nothing was logged."""

@@ -1,11 +1,12 @@
 """Each exemption ends, and is about one object: a finding that is moved beyond it is a violation.
 
 A *use* is a call of a function of `state.exemptions` by a checker. Its examples are the tolerated histories of
-`tolerance_pairs` and `tolerance_scenarios`.
+`tolerance_pairs` and `tolerance_scenarios`, and the tests in RULE_TESTS.
 """
 
 import ast
 import inspect
+import runpy
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -16,6 +17,8 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 import pytest
+from kafka_transactions import TransactionHistory
+from partition_history import KEY
 from tolerance_pairs import PAIRS
 from tolerance_pairs.pair import Pair
 from tolerance_scenarios import SCENARIOS, Scenario
@@ -36,6 +39,7 @@ UNTIL_THE_RUN_ENDS = {
     *("lost_records", "shortened_log", "resumed_epoch", "abandoned_write"),
     *("failed_node", "no_majority", "missing_replica", "departed_member"),
     *("tight_timing", "left_to_other_rule", "suspended_rule"),
+    *("forked_log", "lost_or_forked", "removed_record", "abandoned_log"),
     *("blocked_migration", "forgotten_metadata", "disordered_epochs", "reported_loss"),
 }
 OF_THE_WHOLE_CLUSTER = {"tight_timing", "no_majority", "suspended_rule", "blocked_migration"}
@@ -73,8 +77,78 @@ def find_uses() -> dict[tuple[str, int, str], Use]:
     return found
 
 
+class RuleTest(NamedTuple):
+    """A test of a rule that needs an exemption. file: below `tests/checkers/kafka`."""
+
+    file: str
+    name: str
+    arguments: Callable[[], tuple[object, ...]] = tuple
+
+    def violated(self) -> list[str]:
+        """Return its name if it fails."""
+        try:
+            runpy.run_path(str(Path(__file__).parents[1] / "kafka" / self.file))[self.name](*self.arguments())
+        except AssertionError:
+            return [self.name]
+        return []
+
+
+_DELETED, _LATE = "transactions/test_deleted_topics.py", "transactions/test_late_aborts.py"
+RULE_TESTS = (
+    RuleTest("groups/test_topic_ids.py", "test_two_members_own_one_name_only_in_two_topics", lambda: ("new", [])),
+    RuleTest(
+        "promises/test_decisions.py",
+        "test_forgotten_records_explain_only_as_many_epochs_as_they_began",
+        lambda: (2, False),
+    ),
+    RuleTest("promises/test_durability.py", "test_a_vote_lasts_for_its_epoch", lambda: (5, None, True, False)),
+    RuleTest(
+        "replication/test_min_isr.py",
+        "test_a_proposed_replica_may_end_only_where_replicas_may_differ",
+        lambda: (1, False),
+    ),
+    RuleTest(
+        "replication/test_logs_and_isr.py", "test_a_replica_keeps_a_lost_record_only_until_it_fetches", lambda: (False,)
+    ),
+    RuleTest(
+        "replication/test_logs_and_isr.py",
+        "test_a_replaced_leader_may_list_a_replica_that_was_deleted_and_begins_again",
+        lambda: (True,),
+    ),
+    RuleTest("replication/test_logs_and_isr.py", "test_a_member_need_not_have_a_record_whose_loss_was_reported"),
+    RuleTest(
+        _DELETED,
+        "test_a_marker_is_needed_unless_the_coordinator_may_have_seen_its_topic_deleted",
+        lambda: ("learns adds recreates", KEY, False),
+    ),
+    RuleTest(
+        _DELETED,
+        "test_a_deletion_explains_a_wrong_sequence_until_the_new_topic_has_accepted_a_batch",
+        lambda: ("begin recreates", False),
+    ),
+    RuleTest(
+        _DELETED, "test_a_read_is_compared_with_the_records_of_its_own_topic", lambda: ({0: "x", 1: "y", 2: "z"}, [])
+    ),
+    RuleTest(
+        _DELETED,
+        "test_a_transaction_stays_open_only_in_a_deleted_topic",
+        lambda: ("starts batch commits recreates", []),
+    ),
+    RuleTest(_LATE, "test_only_an_abort_that_was_postponed_is_counted"),
+    RuleTest(_LATE, "test_an_open_transaction_blocks_only_a_partition_that_it_has_written_to", lambda: (True, [])),
+    RuleTest(
+        "transactions/test_what_clients_see.py",
+        "test_failures_that_are_too_early_to_judge_are_counted",
+        lambda: (TransactionHistory(),),
+    ),
+    RuleTest(
+        "zookeeper/test_log.py",
+        "test_an_epoch_in_which_a_server_followed_survives_a_power_loss",
+        lambda: ("following", {"wiped": True}, []),
+    ),
+)
 USES = find_uses()
-Example = Pair | Scenario
+Example = Pair | Scenario | RuleTest
 Move = Callable[[Scene, Exemption], Scene]
 
 
@@ -110,13 +184,15 @@ def applied_in(
         patches.enter_context(patch.object(Policy, "exemption", moving))
         for name in MAKERS:
             patches.enter_context(patch.object(exemptions, name, noting(name)))
+        if isinstance(pair, RuleTest):
+            return applied, pair.violated()
         results = pair.build(False if isinstance(pair, Pair) else None)
     return applied, [violation.rule for result in results for violation in result.violations]
 
 
 @cache
 def examples() -> list[tuple[Use, Example, Exemption]]:
-    checked = [(pair, *applied_in(pair)) for pair in (*PAIRS, *SCENARIOS)]
+    checked = [(pair, *applied_in(pair)) for pair in (*PAIRS, *SCENARIOS, *RULE_TESTS)]
     return [
         (use, pair, exemption) for pair, applied, broken in checked if not broken for use, exemption in applied.items()
     ]
@@ -171,29 +247,20 @@ def test_the_limits_of_an_exemption_are_inclusive(scene: Scene, is_covered: bool
     assert Exemption(PAIRS[0].reason, "a", 5, End(9, 100)).covers(scene) is is_covered
 
 
-#: The checks that are still left out in another way than by an exemption or for lack of evidence. Do not add to it.
+#: The places that count a comparison as not made, and so exempt no finding. Do not add to it.
 OTHER_SKIPS = {
     # The mechanisms themselves, which rules of users may call.
     "checker.py": 4,
-    "deadlines.py": 3,
-    # Records that were read and then lost, or whose topic was deleted before a final read: no log is left to compare.
+    "deadlines.py": 2,
+    # No log is left to compare: its records are lost, its topic is deleted, or its nodes are down.
     "guarantees/checker.py": 2,
-    # Rules of other claims than the four invariants and recovery.
+    "transactions/reads.py": 3,
+    # What the comparison needs has not come about: a group at rest, a log that can be written, a known position.
     "groups/convergence.py": 3,
     "groups/delivery.py": 2,
-    "groups/ownership.py": 1,
     "groups/sessions.py": 1,
-    "promises/decisions.py": 1,
-    "promises/durability.py": 1,
-    "quorum/log.py": 1,
-    "replication/isr_membership.py": 1,
-    "replication/logs.py": 7,
-    "transactions/markers.py": 1,
     "transactions/offsets.py": 1,
-    "transactions/progress.py": 3,
-    "transactions/reads.py": 4,
-    "transactions/timeouts.py": 3,
-    "zookeeper/log.py": 1,
+    "transactions/timeouts.py": 1,
 }
 
 

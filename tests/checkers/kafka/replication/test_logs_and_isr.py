@@ -552,3 +552,35 @@ def test_an_isr_member_may_lack_a_lost_record_only_at_a_forked_offset(lost_from:
     history.dies(3, lost_from=lost_from)
     history.commit(history.change((2, 3)))
     assert ("UncleanReplicaExcluded" in history.rules()) is is_reported
+
+
+def after_an_unclean_election() -> PartitionHistory:
+    """Broker 3 leads epoch 1 without the committed r1, and has committed n1 in its place."""
+    history = PartitionHistory(isr=(1, 2))
+    history.leads(1, 0, (1, 2))
+    history.everyone_writes(0, "r0")
+    history.everyone_writes(0, "r1", nodes=(1, 2))
+    history.reaches(1, 0, 2, (1, 2))
+    history.add("invoke", "elect-leader", process=7, key="orders-0", value={"election_type": "unclean"})
+    history.elects_uncleanly(3)
+    history.leads(3, 1, (3,), 1)
+    history.writes(3, 1, "n1", role="leader")
+    return history
+
+
+@pytest.mark.parametrize("has_fetched", [False, True])
+def test_a_replica_keeps_a_lost_record_only_until_it_fetches(has_fetched: bool) -> None:
+    history = after_an_unclean_election()
+    if has_fetched:
+        history.writes(1, 1, "n2")
+    history.reaches(3, 1, 2, (3,))
+    assert ("LogMatching" in history.rules()) is has_fetched
+
+
+def test_a_member_need_not_have_a_record_whose_loss_was_reported() -> None:
+    history = after_an_unclean_election()
+    history.truncates(2, 1, 1)
+    history.everyone_writes(0, "r2", nodes=(1,))
+    history.reaches(1, 0, 2, (1, 2))
+    assert "WeakIsr" not in history.rules()
+    assert any(("WeakIsr", "lost-with-log") in result.unchecked for result in history.results())

@@ -2,6 +2,7 @@
 
 import pytest
 from partition_history import INVOKE, KEY, OK, PartitionHistory
+from tolerated_history import forked
 
 ACKS, HIGH_WATERMARK = "AcksAllNeedsMinIsr", "HighWatermarkNeedsMinIsr"
 
@@ -181,3 +182,12 @@ def test_a_single_replica_may_commit_until_it_learns_of_a_reassignment(knows: bo
     history.writes(1, 0, "r0")
     history.reaches(1, 0, 1, (1,))
     assert history.rules() == ({HIGH_WATERMARK: 1} if knows else {})
+
+
+@pytest.mark.parametrize(("end", "is_wrong"), [(1, False), (2, True)])
+def test_a_proposed_replica_may_end_only_where_replicas_may_differ(end: int, is_wrong: bool) -> None:
+    history = forked()
+    history.sees_isr(1, 0, 0, (1, 2))
+    history.truncates(3, end, 0)
+    history.proposes(1, 0, 0, (1, 2, 3), (0, 0, 0))
+    assert ("OnlyInSyncReplicasJoin" in history.rules()) is is_wrong

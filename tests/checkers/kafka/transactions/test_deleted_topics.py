@@ -27,6 +27,12 @@ class Steps(ProducerHistory):
     def adds(self) -> None:
         self.writes_state("Ongoing", "add", partitions=(self._partition,))
 
+    def commits(self) -> None:
+        self.reaches(1, 0, 1, (1, 2))
+
+    def starts(self) -> None:
+        self.leads(1, 0, (1, 2))
+
     def new_batch(self) -> None:
         batch = {"topic_id": "new", "base_offset": 0, "records": ["n"], "producer": [7, 0, 0], "transactional": True}
         self.observe("log-append", 1, KEY, {**batch, "role": "leader"}, leader_epoch=0)
@@ -101,3 +107,12 @@ def test_an_offsets_partition_needs_a_marker_once_it_has_a_log(has_log):
     history.writes_state("CompleteAbort", "markers")
     violations = result_of(history.header, history.events, Markers).violations
     assert [violation.rule for violation in violations] == ["DecisionIsFinal"] * has_log
+
+
+@pytest.mark.parametrize(
+    ("steps", "broken"), [("starts batch commits recreates", []), ("starts batch commits", ["NoHangingTransaction"])]
+)
+def test_a_transaction_stays_open_only_in_a_deleted_topic(steps, broken):
+    history = Steps(steps)
+    history.observe("quiet-end", None, None, {})
+    assert broken_rules(history.header, history.events, TransactionTimeouts) == broken
