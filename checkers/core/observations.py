@@ -34,6 +34,13 @@ def is_read_committed(event: Event) -> bool:
     return isinstance(event, ev.Read | ev.Txn) and event.isolation_level == ev.READ_COMMITTED
 
 
+def awaited_topics(invocation: Event, completion: Event) -> Sequence[str]:
+    """Return the topics for which a simulated consumer may have waited. It joins only when it knows them all."""
+    if isinstance(invocation, ev.Subscribe) and completion.error == "NEVER_SENT":
+        return invocation.topics
+    return invocation.unlisted if isinstance(invocation, ev.Poll) else ()
+
+
 def weak_settings(header: Header, acks: int, own: Mapping[str, str] | None = None) -> list[str]:
     """Return the settings, as `name=value`, with which a failover can lose a record that was written with `acks`.
 

@@ -2,13 +2,14 @@
 
 Example: broker 2 is isolated from 5 s to 8 s, and the run's timeouts let it return within 7 s. A read of a copy that
 begins by 15 s may be as old as 5 s. A fault on a client disturbs only that client's requests, and an election only its
-partition. Disturbances that overlap count as one.
+partition. In KRaft mode, a fault on a broker leaves the other brokers' copies alone. Any server's fault can fail any
+request, because a client may ask any broker for metadata. Disturbances that overlap count as one.
 
 A cluster also settles while one server is away and nothing else happens. That time is a *lull*.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
 from typing import NamedTuple
 
@@ -81,6 +82,7 @@ class Disturbances:
         real_us = _VIRTUAL_SPREAD_US if header.virtual_time else _REAL_SPREAD_US
         fetch_us = header.timing.get("replica_fetch_wait_max_us", 0)
         self.spread_us = real_us if header.target else 2 * metadata_spread_us(header) + fetch_us
+        self._stale: dict[frozenset[int] | None, list[Span]] = {}
         self._elected: dict[str, list[Span]] = {}
 
     def setting_us(self, name: str, default_ms: int) -> int:
@@ -100,27 +102,35 @@ class Disturbances:
 
     # --- what can be stale --------------------------------------------------------------------------------------------
 
-    @cached_property
-    def of_copies(self) -> list[Span]:
-        """When a server may answer from an old state. The history does not say which server has answered."""
-        faults = (fault for fault in self._faults if self._hits_server(fault))
-        spans = [self._span(fault, self._return_us(fault)) for fault in faults]
-        settle_us = self._session_us + self.spread_us
-        spans += (*self._restarts(settle_us), *self._early_returns(settle_us))
-        return self._slow_work or _without(spans, (lull for _, lull in self._lulls))
+    def of_copies(self, brokers: Iterable[int] = ()) -> list[Span]:
+        """Return when one of these brokers may answer from old metadata; without any, when any server may.
+
+        A broker's copy depends only on itself and on the quorum. In ZooKeeper mode, any broker may be the controller.
+        """
+        header, asked = self._header, frozenset(brokers)
+        reach = asked | {*header.controllers} if asked and not header.zookeepers else None
+        if reach not in self._stale:
+            faults = (fault for fault in self._faults if self._hits_server(fault) and _reaches(fault, reach))
+            spans = [self._span(fault, self._return_us(fault)) for fault in faults]
+            settle_us = self._session_us + self.spread_us
+            spans += (*self._restarts(settle_us, reach), *self._early_returns(settle_us))
+            self._stale[reach] = self._slow_work or _without(spans, (lull for _, lull in self._lulls))
+        return self._stale[reach]
 
     def of_coordinator(self, group: str, read: Span) -> list[Span]:
         """Return when a deposed coordinator of the group cannot have known of its successor."""
         home = f"{OFFSETS_TOPIC}-{group_partition(group, self._offsets_partitions, self._header.coordinator_hash)}"
         if not self._header.is_real_kafka:
             return self._elections(home)
-        is_calm = all(read.until_us < one.from_us or one.until_us < read.from_us for one in self.of_copies)
+        is_calm = all(read.until_us < one.from_us or one.until_us < read.from_us for one in self.of_copies())
         exact = self._handovers(home) if is_calm else None
         return merged(self._depositions(home) if exact is None else exact)
 
     def of_leader(self, partition: str) -> list[Span]:
         """Return when a former leader of the partition may answer."""
-        return merged([*self.of_copies, *self._moves(partition)])
+        if self._header.is_real_kafka:
+            return merged([*self.of_copies(), *self._moves(partition)])
+        return self._elections(partition)
 
     # --- what can fail ------------------------------------------------------------------------------------------------
 
@@ -210,10 +220,10 @@ class Disturbances:
             until_us = min([until_us, *(mark.time_us + self.spread_us for mark in marks)])
         return Span(from_us, min(until_us, NEVER))
 
-    def _restarts(self, settle_us: int) -> Iterator[Span]:
+    def _restarts(self, settle_us: int, servers: Collection[int] | None = None) -> Iterator[Span]:
         """Yield the time in which each server was down, also for an upgrade or a migration."""
         for stop in self._events.all(ev.NodeStopped, ev.UpgradeRestart):
-            if stop.node not in self._header.clients:
+            if stop.node not in self._header.clients and (servers is None or stop.node in servers):
                 start = self._events.following(stop, ev.NodeStarted)
                 yield self._until_recovered(stop.time_us, NEVER if start is None else start.time_us + settle_us)
 
@@ -282,13 +292,13 @@ class Disturbances:
         """Return the time from each election until it has spread, or the disturbance that it is part of has ended.
 
         The controller also elects by itself (auto.leader.rebalance.enable). So a successor's start dates the election,
-        but the former coordinator has no say in when it should have resigned.
+        but the former leader has no say in when it should have resigned.
         """
         if home not in self._elected:
             starts = [
                 Span(one.time_us, one.time_us + self.spread_us) for one in self._events.all(ev.LeaderStart, key=home)
             ]
-            ends = merged([*starts[1:], *self.of_copies])
+            ends = merged([*starts[1:], *self.of_copies()])
             spans = (
                 Span(own.from_us, end.until_us + BUSY_US) for own in starts[1:] for end in ends if end.has(own.from_us)
             )
@@ -324,6 +334,13 @@ class Disturbances:
 
 def _nodes_of(fault: ev.Injected) -> set[int]:
     return {*fault.nodes, *(node for link in fault.links or () for node in link)}
+
+
+def _reaches(fault: ev.Injected, servers: frozenset[int] | None) -> bool:
+    """Whether a fault hits one of these servers, or a link between two of them. None stands for all servers."""
+    if servers is None:
+        return True
+    return any(map(servers.issuperset, fault.links)) if fault.links else not servers.isdisjoint(fault.nodes)
 
 
 def _leaves_connections(fault: ev.Injected) -> bool:

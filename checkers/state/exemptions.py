@@ -4,8 +4,7 @@ A checker first finds a breach, and then passes them to `BaseChecker.is_exempt`.
 the reference.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from itertools import pairwise
+from collections.abc import Collection, Iterable, Iterator
 
 from fencepost.checkers.core.observations import METADATA_LOG, has_known_timing
 from fencepost.checkers.core.rule import Rule
@@ -160,6 +159,12 @@ def stale_client(about: Subject, failure: Event) -> Exemptions:
     yield Exemption(causes.NOT_YET_DUE, about, 0, End(failure.index))
 
 
+def unknown_topic(state: SharedState, about: Subject, poll: ev.Poll) -> Exemptions:
+    """A poll may wait for a topic that does not exist."""
+    if any(map(state.lacks_topic, poll.unlisted)):
+        yield Exemption(causes.NO_CANDIDATE, about, poll.index, End(poll.index))
+
+
 def pending_offsets(state: SharedState, group: str, timeout: Event) -> Exemptions:
     """A fetch of a group's offsets may wait while a transaction is open in its log. NoHangingTransaction ends that."""
     home = state.metadata.home(OFFSETS_TOPIC, group)
@@ -208,14 +213,6 @@ def deletion_mark(state: SharedState, topic: str, topic_id: str) -> Exemptions:
 def refused_tombstone(group: str, refusal: int) -> Exemptions:
     """The offset of a deleted topic stays if the coordinator's log has refused its tombstone."""
     yield Exemption(causes.DELETED_TOPIC, group, refusal, END_OF_RUN)
-
-
-def resumed_epoch(state: SharedState, group: str, loads: Sequence[ev.CoordinatorLoaded]) -> Exemptions:
-    """In ZooKeeper mode, a coordinator that restarts within its epoch loads an older state, for that epoch."""
-    for first, load in pairwise(loads):
-        start = state.timeline.last(load.index, ev.LeaderStart, node=load.node, key=load.key)
-        if start is not None and start.index > first.index:
-            yield Exemption(causes.RESUMED_EPOCH, group, start.index, END_OF_RUN)
 
 
 def disordered_epochs(log: PartitionLedger) -> Exemptions:

@@ -28,6 +28,11 @@ def loss_of_member(header: Header, state: SharedState, group: str, since: Event,
     return _loss(header, state, group, since, lambda record: not _is_commit(record) and names(record, group, member))
 
 
+def loss_of_generation(header: Header, state: SharedState, group: str, since: Event) -> Cause:
+    """Return a loss of a record of a classic group's generation, which a client learned of at `since`."""
+    return _loss(header, state, group, since, lambda record: unquote(record.partition("=")[0]) == group)
+
+
 def loss_of_commit(header: Header, state: SharedState, group: str, since: Event, partition: str) -> Cause:
     """Return a loss of a committed offset of the partition, which a client relied on at `since`."""
     return _loss(header, state, group, since, lambda record: _is_commit(record) and names(record, group, partition))

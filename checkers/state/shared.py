@@ -118,6 +118,10 @@ class SharedState:
                 return True
         return False
 
+    def lacks_topic(self, topic: str) -> bool:
+        """Whether the committed metadata has no topic of this name."""
+        return all(topic_id in self.metadata.removed for topic_id in self.metadata.ids_of(topic))
+
     def may_keep_mark(self, topic_id: str) -> bool:
         """Whether the deletion of this topic can still remove a later topic of the same name.
 

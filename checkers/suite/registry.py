@@ -16,7 +16,6 @@ from fencepost.checkers.kafka.clients.consistent_read import ConsistentRead
 from fencepost.checkers.kafka.clients.consulted_acls import ConsultedAcls
 from fencepost.checkers.kafka.clients.latest_offsets import LatestOffsets
 from fencepost.checkers.kafka.clients.metadata import ClientMetadata
-from fencepost.checkers.kafka.clients.offsets import ClientOffsets
 from fencepost.checkers.kafka.clients.validation import InvalidRequestRefused
 from fencepost.checkers.kafka.derived.broker_caches import BrokerCaches
 from fencepost.checkers.kafka.derived.compaction import Compactions
@@ -103,6 +102,7 @@ from fencepost.checkers.kafka.share_groups.locks import ShareLocks
 from fencepost.checkers.kafka.share_groups.records import ShareRecords
 from fencepost.checkers.kafka.specification.access import Access
 from fencepost.checkers.kafka.specification.failures import Failures
+from fencepost.checkers.kafka.specification.generations import KeptGenerations
 from fencepost.checkers.kafka.specification.logs import KeptLogs
 from fencepost.checkers.kafka.specification.metadata import KeptMetadata
 from fencepost.checkers.kafka.specification.offsets import KeptOffsets
@@ -165,7 +165,6 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     Generations,
     ClientGuarantees,
     Commitment,
-    ClientOffsets,
     OffsetOwners,
     MetadataEntries,
     RequestedRecords,
@@ -211,6 +210,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     InvalidRequestRefused,
     FalseRefusals,
     KeptOffsets,
+    KeptGenerations,
     KeptLogs,
     KeptMetadata,
     Access,

@@ -81,7 +81,8 @@ class Poll(Read, f="poll"):
     `ok` adds the `records` of each partition, the name of the `consumer`, and its assigned `partitions`. `unreached`
     lists the partitions whose leader was unknown or did not answer. `advanced` has the new position in each partition
     where the poll has moved on without a record, such as over markers. Only real clients set `instance`.
-    A simulated consumer may wait for its `unlisted` topics, which no broker has told it of.
+    A simulated consumer may wait for its `unlisted` topics, which no broker has told it of. One without a rebalance
+    listener names its partitions only if it got no record, in `assigned`; another member may have them by then.
     """
 
     group: str | None = None
@@ -89,6 +90,7 @@ class Poll(Read, f="poll"):
     records: Mapping[str, Records] = SOME
     consumer: str | None = None
     partitions: Sequence[str] | None = None
+    assigned: Sequence[str] = ()
     unlisted: Sequence[str] = ()
     unreached: Sequence[str] = ()
     advanced: Mapping[str, int] = EMPTY

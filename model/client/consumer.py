@@ -318,6 +318,8 @@ class Consumer:
         if isinstance(member := fetches.member, ListeningMember):
             value |= {"consumer": member.name, "partitions": list(map(partition_name, member.readable))}
             value |= {"busy_us": operation.data.busy_us} if operation.data.busy_us is not None else {}
+        elif not fetches.records:
+            value["assigned"] = list(map(partition_name, member.readable))
         client.complete(operation, OK, value)
 
     # --- committed offsets ----------------------------------------------------------------------------------------

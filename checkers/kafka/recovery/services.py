@@ -10,7 +10,7 @@ recovered.
 After a permanent refusal, such as a denial, none is needed, and the check counts as not made. These are not failures:
 
 - a client's first error about a stale leader or generation;
-- a join that conflicts with a member, or a commit of a client that is no member;
+- a join that conflicts with a member or waits for a missing topic, or a commit of a client that is no member;
 - a creation that names a replica twice, or a broker that is not available;
 - a request still open at the end, within its timeout;
 - a request that began before its topic existed.
@@ -24,6 +24,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from fencepost.checkers.core.observations import awaited_topics
 from fencepost.checkers.core.routing import EventRouter, Handler, handles
 from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.deadlines import timed_rule
@@ -214,7 +215,7 @@ class LateOperations(EventRouter):
         if event.process in self._open:
             invocation, attempts = self._open.pop(event.process)
             if attempts is not None:
-                attempts.complete(event, event.process % self._clients, self._may_be_improper(event))
+                attempts.complete(event, event.process % self._clients, self._may_be_improper(invocation, event))
             if event.type == OK and isinstance(event, ev.Poll):
                 self._take_poll(invocation, event)
             elif event.type == OK and isinstance(event, ev.Produce):
@@ -222,11 +223,13 @@ class LateOperations(EventRouter):
             elif event.type == OK and event.f == "delete-topic":  # its next creation is another test
                 self._attempts.pop(("create-topic", event.key or ""), None)
 
-    def _may_be_improper(self, event: ev.Operation) -> bool:
+    def _may_be_improper(self, invocation: Event, event: ev.Operation) -> bool:
         """Whether a working cluster may refuse the request with this error.
 
         Generated requests know nothing of their object's state.
         """
+        if any(map(self._state.lacks_topic, awaited_topics(invocation, event))):
+            return True
         if isinstance(event, ev.Subscribe):
             return (
                 event.error in CONFLICTS

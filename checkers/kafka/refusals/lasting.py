@@ -112,6 +112,8 @@ class LastingFailures:
             and self._may_be_misdirected(request)
         ):
             yield from exemptions.stale_client(request.subject, failure)
+        if isinstance(request.invocation, ev.Poll):
+            yield from exemptions.unknown_topic(self._state, request.subject, request.invocation)
         if has_waited and request.group is not None and isinstance(request.invocation, Member | ev.OffsetFetch):
             yield from exemptions.pending_offsets(self._state, request.group, failure)
             yield from self._waits_for_member(request.group, failure)

@@ -19,7 +19,7 @@ from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.permissions import Checked, has_authorizer, needed_permissions
 from fencepost.checkers.kafka.refusals.checker import FALSE_REFUSAL
 from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED
-from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read
+from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read, answering
 from fencepost.checkers.kafka.specification.objects import Acl, Acls
 from fencepost.checkers.state.client_calls import Call
 from fencepost.histories import vocabulary as ev
@@ -96,7 +96,8 @@ class Access(ObjectChecker):
     def _add_read(
         self, resource: str, f: str, seen: object, call: Call[ev.KafkaOperation], rule: Rule, words: str
     ) -> None:
-        read = Read(f, seen, call.asked, call.answer, rule, words, self.state.disturbances.of_copies, is_of_copy=True)
+        stale = self.state.disturbances.of_copies(answering(self.state, call.answer))
+        read = Read(f, seen, call.asked, call.answer, rule, words, stale, is_of_copy=True)
         self.reads[Acls(resource, self._is_open)].append(read)
 
 

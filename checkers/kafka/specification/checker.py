@@ -22,7 +22,7 @@ from fencepost.checkers.state.client_calls import Call
 from fencepost.checkers.state.disturbances import Span
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import Event
+from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
@@ -70,6 +70,16 @@ def uses_specification(header: Header) -> bool:
     """Whether the history has all requests of all clients, and the cluster has the header's settings throughout."""
     is_scheduled = bool(header.scheduled_operations and header.recovery_us)
     return header.is_real_kafka or (is_scheduled and header.application is None and not header.steps)
+
+
+def answering(state: SharedState, answer: Event) -> set[int]:
+    """Return the brokers that a simulated client can have asked. Empty if the history does not show them."""
+    if state.timeline.header.is_real_kafka:
+        return set()
+    if isinstance(answer, ev.Produce):
+        # A broker checks the ACLs before it looks for the partition, so any broker may deny a write.
+        return {one.node for one in state.timeline.all(ev.LeaderStart, key=answer.key) if answer.type == OK}
+    return {answer.node_} if isinstance(answer, ev.MetadataRead) and answer.type == OK else set()
 
 
 class ObjectChecker(SearchingChecker):
@@ -189,11 +199,16 @@ class ObjectChecker(SearchingChecker):
         message = f"At {seconds(read.ended.time_us)} {read.words}. {' '.join(self._history(subject, read, missed))}"
         shown = (read.began.index, *((missed.began.index, missed.ended.index) if missed else ()))
         cause = self.cause_of(subject, read, missed)
-        reason = self.report(read.rule, message, read.ended, shown, key=self.key_of(subject, read), cause=cause)
+        rule = self.rule_of(read, missed)
+        reason = self.report(rule, message, read.ended, shown, key=self.key_of(subject, read), cause=cause)
         self.note_finding(subject, read, missed, reason)
         if reason is None:
-            self.keep_violation(read.rule, failed)
+            self.keep_violation(rule, failed)
         return reason is None
+
+    def rule_of(self, read: Read, missed: Write | None) -> Rule:
+        """Return the rule that such a read breaks."""
+        return read.rule
 
     def key_of(self, subject: Any, read: Read) -> str | None:
         """Return the key of a finding; by default that of the read's event."""

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE, NEVER, is_read_committed
+from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE, NEVER, awaited_topics, is_read_committed
 from fencepost.checkers.kafka.specification.objects import Acls, Offset
 from fencepost.checkers.kafka.specification.settings import settings_of
 from fencepost.checkers.state.client_calls import Call
@@ -35,8 +35,12 @@ class Explanations:
         self._header, self._state, self._calls = header, state, state.calls
         self._disturbances = state.disturbances
 
-    def of_requests(self, calls: Sequence[Call[ev.KafkaOperation]]) -> Iterator[Span]:
-        """Yield what may make requests fail. calls: the operations of one kind that a client has made on one key."""
+    def of_requests(self, calls: Sequence[Call[ev.KafkaOperation]], is_of_member: bool) -> Iterator[Span]:
+        """Yield what may make requests fail.
+
+        calls: the operations of one kind that a client has made on one key.
+        is_of_member: they may wait for a rebalance.
+        """
         asked, client, needed = calls[0].asked, calls[0].client, list[str]()
         if isinstance(asked, OfPartition | ev.ElectLeader | ev.Reassign):
             needed.append(asked.key)
@@ -47,11 +51,11 @@ class Explanations:
                 yield _ALWAYS
         elif isinstance(asked, OfGroup | OfMember):
             needed.append(OFFSETS_TOPIC)
-            yield from self._transactions(OFFSETS_TOPIC) if isinstance(asked, ev.OffsetFetch | ev.Poll) else ()
-            yield from self._other_members(key_of(asked), client) if isinstance(asked, OfMember) else ()
+            yield from self.open_transactions(OFFSETS_TOPIC) if isinstance(asked, ev.OffsetFetch | ev.Poll) else ()
+            yield from self._other_members(key_of(asked), client) if is_of_member else ()
         elif isinstance(asked, ev.TransactionalOperation):
             needed.append(TRANSACTIONS_TOPIC)
-        for topic in dict.fromkeys(t for call in calls if isinstance(call.asked, ev.Poll) for t in call.asked.unlisted):
+        for topic in dict.fromkeys(topic for call in calls for topic in awaited_topics(call.asked, call.answer)):
             yield from self._missing(f"{topic}-0")
         for answer in (call.answer for call in calls):
             if isinstance(answer, ev.Txn):
@@ -72,7 +76,7 @@ class Explanations:
         """Yield what may keep polls empty. own: a position at which the log has records. poll: one of that consumer."""
         yield from self._disturbances.of_requests(poll.client, (OFFSETS_TOPIC, own.key))
         yield from (*self._missing(own.key), self._denials(own))
-        yield from self._transactions(own.key) if is_read_committed(poll.asked) else ()
+        yield from self.open_transactions(own.key) if is_read_committed(poll.asked) else ()
         if poll.answer.consumer is None:  # It does not report whether it still has the partition.
             yield from self._other_members(own.group, poll.client)
 
@@ -116,7 +120,7 @@ class Explanations:
         default = int(self._header.properties.get("default.replication.factor", 1))
         return [creation.replication_factor if creation.replication_factor > 0 else default]
 
-    def _transactions(self, name: str) -> Iterator[Span]:
+    def open_transactions(self, name: str) -> Iterator[Span]:
         """A transaction may be open there. `NoHangingTransaction` limits one that its producer has not ended."""
         yield from self._hanging(name) if self._header.has_transactions else ()
         for call in self._calls.of(ev.Txn):

@@ -54,6 +54,8 @@ _FAILURES = frozenset(
 )
 #: The exceptions without an error code that the documentation of KafkaConsumer.poll gives a cause.
 _DOCUMENTED = ("NoOffsetForPartitionException", "OffsetOutOfRangeException", "LogTruncationException")
+#: This lasts only as long as a rebalance may.
+_REBALANCING = "REBALANCE_IN_PROGRESS"
 _SHOWN_STALLS = 3
 
 
@@ -146,15 +148,25 @@ class Failures(BaseChecker):
                 series[call.asked.f, key_of(call.asked), call.client, acks].append(call)
         for (f, key, client, _), calls in series.items():
             self.compared(LASTING)
-            asked, longer_us = calls[0].asked, 0
-            attempts = [_Attempt(one.asked, one.answer, self._has_failed(one), _is_prompt(one)) for one in calls]
-            if isinstance(asked, OfGroup | OfMember | ev.TransactionalOperation):
-                longer_us = BUSY_US + (self._session_us if isinstance(asked, OfMember) else 0)
-            elif isinstance(asked, ev.Produce):
-                longer_us = round(float(self.header.producer_properties.get("linger.ms", 0)) * 1_000)
             what = f"no {f'{f} {key}' if key else f} succeeded" + (f" for client {client}" if client else "")
-            if key != "":  # An empty name is invalid.
-                yield from self._stalls(what, key, attempts, partial(self._explanations.of_requests, calls), longer_us)
+            if key == "":  # An empty name is invalid.
+                continue
+            attempts = [_Attempt(one.asked, one.answer, self._has_failed(one), _is_prompt(one)) for one in calls]
+            yield from self._of_series(what, calls, attempts, isinstance(calls[0].asked, OfMember))
+            if any(one.answer.error == _REBALANCING for one in calls):
+                attempts = [_Attempt(one.asked, one.answer, one.answer.error == _REBALANCING) for one in calls]
+                yield from self._of_series(what, calls, attempts, is_of_member=True)
+
+    def _of_series(
+        self, what: str, calls: Sequence[Call[ev.KafkaOperation]], attempts: Sequence[_Attempt], is_of_member: bool
+    ) -> Iterator[_Stall]:
+        asked, longer_us = calls[0].asked, 0
+        if isinstance(asked, OfGroup | OfMember | ev.TransactionalOperation):
+            longer_us = BUSY_US + (self._session_us if is_of_member else 0)
+        elif isinstance(asked, ev.Produce):
+            longer_us = round(float(self.header.producer_properties.get("linger.ms", 0)) * 1_000)
+        explained = partial(self._explanations.of_requests, calls, is_of_member)
+        return self._stalls(what, key_of(asked), attempts, explained, longer_us)
 
     def _has_failed(self, call: Call[ev.KafkaOperation]) -> bool:
         """A group that never has a member has no reason to refuse a commit, except for its ACLs."""
@@ -212,8 +224,9 @@ class Failures(BaseChecker):
     @cached_property
     def _session_us(self) -> int:
         """The time in which a group forgets a client's former consumer."""
-        names = "session.timeout.ms", "group.consumer.session.timeout.ms", "group.initial.rebalance.delay.ms"
-        return sum(self.state.disturbances.setting_us(name, 45_000) for name in names)
+        setting_us = partial(self.state.disturbances.setting_us, default_ms=45_000)
+        session_us = max(setting_us("session.timeout.ms"), setting_us("group.consumer.session.timeout.ms"))
+        return session_us + setting_us("group.initial.rebalance.delay.ms", default_ms=3_000)
 
 
 def _failing(attempts: Sequence[_Attempt]) -> Iterator[list[_Attempt]]:

@@ -2,18 +2,25 @@
 
 *LatestOffsetCommitted.* Example: a former leader still returns the end offset 7, long after a write at offset 9 was
 acknowledged. Or the earliest offset is 3, although no client has deleted a record and none can have expired.
+
+*LatestOffsetCommitted.* The end offset is not above that of a record which is sent afterwards. At `read_committed` it
+may be as old as the beginning of a transaction that may still be open.
 """
 
 from collections.abc import Iterator
+from functools import cached_property
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import NEVER, is_read_committed
 from fencepost.checkers.kafka.record_rules import LISTED
 from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read, Write
-from fencepost.checkers.kafka.specification.objects import Log
+from fencepost.checkers.kafka.specification.explanations import Explanations
+from fencepost.checkers.kafka.specification.objects import ListedEnd, Log
 from fencepost.checkers.kafka.specification.settings import settings_of
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.disturbances import merged
 from fencepost.checkers.state.group_losses import loss_at
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
@@ -35,28 +42,49 @@ class KeptLogs(ObjectChecker):
     def is_due(self, event: Event) -> bool:
         if not isinstance(event, ev.ListOffsets) or event.type != OK:
             return False
-        may_be_unstable = is_read_committed(event) and self.header.has_transactions
-        is_end = event.timestamp == "latest" and event.ago_us is None and not may_be_unstable
+        is_end = event.timestamp == "latest" and event.ago_us is None
         return (is_end or event.timestamp == "earliest") and self.state.lives.of(topic_of(event.key))[0].has(event)
 
     def collect(self) -> None:
-        calls, disturbances = self.state.calls, self.state.disturbances
-        for call in calls.of(ev.ListOffsets):
-            asked, key = call.asked, call.asked.key
+        for call in self.state.calls.of(ev.ListOffsets):
             if self.is_due(call.answer):
-                words = f"the {asked.timestamp} offset of {key} was {call.answer.offset}"
-                stale = disturbances.of_leader(key)
-                self.reads[Log(key)].append(
-                    Read(asked.timestamp, call.answer.offset, asked, call.answer, LISTED, words, stale)
-                )
-        for write in calls.of(ev.Produce):
-            if write.is_ok and write.asked.acks == ev.ACKS_ALL and (log := Log(write.asked.key)) in self.reads:
-                last = write.answer.offset_at(len(write.asked.records) - 1) or 0
+                self.reads[Log(call.asked.key)].append(self._read(call))
+        for key, last, write in self._appends:
+            if Log(key) in self.reads:
                 words = f"a record at offset {last} was acknowledged"
-                self.writes[log].append(Write("append", last + 1, write.asked, write.answer, words))
+                self.writes[Log(key)].append(Write("append", last + 1, write.asked, write.answer, words))
         for log, reads in self.reads.items():
             if any(read.f == "earliest" for read in reads):
                 self.writes[log] += self._changes_of_start(log.key)
+
+    def _read(self, call: Call[ev.ListOffsets]) -> Read:
+        asked, key, offset = call.asked, call.asked.key, call.answer.offset
+        words = f"the {asked.timestamp} offset of {key} was {offset}"
+        stale = self.state.disturbances.of_leader(key)
+        if asked.timestamp == "earliest":
+            return Read("earliest", offset, asked, call.answer, LISTED, words, stale)
+        if is_read_committed(asked):
+            stale = merged([*stale, *Explanations(self.header, self.state).open_transactions(key)])
+        life = self.state.lives.of(topic_of(key))[0]
+        later = (
+            last
+            for of, last, write in self._appends
+            if of == key and write.asked > call.answer and life.has(write.answer)
+        )
+        end = ListedEnd(offset, min(later, default=NEVER))
+        words += f", although a record that was sent later got offset {end.next_written}" * (offset > end.next_written)
+        return Read("latest", end, asked, call.answer, LISTED, words, stale)
+
+    @cached_property
+    def _appends(self) -> list[tuple[str, int, Call[ev.KeyedOperation]]]:
+        """The partition and the last offset of each write that was acknowledged with acks=all."""
+        appends: list[tuple[str, int | None, Call[ev.KeyedOperation]]] = []
+        for call in self.state.calls.of(ev.Produce, ev.Txn):
+            if call.is_ok and isinstance(did := call.answer, ev.Txn):
+                appends += ((key, offset, call) for key, _, offset in did.sends)
+            elif call.is_ok and isinstance(did := call.answer, ev.Produce) and did.acks == ev.ACKS_ALL:
+                appends.append((did.key, did.offset_at(len(did.records) - 1), call))
+        return [(key, last, call) for key, last, call in appends if last is not None and last >= 0]
 
     def _changes_of_start(self, key: str) -> Iterator[Write]:
         for call in self.state.calls.of(ev.DeleteRecords):
@@ -85,4 +113,4 @@ class KeptLogs(ObjectChecker):
         return any(fault.f == "retention" for fault in self.state.timeline.all(ev.Injected))
 
     def cause_of(self, subject: Log, read: Read, missed: Write | None) -> Cause:
-        return loss_at(self.state, subject.key, read.argument) if read.f == "latest" else NO_CAUSE
+        return loss_at(self.state, subject.key, min(read.argument)) if read.f == "latest" else NO_CAUSE

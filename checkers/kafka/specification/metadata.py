@@ -17,7 +17,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED
-from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read, Write
+from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read, Write, answering
 from fencepost.checkers.kafka.specification.objects import Setting, Special, Topic
 from fencepost.checkers.kafka.specification.settings import normalised
 from fencepost.checkers.policy.causes import NOT_OBSERVED
@@ -181,7 +181,10 @@ class KeptMetadata(ObjectChecker):
     def _add_read(
         self, subject: Topic | Setting, seen: object, words: str, call: Call[_Reading], doubt: str = ""
     ) -> None:
-        words, stale = f"a read showed that {subject} is {words}", self.state.disturbances.of_copies
+        words, stale = (
+            f"a read showed that {subject} is {words}",
+            self.state.disturbances.of_copies(answering(self.state, call.answer)),
+        )
         if seen is Special.ABSENT and self.header.zookeepers:
             # A ZooKeeper-mode broker starts with an empty cache, and serves it until the controller's UpdateMetadata.
             stale = [Span(0, span.until_us) for span in stale if span.from_us <= call.answer.time_us]

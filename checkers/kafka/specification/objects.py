@@ -94,12 +94,36 @@ class Offset(KafkaObject):
         return state if is_legal else Inconsistent(f"it is {state.offset}")
 
 
+@dataclass(frozen=True, slots=True)
+class Generation(KafkaObject):
+    """The newest generation of a classic group that a client has seen."""
+
+    group: str
+
+    def __str__(self) -> str:
+        return f"the generation of group {self.group}"
+
+    def init(self) -> int:
+        return 0
+
+    def step(self, state: int, operation: Operation) -> int | Inconsistent:
+        is_fenced = operation.f == "commit" and operation.argument < state
+        return Inconsistent(f"it is {state}") if is_fenced else max(state, int(operation.argument))
+
+
 class Extent(NamedTuple):
     """A log ends at `end` or later. It starts between `start` and `highest_start`."""
 
     start: int = 0
     highest_start: int = 0
     end: int = 0
+
+
+class ListedEnd(NamedTuple):
+    """The end offset that a client has got, and the lowest offset of the records that were sent afterwards."""
+
+    listed: int
+    next_written: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,7 +152,9 @@ class Log(KafkaObject):
                 return state._replace(start=0)
             case "earliest" if not state.start <= offset <= state.highest_start:
                 return Inconsistent(f"it starts at {state.start if offset < state.start else state.highest_start}")
-            case "latest" if offset < state.end:
+            case "latest" if offset.listed > offset.next_written:
+                return Inconsistent(f"a later write has offset {offset.next_written}")
+            case "latest" if offset.listed < state.end:
                 return Inconsistent(f"it reaches offset {state.end}")
         return state
 

@@ -4,6 +4,7 @@ Examples of violations:
 
 - CommittedOffsetReadable: a commit of offset 7 of orders-0 is acknowledged, and no other commit follows. A former
   coordinator returns 5 long afterwards, or a new consumer begins there.
+- CommittedOffsetLinearizable: a commit of offset 7 gets no answer. One fetch returns 7, and the next one 5.
 - PollContinuesAtPosition: a consumer returns offset 3 of orders-0, and then offset 7. The log has a record at 5.
 
 *CommittedOffsetReadable.* A transaction writes its offsets, unless it has asked to abort. A fetch without requireStable
@@ -31,6 +32,7 @@ from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
 from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read, Write
 from fencepost.checkers.kafka.specification.objects import NO_OFFSET, Offset, Resumed, Stored
 from fencepost.checkers.kafka.specification.polls import Polls, Start
+from fencepost.checkers.kafka.specification.settings import offsets_retention_us
 from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause, Reason
 from fencepost.checkers.state.client_calls import Call
@@ -51,8 +53,13 @@ CONTINUES = Rule(
     assumes=INTACT_RECORDS,
     layer=Layer.CLIENTS,
 )
-#: Kafka's default of offsets.retention.minutes.
-_RETENTION_MINUTES = 10_080
+LINEARIZABLE = Rule(
+    "CommittedOffsetLinearizable",
+    "Once a fetch has returned a commit, no later fetch returns an earlier one.",
+    "manual",
+    assumes=INTACT_RECORDS,
+    layer=Layer.CLIENTS,
+)
 
 
 class KeptOffsets(ObjectChecker):
@@ -60,7 +67,7 @@ class KeptOffsets(ObjectChecker):
 
     name = "kept-offsets"
     claim = ClaimKind.COMMITTED_OFFSETS
-    rules = (READABLE, CONTINUES)
+    rules = (READABLE, LINEARIZABLE, CONTINUES)
     other_claims = MappingProxyType({CONTINUES: ClaimKind.ACKNOWLEDGED_RECORDS})
     due = MappingProxyType({READABLE: ev.OffsetFetch})
     consumes = frozenset(kind.F for kind in (ev.CommitOffsets, ev.FetchOffsets, ev.FinalOffsets, ev.Poll, ev.Txn))
@@ -135,11 +142,10 @@ class KeptOffsets(ObjectChecker):
 
     def _expiry(self, group: str, commit: Event) -> int:
         """Return the moment from which a commit may have expired (KIP-211)."""
-        retention_us = float(self.header.properties.get("offsets.retention.minutes", _RETENTION_MINUTES)) * 60_000_000
         # The time counts from when a group became empty, if it has had members. Old requests name their own retention.
         since_us = min(commit.time_us, self._first_members_us.get(group, NEVER))
-        retention_us = min(retention_us, self._own_retentions_us.get(group, NEVER))
-        return self.moment(since_us + int(retention_us) - self.state.disturbances.clock_error_us)
+        retention_us = min(offsets_retention_us(self.header), self._own_retentions_us.get(group, NEVER))
+        return self.moment(since_us + retention_us - self.state.disturbances.clock_error_us)
 
     @cached_property
     def _first_members_us(self) -> dict[str | None, int]:
@@ -166,7 +172,7 @@ class KeptOffsets(ObjectChecker):
         for call in sorted(self.state.calls.of(ev.DeleteTopic), key=lambda call: call.asked.index):
             if not call.has_failed and self.state.lives.of(call.asked.key)[0].is_deleted:
                 own = Span(call.asked.time_us, call.answer.time_us + disturbances.spread_us)
-                span = next(span for span in merged([own, *disturbances.of_copies]) if span.has(own.from_us))
+                span = next(span for span in merged([own, *disturbances.of_copies()]) if span.has(own.from_us))
                 until_us = NEVER if call.may_act_later else span.until_us
                 deletions.setdefault(call.asked.key, []).append((call.asked.index, until_us))
         return deletions
@@ -194,6 +200,7 @@ class KeptOffsets(ObjectChecker):
                 read.doubt = f"at {seconds(answer.time_us)} a read left out {subject}, which a client had written"
             else:
                 self._balance.compared(answer.key, partition, asked)
+            self.compared(LINEARIZABLE)
             self.reads[subject].append(read)
 
     def _take_start(self, start: Start) -> None:
@@ -220,9 +227,14 @@ class KeptOffsets(ObjectChecker):
     def _disturbances(self, group: str, began: Event, ended: Event, is_stable: bool) -> list[Span]:
         disturbances = self.state.disturbances
         spans = disturbances.of_coordinator(group, Span(began.time_us, ended.time_us))
-        return spans if is_stable else merged([*spans, *disturbances.of_copies])
+        return spans if is_stable else merged([*spans, *disturbances.of_copies()])
 
     # --- findings -----------------------------------------------------------------------------------------------------
+
+    def rule_of(self, read: Read, missed: Write | None) -> Rule:
+        """A fetch that has the last acknowledged commit can contradict only another read."""
+        is_current = read.f == "fetch" and _may_show(read, missed.argument if missed else Stored(NO_OFFSET))
+        return LINEARIZABLE if is_current else read.rule
 
     def key_of(self, subject: Offset, read: Read) -> str:
         return subject.group if subject.consumer is None else subject.key

@@ -181,7 +181,7 @@ class Polls:
         offsets = {
             own: at.offset for own, at in self._positions.items() if (own.consumer, own.group) == (consumer, group)
         }
-        for own in (Offset(group, partition, consumer) for partition in call.answer.partitions or ()):
+        for own in (Offset(group, partition, consumer) for partition in call.answer.partitions or call.answer.assigned):
             if own not in offsets and (furthest := self._furthest_start(own, call.answer)) is not None:
                 offsets[own] = furthest
         for own, offset in offsets.items():

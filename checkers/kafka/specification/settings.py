@@ -28,3 +28,8 @@ def settings_of(header: Header, calls: ClientCalls, topic: str) -> Iterator[tupl
             yield from ((name, str(value)) for name, value in (asked.configs or {}).items())
         elif isinstance(asked, ev.AlterBrokerConfig) or (isinstance(asked, ev.AlterConfig) and asked.key == topic):
             yield asked.name, str(asked.value_)
+
+
+def offsets_retention_us(header: Header) -> int:
+    """Return how long a group without members, and its offsets, are kept. Kafka's default is a week."""
+    return int(float(header.properties.get("offsets.retention.minutes", 10_080)) * 60_000_000)

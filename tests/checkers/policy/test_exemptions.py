@@ -36,7 +36,7 @@ MAKERS = {
 #: The exemptions whose cause is permanent, and those that concern all nodes and keys.
 UNTIL_THE_RUN_ENDS = {
     *("deleted_topic", "removed_topic", "deletion_mark", "refused_tombstone"),
-    *("lost_records", "shortened_log", "resumed_epoch", "abandoned_write"),
+    *("lost_records", "shortened_log", "abandoned_write"),
     *("failed_node", "no_majority", "missing_replica", "departed_member"),
     *("tight_timing", "left_to_other_rule", "suspended_rule"),
     *("forked_log", "lost_or_forked", "removed_record", "abandoned_log"),
@@ -134,6 +134,7 @@ RULE_TESTS = (
         "test_a_transaction_stays_open_only_in_a_deleted_topic",
         lambda: ("starts batch commits recreates", []),
     ),
+    RuleTest("specification/test_mistakes.py", "test_nor_does_it_at_the_end_of_the_recovery", lambda: ("poll",)),
     RuleTest(_LATE, "test_only_an_abort_that_was_postponed_is_counted"),
     RuleTest(_LATE, "test_an_open_transaction_blocks_only_a_partition_that_it_has_written_to", lambda: (True, [])),
     RuleTest(

@@ -152,21 +152,6 @@ def group_without_final_read(is_wrong):
     return history.checked()
 
 
-@pair(causes.RESUMED_EPOCH, "CommittedOffsetLinearizable")
-def coordinator_restarts_in_its_epoch(is_wrong):
-    """Its offsets may go back. Outside: it only loads again, without a restart."""
-    history = Group(mode="zk")
-    history.commits(5)
-    history.commits(7)
-    history.observe("group-generation", 1, "g", {"members": {"a": None}}, generation=1, coordinator_epoch=0)
-    if is_wrong:
-        history.at_home("coordinator-loaded", 1, loaded_to=2)
-    else:
-        history.coordinates(1, 0, [1, 2])
-    history.fetches(5)
-    return history.checked("client-offsets")
-
-
 @pair(causes.DELETED_TOPIC, "DeletedOffsetStaysDeleted")
 def refused_tombstone(is_wrong):
     """The offset of a deleted topic stays if the log refuses its tombstone. Outside: it refused that of another."""

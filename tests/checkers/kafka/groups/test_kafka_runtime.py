@@ -3,7 +3,6 @@
 import pytest
 from coordinator_history import PLACE, Coordinator
 
-from fencepost.checkers.kafka.clients.offsets import ClientOffsets
 from fencepost.checkers.kafka.groups.classic_requests import ClassicRequests
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.kafka.groups.sessions import Sessions
@@ -13,7 +12,7 @@ from fencepost.checkers.kafka.offsets.generations import Generations
 STALE, IN_USE = "CommittedOffsetNeverOverwrittenByStaleGeneration", "OffsetInUseNeverExpires"
 
 
-@pytest.mark.parametrize("checker", [ClassicRequests, Generations, ClientEpochs, ClientOffsets])
+@pytest.mark.parametrize("checker", [ClassicRequests, Generations, ClientEpochs])
 @pytest.mark.parametrize(("later_us", "is_wrong"), [(-1, False), (1, True)])
 def test_a_commit_is_compared_with_the_group_at_its_decision(checker, later_us, is_wrong):
     history = Coordinator()
@@ -42,16 +41,15 @@ def test_so_is_a_tombstone(later_us, rules):
     assert history.broken(Generations) == rules
 
 
-@pytest.mark.parametrize("checker", [ClassicRequests, ClientOffsets])
 @pytest.mark.parametrize("has_expired", [True, False])
-def test_generations_start_again_after_the_group_has_expired(checker, has_expired):
+def test_generations_start_again_after_the_group_has_expired(has_expired):
     history = Coordinator()
     history.begin(3)
     history.remove("old", "left")
     if has_expired:
         history.decide("offset-expired", 4, of=None, **PLACE)
     history.begin(1, "new")
-    assert bool(history.broken(checker)) != has_expired
+    assert bool(history.broken(ClassicRequests)) != has_expired
 
 
 @pytest.mark.parametrize(("committer", "rules"), [("old", set()), ("new", {STALE})])

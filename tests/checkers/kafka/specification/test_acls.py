@@ -102,7 +102,7 @@ def test_a_broker_may_lack_only_the_changes_since_a_fault_on_a_server_began(
         ("READ", "topic:a", ("commit-offsets", "g", {"offsets": {"a-0": 4, "b-0": 1}}, {"offsets": {"b-0": 1}}), 0),
         ("READ", "group:g", ("fetch-offsets", "g", {"partitions": ["clicks-0"]}, {}), 0),
         ("ALL", "group:g", ("fetch-offsets", "g", {"partitions": ["clicks-0"]}, {}), 1),
-        ("ALL", "topic:clicks", ("describe-config", "clicks", {}, {"entries": {}}), 1),
+        ("ALL", "topic:clicks", ("describe-config", "clicks", {}, {"entries": {}, "node": 1}), 1),
     ],
 )
 def test_which_rights_a_request_needs(operation: str, resource: str, request_: Any, expected: int) -> None:
@@ -115,7 +115,7 @@ def test_which_rights_a_request_needs(operation: str, resource: str, request_: A
 def test_a_listing_has_all_acls_of_its_resource(is_complete: bool, expected: list[str]) -> None:
     history = with_denial()
     entries = {"User:* ALL ALLOW": "ALLOW"} | ({"User:client1 WRITE DENY": "DENY"} if is_complete else {})
-    history.ask("describe-acls", "topic:clicks", {}, {"entries": entries})
+    history.ask("describe-acls", "topic:clicks", {}, {"entries": entries, "node": 1})
     assert rules(history) == expected
 
 

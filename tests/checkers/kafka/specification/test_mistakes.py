@@ -92,6 +92,28 @@ CASES: dict[str, tuple[str, Edit, list[Data]]] = {
         Edit("client.consumer:Consumer.take_records", "", "if self._client.now_us < 8_000_000: return None"),
         [at(1000, WRITE, times=15), at(1000, POLL, 2, 45, 200, protocol="classic")],
     ),
+    "a new consumer without a listener gets no records": (
+        "NoLastingFailure",
+        Edit("client.consumer:Consumer.take_records", "", "if self._client.now_us < 8_000_000: return None"),
+        [at(1000, WRITE, times=15), at(1000, POLL, 2, 45, 200)],
+    ),
+    "the only member's commits meet an endless rebalance": (
+        "NoLastingFailure",
+        Edit(
+            "broker.groups.offsets:GroupOffsets.handle_offset_commit",
+            "",
+            "return reply.send(OffsetCommitResponse(errors.REBALANCE_IN_PROGRESS))",
+        ),
+        [at(1000, WRITE), at(1000, POLL, 2), at(1500, {**POLL, "f": "commit-offsets"}, 2, 22)],
+    ),
+    "the last stable offset stays before an ended transaction": (
+        "LatestOffsetCommitted",
+        returns("broker.consumer_requests:ConsumerRequests.offset_for", "ListOffsetsResponse(None, 0)"),
+        [
+            at(2000, {"f": "txn", "key": "app", "steps": [["send", "orders", 0]], "end": "commit"}),
+            at(5000, {"f": "list-offsets", **ORDERS, "isolation_level": "read_committed"}, timestamp="latest"),
+        ],
+    ),
     "the last stable offset is too low": (
         "LatestOffsetCommitted",
         returns("broker.consumer_requests:ConsumerRequests.offset_for", "ListOffsetsResponse(None, 0)"),
@@ -153,3 +175,23 @@ def test_a_consumer_of_a_topic_that_does_not_exist_blames_no_server() -> None:
     workload = [created("orders"), at(1000, WRITE), polls, at(11_000, {"f": "final-read", **ORDERS})]
     result = run(scenario_from_data({"duration": "10s", "faults": [], "workload": workload}, [], "the test"))
     assert (result.verdict, broken(result)) == ("unknown", set())
+
+
+@pytest.mark.parametrize("f", ["poll", "subscribe"])
+def test_nor_does_it_at_the_end_of_the_recovery(f: str) -> None:
+    waiting = at(1000, {**POLL, "f": f, "topics": ["missing"]}, 1, 60, 500)
+    others = [at(1000, POLL, 2, 100, 300)] * (f == "poll")
+    workload = [created("orders"), at(1000, WRITE), waiting, *others, at(11_000, {"f": "final-read", **ORDERS})]
+    result = run(scenario_from_data({"duration": "10s", "faults": [], "workload": workload}, [], "the test"))
+    assert [violation.message for one in result.results for violation in one.violations] == []
+
+
+@pytest.mark.parametrize(("paused", "expected"), [(4, {"DenialEnforced"}), (1, set())])
+def test_a_fault_disturbs_only_the_copy_that_it_can_reach(paused: int, expected: set[str]) -> None:
+    """Broker 1 leads the topic, and broker 4 has none of its replicas."""
+    writes, denial = at(2000, WRITE, 2, 7), at(3000, {"f": "create-acl", **DENY})
+    workload = [created("orders"), ALLOWED, writes, denial, at(11_000, {"f": "final-read", **ORDERS})]
+    faults = [f"pause broker {paused} at 2500ms for 100ms"]
+    data = {"duration": "10s", "faults": faults, "workload": workload, "shape": {"brokers": 4, "clients": 4}}
+    with KEEPS_DECISIONS.applied():
+        assert broken(run(scenario_from_data(data, [], "the test"))) == expected

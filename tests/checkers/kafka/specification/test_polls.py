@@ -83,3 +83,13 @@ def test_a_position_ends_with_its_topic_and_the_next_topic_is_checked(second: in
     poll(history, second)
     history.final(*RECORDS)
     assert rules(history) == expected
+
+
+@pytest.mark.parametrize(("seen", "expected"), [((1, 3, 3), []), ((1, 3, 1), ["CommittedOffsetLinearizable"])])
+def test_an_unanswered_commit_stays_once_it_was_seen(seen: tuple[int, ...], expected: list[str]) -> None:
+    history = with_records()
+    history.commit(1)
+    history.ask("commit-offsets", "g", {"offsets": {KEY: 3}}, {}, type_="info")
+    for offset in seen:
+        history.ask("fetch-offsets", "g", {"partitions": [KEY], "require_stable": True}, {"offsets": {KEY: offset}})
+    assert rules(history) == expected
