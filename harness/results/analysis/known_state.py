@@ -42,7 +42,7 @@ def _server(timeline: Timeline, node: int) -> dict[str, Any]:
         replica, log = timeline.replicas(key).now[node], timeline.logs(key).now.of(node)
         change = timeline.last(NOW, ev.LeaderStart, ev.FollowerStart, ev.IsrChanged, node=node, key=key)
         if replica.role and change is not None:
-            position: dict[str, int | None] = {"log_end_offset": log.end, "high_watermark": log.high_watermark}
+            position: dict[str, object] = {"log_end_offset": log.end, "high_watermark": log.high_watermark}
             shown = timeline.last(NOW, ev.LeaderStart, ev.FollowerStart, ev.HighWatermark, node=node, key=key)
             if isinstance(shown, ev.LogPosition) and shown.is_lower_bound:
                 position["high_watermark"] = None
