@@ -12,9 +12,9 @@ from typing import Any
 
 from crc32c import crc32c
 
-from fencepost.harness.wire.codec.schemas import require_kio
+from fencepost.harness.wire.codec.schemas import import_kio
 
-require_kio()
+import_kio()
 
 from kio.index import load_request_schema, load_response_schema  # noqa: E402
 from kio.schema.describe_transactions.v0.response import TransactionState  # noqa: E402

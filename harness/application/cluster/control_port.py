@@ -16,18 +16,17 @@ import hmac
 import json
 import secrets
 import socket
-import socketserver
 import threading
 from collections.abc import Callable, Mapping
 from http import HTTPStatus
-from http.server import BaseHTTPRequestHandler
 from typing import Any
 
-from fencepost.harness.wire.server import LOOPBACK
+from fencepost.harness.application.deployment.addresses import Listener
+from fencepost.harness.application.deployment.http_server import HttpHandler, HttpServer
 from fencepost.histories.errors import InputError
 
 MAX_BODY_BYTES, MAX_CONNECTIONS = 65_536, 64
-_IDLE_S, _POLL_S = 10, 0.05
+_IDLE_S = 10
 #: A socket that is closed with unread bytes loses its response, so this much is read first.
 _DRAIN_BYTES, _DRAIN_S = 1 << 24, 1
 
@@ -35,39 +34,19 @@ _DRAIN_BYTES, _DRAIN_S = 1 << 24, 1
 Routes = Mapping[tuple[str, str], Callable[[str], Any]]
 
 
-class ControlPort(socketserver.ThreadingTCPServer):
-    """The HTTP server through which a test injects faults and reads the cluster's state.
-
-    It listens from its creation, and answers between `start` and `close`. One connection has one request.
+class ControlPort(HttpServer):
+    """The HTTP server through which a test injects faults and reads the cluster's state. Raises InputError.
 
     An InputError of a route is the client's mistake. For GET, it means that the answer is not known at the moment.
     """
 
-    daemon_threads = True
     block_on_close = False
-    request_queue_size = MAX_CONNECTIONS
 
     def __init__(self, routes: Routes) -> None:
-        try:
-            super().__init__((LOOPBACK, 0), _Handler)
-        except OSError as error:
-            raise InputError(f"the control port cannot listen on {LOOPBACK}: {error.strerror}") from None
         self.routes, self.token = routes, secrets.token_hex(16)
-        self.url = f"http://{LOOPBACK}:{self.server_address[1]}/{self.token}"
         self._places = threading.Semaphore(MAX_CONNECTIONS)
-        self._thread = threading.Thread(
-            target=self.serve_forever, args=(_POLL_S,), name="fencepost control", daemon=True
-        )
-
-    def start(self) -> None:
-        """Begin to answer HTTP requests, in other threads."""
-        self._thread.start()
-
-    def close(self) -> None:
-        """Stop the HTTP server of the control port."""
-        if self._thread.is_alive():
-            self.shutdown()
-        self.server_close()
+        super().__init__("control port", _Handler, Listener())
+        self.url += f"/{self.token}"
 
     def verify_request(self, request: Any, client_address: Any) -> bool:
         return self._places.acquire(blocking=False)
@@ -85,15 +64,14 @@ class ControlPort(socketserver.ThreadingTCPServer):
             self._places.release()
 
 
-class _Handler(BaseHTTPRequestHandler):
+class _Handler(HttpHandler):
     server: ControlPort
     raw_requestline: bytes
     timeout = _IDLE_S
+    #: `parse_request` answers, and the base class would not flush that.
+    wbufsize = 0
     #: A request line without a version gets a status line too.
     default_request_version = "HTTP/1.0"
-
-    def log_message(self, *_: Any) -> None:
-        """Print nothing, because a request's path has the token."""
 
     def version_string(self) -> str:
         return "fencepost"

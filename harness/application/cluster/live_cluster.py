@@ -200,7 +200,6 @@ class LiveCluster:
 
     def __enter__(self) -> Self:
         self.server.start()
-        self._control.start()
         return self
 
     def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:

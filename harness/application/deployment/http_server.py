@@ -1,4 +1,4 @@
-"""What the run's schema registry and its token endpoint share as HTTP servers."""
+"""The HTTP server of a run's schema registry, token endpoint and control port."""
 
 import contextlib
 import re
@@ -58,7 +58,7 @@ class HttpHandler(BaseHTTPRequestHandler):
     wbufsize = 1 << 16
 
     def log_message(self, *_: Any) -> None:
-        """Do not log HTTP requests."""
+        """Print nothing, because a path may have a token."""
 
     def handle(self) -> None:
         with contextlib.suppress(OSError):  # a fault may have killed the client

@@ -46,7 +46,7 @@ def _server(timeline: Timeline, node: int) -> dict[str, Any]:
             shown = timeline.last(NOW, ev.LeaderStart, ev.FollowerStart, ev.HighWatermark, node=node, key=key)
             if isinstance(shown, ev.LogPosition) and shown.is_lower_bound:
                 position["high_watermark"] = None
-            described = {"role": replica.role, **(change.epochs or {}), **position}
+            described: dict[str, Any] = {"role": replica.role, **(change.epochs or {}), **position}
             if replica.isr:
                 described["isr"] = list(replica.isr)
             server.setdefault("broker", {}).setdefault("partitions", {})[key] = described

@@ -8,14 +8,10 @@ import struct
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from crc32c import crc32c
+
 from fencepost.harness.wire.codec.compression import compress, decompress
 from fencepost.harness.wire.codec.writer import write_varint
-from fencepost.histories.errors import InputError
-
-try:
-    from crc32c import crc32c
-except ImportError:
-    raise InputError("Kafka's wire protocol needs the package crc32c; pip install crc32c") from None
 
 MAGIC = 2
 #: The bits of a batch's attributes.

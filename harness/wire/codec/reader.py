@@ -1,4 +1,4 @@
-"""Reads requests, and the responses of real brokers.
+"""Reads requests, and the responses and metadata records of real brokers.
 
 Any bytes give either a message or `MalformedError`, in time and memory that their length limits.
 Durations are milliseconds, and a UUID is 16 bytes or None. As in Kafka, unknown tagged fields and bytes after the
@@ -48,11 +48,11 @@ class Reader:
 
     __slots__ = ("_data", "_elements", "_position", "is_flexible")
 
-    def __init__(self, data: bytes) -> None:
+    def __init__(self, data: bytes, is_flexible: bool = False) -> None:
         self._data = data
         self._position = 0
         self._elements = 0
-        self.is_flexible = False
+        self.is_flexible = is_flexible
 
     def header(self) -> Header:
         """Read the part of a request's header that all versions share."""
@@ -72,7 +72,7 @@ class Reader:
         self.is_flexible = layout.is_flexible
         if layout.has_flexible_header:
             self._tagged_fields((), {})
-        return self._struct(layout.fields)
+        return self.structure(layout.fields)
 
     def number(self, kind: str) -> Any:
         """Read a value of one of the kinds in `NUMBERS`."""
@@ -106,7 +106,8 @@ class Reader:
             raise MalformedError("the request ends in the middle of a field")
         return self._data[start:end]
 
-    def _varint(self) -> int:
+    def varint(self) -> int:
+        """Read an unsigned integer of variable length."""
         value = 0
         for shift in range(0, 35, 7):
             byte = self._take(1)[0]
@@ -116,10 +117,11 @@ class Reader:
         raise MalformedError("a varint has more than 5 bytes")
 
     def _length(self, kind: str) -> int:
-        length: int = self._varint() - 1 if self.is_flexible else self.number(kind)
+        length: int = self.varint() - 1 if self.is_flexible else self.number(kind)
         return length
 
-    def _struct(self, fields: tuple[Field, ...]) -> Message:
+    def structure(self, fields: tuple[Field, ...]) -> Message:
+        """Read these fields, and in a flexible version the tagged ones."""
         message = Message()
         values = message.__dict__
         for field in fields:
@@ -132,8 +134,8 @@ class Reader:
         return message
 
     def _tagged_fields(self, fields: tuple[Field, ...], values: dict[str, Any]) -> None:
-        for _ in range(self._counted(self._varint())):
-            tag, size = self._varint(), self._varint()
+        for _ in range(self._counted(self.varint())):
+            tag, size = self.varint(), self.varint()
             field = next((field for field in fields if field.tag == tag), None)
             if field is None:
                 self._take(size)
@@ -156,7 +158,7 @@ class Reader:
         if kind in NUMBERS:
             return self.number(kind)
         if kind == STRUCT:
-            return self._struct(field.fields)
+            return self.structure(field.fields)
         if kind == "error_code":
             return error_names()[self.number("int16")]
         if kind == "uuid":

@@ -14,8 +14,6 @@ from datetime import timedelta
 from functools import cache
 from typing import Any, NamedTuple
 
-from fencepost.histories.errors import InputError
-
 REQUEST, RESPONSE = "request", "response"
 STRUCT = "struct"
 _INTEGERS = {"int8": "b", "int16": "h", "uint16": "H", "int32": "i", "int64": "q"}
@@ -55,8 +53,8 @@ class Schema(NamedTuple):
 
 
 @cache
-def require_kio() -> None:
-    """Import kio. Raises InputError if it is not installed.
+def import_kio() -> None:
+    """Import kio without Hypothesis.
 
     kio registers its types with Hypothesis if that is installed, which takes longer than the start of a cluster. So
     Hypothesis is hidden during the import.
@@ -65,8 +63,6 @@ def require_kio() -> None:
     sys.modules[_HYPOTHESIS] = None  # type: ignore[assignment]
     try:
         importlib.import_module("kio.static.primitive")
-    except ImportError:
-        raise InputError("Kafka's wire protocol needs the package kio; pip install kio") from None
     finally:
         del sys.modules[_HYPOTHESIS]
         sys.modules.update(loaded)
@@ -130,7 +126,7 @@ def error_names() -> dict[int, str | None]:
 
 
 def _kio(module: str) -> Any:
-    require_kio()
+    import_kio()
     return importlib.import_module(f"kio.schema.{module}")
 
 

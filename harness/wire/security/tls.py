@@ -43,12 +43,10 @@ class Authority:
     """
 
     def __init__(self, hosts: Iterable[str], requires_certificates: bool) -> None:
-        try:
-            from cryptography import x509
-            from cryptography.hazmat.primitives import serialization
-            from cryptography.hazmat.primitives.serialization import pkcs12
-        except ImportError:
-            raise InputError(f"{flags.TLS} needs the package cryptography; pip install cryptography") from None
+        from cryptography import x509
+        from cryptography.hazmat.primitives import serialization
+        from cryptography.hazmat.primitives.serialization import pkcs12
+
         names = x509.SubjectAlternativeName(map(_general_name, dict.fromkeys((*_LOCAL_NAMES, *hosts))))
         self._key = _new_key()
         own = self._certificate(_AUTHORITY_NAME, self._key)

@@ -339,13 +339,6 @@ def test_an_unknown_bug_gets_the_nearest_known_one(fencepost):
     assert "there is no such bug; did you mean KAFKA-7395? (`fencepost bugs` lists them all)" in err
 
 
-def test_a_missing_package_is_named():
-    code = "import sys; sys.modules['crc32c'] = None; from fencepost.harness.cli import main; main()"
-    done = subprocess.run([sys.executable, "-c", code, "exec", "--", "true"], capture_output=True, text=True)
-    assert done.returncode == 254
-    assert done.stderr.endswith("pip install crc32c\n")
-
-
 def test_the_usual_words_lead_to_our_commands_and_options(monkeypatch, capsys, tmp_path):
     monkeypatch.chdir(tmp_path)
     fencepost = in_process(monkeypatch, capsys)

@@ -1,7 +1,7 @@
 """Builds a Python `SSLContext` from the `ssl.*` properties of a Java client.
 
 Stores may be PEM, PKCS12 or JKS. The content decides the format, because Java also reads PKCS12 under the type JKS.
-Python reads only PEM, so `openssl` converts PKCS12, and Java's `keytool` converts JKS.
+Python reads only PEM, so `cryptography` converts PKCS12, and Java's `keytool` converts JKS.
 """
 
 import os
@@ -15,6 +15,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from secrets import token_hex
 from typing import Any
+
+from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, Encoding, PrivateFormat, pkcs12
 
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.properties_file import Property
@@ -95,8 +97,8 @@ def _truststore(store: Property, given: Given) -> str:
     content, password = _content(store), given.get("ssl.truststore.password")
     if content.startswith(_JAVA_MAGIC):
         option = [] if password is None else ["-storepass:env", "FENCEPOST_STORE"]
-        return _tool(store, ["keytool", "-list", "-rfc", "-keystore", store.value, *option], STORE=_value(password))
-    return _pkcs12(store, store.value, _value(password), "-nokeys") if _is_der(content) else content.decode("latin-1")
+        return _keytool(store, ["-list", "-rfc", "-keystore", store.value, *option], STORE=_value(password))
+    return _certificates(_pkcs12(store, content, _value(password))) if _is_der(content) else content.decode("latin-1")
 
 
 # --- the keystore -----------------------------------------------------------------------------------------------------
@@ -132,14 +134,13 @@ def _load_keystore(context: TlsContext, given: Given) -> None:
 
 def _keystore(store: Property, given: Given, folder: Path) -> tuple[str, str]:
     """Return the key and its certificates in PEM, and the key's password."""
-    content, path = _content(store), store.value
+    content = _content(store)
     password, key_password = _value(given.get("ssl.keystore.password")), _value(given.get("ssl.key.password"))
     if content.startswith(_JAVA_MAGIC):
         path, converted = str(folder / "client.p12"), token_hex(16)
-        listing = _tool(
+        listing = _keytool(
             store,
             [
-                "keytool",
                 "-J-Duser.language=en",
                 "-list",
                 "-rfc",
@@ -153,10 +154,9 @@ def _keystore(store: Property, given: Given, folder: Path) -> tuple[str, str]:
         alias = re.search(r"^Alias name: (.*)\n.*\nEntry type: PrivateKeyEntry", listing, re.MULTILINE)
         if alias is None:
             raise InputError(f"{store.origin}: {store.value} holds no private key")
-        _tool(
+        _keytool(
             store,
             [
-                "keytool",
                 "-importkeystore",
                 "-noprompt",
                 "-srckeystore",
@@ -180,13 +180,15 @@ def _keystore(store: Property, given: Given, folder: Path) -> tuple[str, str]:
             KEY=key_password or password,
             NEW=converted,
         )
-        password = converted
+        content, password = Path(path).read_bytes(), converted
     elif not _is_der(content):
         return content.decode("latin-1"), key_password
-    # The key stays encrypted on the disk. Its own certificate must come first.
-    new = token_hex(16)
-    bags = _pkcs12(store, path, password, "-passout", "env:FENCEPOST_NEW", NEW=new).split("Bag Attributes")
-    return "".join(sorted(bags, key=lambda bag: "localKeyID" not in bag)), new
+    opened, new = _pkcs12(store, content, password), token_hex(16)
+    if opened.key is None:
+        raise InputError(f"{store.origin}: {store.value} holds no private key")
+    # The key stays encrypted on the disk.
+    key = opened.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(new.encode()))
+    return key.decode() + _certificates(opened), new
 
 
 # --- files and tools --------------------------------------------------------------------------------------------------
@@ -216,18 +218,28 @@ def _is_der(content: bytes) -> bool:
     return content[:1] == b"\x30" and content[1:2] >= b"\x80"
 
 
-def _pkcs12(store: Property, path: str, password: str, *options: str, **passwords: str) -> str:
-    command = ["openssl", "pkcs12", "-in", path, "-passin", "env:FENCEPOST_STORE", *options]
+def _pkcs12(store: Property, content: bytes, password: str) -> pkcs12.PKCS12KeyAndCertificates:
     try:
-        return _tool(store, command, STORE=password, **passwords)
-    except InputError:
-        # Java 8 encrypts with RC2, which OpenSSL 3 reads only on request.
-        return _tool(store, [*command, "-legacy"], STORE=password, **passwords)
+        return pkcs12.load_pkcs12(content, password.encode() or None)
+    except ValueError:
+        raise _unopened(store) from None
 
 
-def _tool(store: Property, command: list[str], **passwords: str) -> str:
-    """Run `keytool` or `openssl` and return its output. Passwords go in the environment, as arguments are public."""
-    kind, tool = store.name.split(".")[1], command[0]
+def _certificates(opened: pkcs12.PKCS12KeyAndCertificates) -> str:
+    """Return a store's certificates in PEM, that of its key first."""
+    found = filter(None, (opened.cert, *opened.additional_certs))
+    return "".join(one.certificate.public_bytes(Encoding.PEM).decode() for one in found)
+
+
+def _unopened(store: Property) -> InputError:
+    kind = store.name.split(".")[1]
+    also = " and ssl.key.password" if kind == "keystore" else ""
+    return InputError(f"{store.origin}: cannot open {store.value}; check ssl.{kind}.password{also}")
+
+
+def _keytool(store: Property, arguments: list[str], **passwords: str) -> str:
+    """Run `keytool` and return its output. Passwords go in the environment, as arguments are public."""
+    kind, tool = store.name.split(".")[1], "keytool"
     in_java_home = os.environ.get("JAVA_HOME") and shutil.which(tool, path=f"{os.environ['JAVA_HOME']}/bin")
     program = in_java_home or shutil.which(tool)
     if not program:
@@ -237,7 +249,7 @@ def _tool(store: Property, command: list[str], **passwords: str) -> str:
         )
     try:
         done = subprocess.run(
-            [program, *command[1:]],
+            [program, *arguments],
             capture_output=True,
             encoding="utf-8",
             errors="replace",
@@ -248,8 +260,7 @@ def _tool(store: Property, command: list[str], **passwords: str) -> str:
     except (OSError, ValueError, subprocess.TimeoutExpired) as error:
         raise InputError(f"{store.origin}: {tool} cannot be run ({type(error).__name__})") from None
     if done.returncode:
-        also = " and ssl.key.password" if kind == "keystore" else ""
-        raise InputError(f"{store.origin}: {tool} cannot open {store.value}; check ssl.{kind}.password{also}")
+        raise _unopened(store)
     return done.stdout
 
 

@@ -2,14 +2,15 @@
 
 import json
 import re
-import struct
 import uuid
 import zipfile
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-_FIXED = {"int8": ">b", "int16": ">h", "int32": ">i", "int64": ">q", "uint16": ">H", "uint32": ">I", "float64": ">d"}
+from fencepost.harness.wire.codec.reader import NO_UUID, Message, Reader
+from fencepost.harness.wire.codec.schemas import NUMBERS, STRUCT, Field
+
 _RESOURCES = {2: "topic", 4: "broker"}
 #: Some kinds of record, each with Kafka's field names -> those of histories.
 RecordKinds = Mapping[str, Mapping[str, str]]
@@ -72,6 +73,7 @@ class MetadataSchemas:
     def __init__(self, place: Path) -> None:
         (jar,) = place.glob("kafka-metadata-*.jar") if place.is_dir() else [place]
         self._by_key: dict[int, dict[str, Any]] = {}
+        self._layouts: dict[tuple[int, int], tuple[Field, ...]] = {}
         with zipfile.ZipFile(jar) as archive:
             for name in archive.namelist():
                 if name.startswith("common/metadata/") and name.endswith(".json"):
@@ -81,17 +83,20 @@ class MetadataSchemas:
 
     def kind_of(self, value: bytes) -> str | None:
         """Return the record's type, or None if this version does not have it."""
-        reader = _CompactReader(value)
+        reader = Reader(value, is_flexible=True)
         _frame, key = reader.varint(), reader.varint()
         return self._by_key[key]["name"] if key in self._by_key else None
 
     def decode(self, value: bytes) -> tuple[str, dict[str, Any]]:
         """Return the record's type, such as "PartitionRecord", and its fields by Kafka's names."""
-        reader = _CompactReader(value)
+        reader = Reader(value, is_flexible=True)
         frame, key, version = reader.varint(), reader.varint(), reader.varint()
         assert frame == 1, f"unknown frame version {frame}"
         schema = self._by_key[key]
-        return schema["name"], reader.fields(schema["fields"], version, schema.get("commonStructs", []))
+        if (key, version) not in self._layouts:
+            self._layouts[key, version] = _layout(schema["fields"], version, schema.get("commonStructs", []))
+        layout = self._layouts[key, version]
+        return schema["name"], _named(reader.structure(layout), layout)
 
     def for_history(self, offset: int, value: bytes, kinds: RecordKinds) -> list[list[Any]]:
         """Return a list with the record's [offset, type, fields], or an empty one if it is not of these kinds."""
@@ -119,73 +124,43 @@ def voters_in(value: bytes) -> list[tuple[int, uuid.UUID, str]]:
     )
     levels = field("Levels", "Range", field("Min", "int16"), field("Max", "int16"))
     voters = field("Voters", "[]Voter", field("Id", "int32"), field("Directory", "uuid"), endpoints, levels)
-    record = _CompactReader(value).fields([field("Version", "int16"), voters], 0, [])
+    layout = _layout([field("Version", "int16"), voters], 0, [])
+    record = _named(Reader(value, is_flexible=True).structure(layout), layout)
     return [(one["Id"], one["Directory"], one["Endpoints"][0]["Host"]) for one in record["Voters"]]
 
 
-class _CompactReader:
-    """Reads the compact encoding of flexible versions (KIP-482)."""
+def _layout(fields: list[dict[str, Any]], version: int, structs: list[dict[str, Any]]) -> tuple[Field, ...]:
+    """Return the layout of a version. A field that it lacks gets a tag that no record has, and so its default."""
+    layout = []
+    for field in fields:
+        kind, is_array = field["type"].removeprefix("[]"), field["type"].startswith("[]")
+        inner: list[dict[str, Any]] = field.get("fields") or next(
+            (one["fields"] for one in structs if one["name"] == kind), []
+        )
+        tag = field["tag"] if _within(version, field.get("taggedVersions", "none")) else None
+        tag = tag if _within(version, field["versions"]) else -1
+        number = NUMBERS.get(kind) if tag is None and not is_array else None
+        members, is_nullable = _layout(inner, version, structs), is_array or not inner
+        kind = STRUCT if inner else kind
+        layout.append(Field(field["name"], kind, members, is_array, is_nullable, tag, _default(field), number))
+    return tuple(layout)
 
-    def __init__(self, data: bytes) -> None:
-        self._data = data
-        self._at = 0
 
-    def varint(self) -> int:
-        """Read an unsigned variable-length integer."""
-        value = shift = 0
-        while True:
-            byte = self._data[self._at]
-            self._at += 1
-            value |= (byte & 0x7F) << shift
-            if byte < 0x80:
-                return value
-            shift += 7
+def _named(message: Message, layout: tuple[Field, ...]) -> dict[str, Any]:
+    """Return the fields as a dictionary, with lists and UUIDs."""
 
-    def fields(self, fields: list[dict[str, Any]], version: int, structs: list[dict[str, Any]]) -> dict[str, Any]:
-        """Read the version's fields in order, then the tagged ones. Absent fields get their defaults."""
-        found: dict[str, Any] = {}
-        tagged = {}
-        for field in fields:
-            if not _within(version, field["versions"]):
-                found[field["name"]] = _default(field)
-                continue
-            if _within(version, field.get("taggedVersions", "none")):
-                tagged[field["tag"]] = field
-                found[field["name"]] = _default(field)
-            else:
-                found[field["name"]] = self._value(field["type"], field, version, structs)
-        for _ in range(self.varint()):
-            tag, size = self.varint(), self.varint()
-            end = self._at + size
-            if tag in tagged:
-                field = tagged[tag]
-                found[field["name"]] = self._value(field["type"], field, version, structs)
-            self._at = end
-        return found
+    def plain(value: Any, field: Field) -> Any:
+        if isinstance(value, Message):
+            return _named(value, field.fields)
+        is_uuid = field.kind == "uuid" and isinstance(value, bytes | None)
+        return uuid.UUID(bytes=value or NO_UUID) if is_uuid else value
 
-    def _value(self, kind: str, field: dict[str, Any], version: int, structs: list[dict[str, Any]]) -> Any:
-        if kind.startswith("[]"):
-            size = self.varint() - 1
-            return None if size < 0 else [self._value(kind[2:], field, version, structs) for _ in range(size)]
-        if kind in _FIXED:
-            size = struct.calcsize(_FIXED[kind])
-            self._at += size
-            return struct.unpack(_FIXED[kind], self._data[self._at - size : self._at])[0]
-        if kind == "bool":
-            self._at += 1
-            return self._data[self._at - 1] != 0
-        if kind == "uuid":
-            self._at += 16
-            return uuid.UUID(bytes=self._data[self._at - 16 : self._at])
-        if kind in ("string", "bytes"):
-            size = self.varint() - 1
-            if size < 0:
-                return None
-            self._at += size
-            data = self._data[self._at - size : self._at]
-            return data.decode() if kind == "string" else data
-        inner = field.get("fields") or next(entry["fields"] for entry in structs if entry["name"] == kind)
-        return self.fields(inner, version, structs)
+    def whole(value: Any, field: Field) -> Any:
+        if not field.is_array:
+            return plain(value, field)
+        return None if value is None else [plain(one, field) for one in value]
+
+    return {field.name: whole(message.get(field.name), field) for field in layout}
 
 
 def _within(version: int, versions: str) -> bool:
