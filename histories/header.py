@@ -269,6 +269,8 @@ class Header(_TypedObject):
     gaps: Sequence[str] = ()
     #: The servers ran in one JVM, in virtual time.
     virtual_time: bool = False
+    #: The file system that their disks simulated.
+    file_system: str | None = None
     #: Why the history may not show what the servers do, a sentence each. Not even its violations count then.
     doubts: Sequence[str] = ()
     #: Whether requests that still fail after the faults can be blamed on the servers.

@@ -32,6 +32,8 @@ _RESIGNATION_US = 2_000_000
 _PROMPT_RESIGNATION_US = 100_000
 #: Kafka's default of request.timeout.ms and of socket.connection.setup.timeout.max.ms.
 _CONNECTION_US = 30_000_000
+#: The default of networkaddress.cache.ttl, for which a JVM uses an old address.
+_CACHED_ADDRESS_US = 30_000_000
 _STOPS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
 #: These can leave a partition or the quorum without a leader, although they have ended.
 _DAMAGES = (
@@ -211,6 +213,7 @@ class Disturbances:
         marks = [*heals, *(mark for mark in self._events.all(ev.EndedEarly) if mark.ended == fault.fault)]
         planned_us = NEVER if fault.remains else fault.time_us + fault.duration_us
         end_us = min([planned_us, *(mark.time_us for mark in marks if mark.index > fault.index)])
+        end_us += _CACHED_ADDRESS_US * fault.new_address
         return self._until_recovered(fault.time_us, end_us + fault.latency_us + fault.delay_us + settle_us)
 
     def _until_recovered(self, from_us: int, until_us: int) -> Span:
@@ -345,4 +348,5 @@ def _reaches(fault: ev.Injected, servers: frozenset[int] | None) -> bool:
 
 def _leaves_connections(fault: ev.Injected) -> bool:
     """Whether peers may have to wait for a timeout, because nothing tells them that a connection is gone."""
-    return fault.f != "kill" and not has_trait(fault.f, Trait.SHUTS_DOWN_PROCESS | Trait.RESETS_CONNECTIONS)
+    is_closing = fault.f == "kill" or has_trait(fault.f, Trait.SHUTS_DOWN_PROCESS | Trait.RESETS_CONNECTIONS)
+    return fault.new_address or not is_closing

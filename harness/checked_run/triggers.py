@@ -54,4 +54,5 @@ def explained_by(
 def _precedes(act: Act, violation: ReportedViolation, keys: dict[int, str | None]) -> bool:
     if violation.time_us < act.time_us or (act.until_us is not None and violation.time_us > act.until_us):
         return False
-    return act.object in (WHOLE_CLUSTER, violation.key, *violation.details.keys, *map(keys.get, violation.events))
+    own = violation.key or f"broker {violation.node}"
+    return act.object in (WHOLE_CLUSTER, own, *violation.details.keys, *map(keys.get, violation.events))

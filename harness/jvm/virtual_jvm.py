@@ -83,6 +83,14 @@ class Exited(NamedTuple):
     code: int
 
 
+class FileSystem(Enum):
+    """Those of `core/FileSystemKind.java`. The values are for the history."""
+
+    XFS = "xfs"
+    BUSY_XFS = "xfs with early write-back"
+    EXT4 = "ext4"
+
+
 class FileChange(Enum):
     """What has happened to a file. `core/FileWatcher.java` says what the number and the data are for each."""
 
@@ -92,7 +100,10 @@ class FileChange(Enum):
     SYNCED = auto()
     LOST = auto()
     MOVED = auto()
+    MOVE_SYNCED = auto()
     DELETED = auto()
+    UNDONE = auto()
+    FAILED = auto()
 
 
 class FileChanged(NamedTuple):
@@ -132,9 +143,9 @@ class StaticParts(NamedTuple):
     learning_classes: Sequence[str] = ()
 
 
-def address_of(host: int) -> str:
-    """Return the address at which simulated programs reach a host."""
-    return f"10.0.{host >> 8}.{host & 0xFF}"
+def name_of(host: int) -> str:
+    """Return the name by which simulated programs reach a host."""
+    return f"node-{host}"
 
 
 class VirtualJvm:
@@ -207,13 +218,13 @@ class VirtualJvm:
 
     # --- runs ---------------------------------------------------------------------------------------------------------
 
-    def begin(self, seed: int) -> None:
+    def begin(self, seed: int, file_system: FileSystem = FileSystem.XFS) -> None:
         """Begin a run at time 0, with empty disks."""
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir()
         self.now_us, self.digest, self.escape = 0, "", None
         self._threads = []
-        self._send("begin", seed % 2**63)
+        self._send("begin", seed % 2**63, file_system.name)
 
     def run_until(self, time_us: int) -> list[Message]:
         """Carry out the commands so far, and let time pass. Return what happened. After an escape, nothing does."""
@@ -332,7 +343,7 @@ class VirtualJvm:
         return self._threads
 
     def watch_files(self, pattern: str) -> None:
-        """Report all changes of the files whose paths match, and the moves, deletions and losses of all files."""
+        """Report all changes of the files whose paths match, and all moves, deletions, losses and failed writes."""
         self._send("watch-files", pattern)
 
     def tap(self, class_name: str, argument: str) -> None:
@@ -386,6 +397,14 @@ class VirtualJvm:
         """Send SIGKILL. Like the other signals, it does nothing to a host without a process."""
         self._send("host", host, "kill")
 
+    def power_off(self, host: int) -> None:
+        """End the process without closing its connections. The host is silent until the next one starts."""
+        self._send("host", host, "power-off")
+
+    def change_address(self, host: int) -> None:
+        """Let the next process start at another address, behind the same name."""
+        self._send("host", host, "change-address")
+
     def terminate(self, host: int) -> None:
         """Send SIGTERM, which runs the shutdown hooks."""
         self._send("host", host, "terminate")
@@ -411,12 +430,20 @@ class VirtualJvm:
         self._send("host", host, "stall-disk", by)
 
     def write_back(self, host: int) -> None:
-        """Count all that the host's files have as synced."""
+        """Make all changes of the host's files durable."""
         self._send("host", host, "write-back")
 
-    def lose_power(self, host: int) -> None:
-        """Drop what was written to each file after its last sync. The host must have no process."""
-        self._send("host", host, "lose-power")
+    def lose_unsynced(self, host: int) -> None:
+        """Undo the changes of the host's files that are not durable. The host must have no process."""
+        self._send("host", host, "lose-unsynced")
+
+    def fail_disk(self, host: int, failure: str) -> None:
+        """Make writes fail, with ENOSPC if `failure` is "full", or with EIO if it is "broken"."""
+        self._send("host", host, "fail-disk", failure.upper())
+
+    def repair_disk(self, host: int) -> None:
+        """Let writes succeed again."""
+        self._send("host", host, "repair-disk")
 
     def forget_files(self, host: int, within: str) -> None:
         """Say that the driver has replaced the host's files whose relative paths begin with `within`."""
@@ -429,7 +456,7 @@ class VirtualJvm:
     # --- links, each in one direction ---------------------------------------------------------------------------------
 
     def cut(self, source: int, destination: int, is_cut: bool) -> None:
-        """Cut or open a link. What waits at a cut is delivered afterwards, unless its sender has given up long ago."""
+        """Cut or open a link. What a cut has lost arrives with the next retransmission after it."""
         self._send("link", source, destination, "cut", int(is_cut))
 
     def hold(self, source: int, destination: int, is_held: bool) -> None:

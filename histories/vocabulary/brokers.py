@@ -148,7 +148,7 @@ class LogAppend(RecordsEvent, f="log-append"):
     All were written in `leader_epoch`. If `count` is set, `records` has only the name of a real client's batch, which
     holds that many records. `producer` is [producer id, epoch, sequence number]. For a transaction marker, `marker` is
     [COMMIT or ABORT, coordinator epoch]. If a follower has skipped offsets that its leader had compacted away,
-    `compacted_by` is that leader.
+    `compacted_by` is that leader. With `restored`, a power loss has undone the records' removal.
     """
 
     role: Literal["leader", "follower"] | None = None
@@ -156,6 +156,7 @@ class LogAppend(RecordsEvent, f="log-append"):
     transactional: bool = False
     marker: tuple[Literal["COMMIT", "ABORT"], int] | None = None
     compacted_by: int | None = None
+    restored: bool = False
 
     @property
     def is_of_transaction(self) -> bool:

@@ -50,11 +50,13 @@ class RaftAppend(RaftEvent, f="raft-append"):
     """A voter appended batches.
 
     The voter may be the leader or a follower. `entries` has [base offset, epoch, hash, record count] for each batch.
+    With `restored`, a power loss has undone their removal.
     """
 
     base_offset: int
     end_offset: int
     entries: Sequence[tuple[int, int, str, int]]
+    restored: bool = False
 
 
 class RaftTruncate(RaftEvent, f="raft-truncate"):
@@ -229,6 +231,16 @@ class AlterPartition(KeyedObservation, f="alter-partition", section=Section.CONT
     current_leader_epoch: Epoch
     current_partition_epoch: Epoch
     current_broker_epoch: Epoch
+
+
+class LateRequest(Observation, f="late-request", section=Section.CONTROLLER, key="partition"):
+    """A server of whole Kafka read a broker's request after a later one of the same `api` had been read.
+
+    TCP has retransmitted it on a connection that the broker had closed. An `Envelope` holds a forwarded request.
+    """
+
+    api: str
+    from_: int
 
 
 class ControllerRequest(Observation, f="controller-request", section=Section.CONTROLLER, key="resource"):

@@ -28,6 +28,7 @@ class Injected(Declared, f="", section=Section.FAULTS):
     beyond: bool = False
     remains: bool = False
     sticky: bool = False
+    new_address: bool = False
     latency_us: int = 0
     delay_us: int = 0
     offset_us: int = 0

@@ -121,6 +121,7 @@ class DiskLost(KeyedObservation, f="disk-lost", section=Section.PROCESSES, key="
     tail. For a small file, `lost` is the content that was lost, and `kept` the content that remains. `wiped` means that
     the disk was replaced or a checksum failed. `torn` means that only the last, half-finished write is lost. `damaged`
     means that recovery truncated the log at a bad checksum. On whole Kafka, any other file's key is its path.
+    So is that of a creation, rename, deletion or truncation that was undone, which `lost` names.
     """
 
     from_offset: int = SOME

@@ -147,6 +147,7 @@ BUGS: tuple[KnownBug, ...] = (
         "NodeToControllerRequestThread and ControllerApis.deleteTopics of 4.0.0, from reading the source",
         ("TopicLastsUntilDeleted", "NoAckedRecordLost", "MetadataWritesLinearizable"),
         (ExecutesLateRequests,),
+        ("AcknowledgedMetadataWrite",),
         releases=Affected(first="2.8", seen=("4.1.0", "4.4.0"), read=("4.0",)),
         harm="a late deletion deletes a new topic of the same name",
         workaround="delete topics by id",

@@ -153,6 +153,10 @@ class SimulatedCluster(DiskFaults):
         """Kill the process; the page cache survives."""
         self.node(node_id).kill()
 
+    def change_address(self, node_id: int) -> bool:
+        """Return False, because nodes reach each other by their ids."""
+        return False
+
     def power_off(self, node_id: int) -> None:
         """Cut the host's power."""
         self.node(node_id).power_off()

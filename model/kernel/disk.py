@@ -10,8 +10,9 @@ A disk can be slow, stall its fsyncs, or fail. A write to a failed disk ends the
 the log there. No process reads the disk before the next one starts, so the model does that, and records the loss, when
 the old process ends.
 
-Simplifications: files do not share a journal, and a truncation is durable at once. On a real disk the truncated tail
-could reappear after a power loss. Kafka's recovery treats it like any other uncommitted suffix.
+Simplifications: files do not share a journal, and truncations and deletions are durable at once. Linux makes them
+durable with the next sync of any changed file, which follows a partition's truncation at once (LogManager.truncateTo).
+Whole Kafka's disks have that journal (`harness/jvm/core/Journal.java`).
 """
 
 from collections.abc import Callable, Iterable, Mapping

@@ -119,6 +119,9 @@ class Cluster(Protocol):
     def power_off(self, node_id: int) -> None:
         """Cut the host's power. Unsynced writes are lost."""
 
+    def change_address(self, node_id: int) -> bool:
+        """Let the node's next process have another address behind the same name. Return False if that is impossible."""
+
     def pause(self, node_id: int) -> None:
         """Pause the process (SIGSTOP)."""
 

@@ -125,6 +125,7 @@ class Fault:
     beyond: bool = False
     directory: int | None = None
     wiped: bool | None = None
+    new_address: bool | None = None
     removed: bool | None = None
     at: InitVar[str | None] = None
     duration: InitVar[str | None] = None

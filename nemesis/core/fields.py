@@ -115,6 +115,9 @@ FIELDS: dict[str, Field] = {
     ),
     "directory": Field(_whole(0), "an index into `log.dirs`, from 0", (0,)),
     "wiped": Field(BOOLEAN, "the data is lost", (True,)),
+    "new_address": Field(
+        BOOLEAN, "the node returns at another address, behind the same name; needs whole Kafka", (True,)
+    ),
     "removed": Field(BOOLEAN, "the directory is taken out of `log.dirs` instead of repaired", (True,)),
     "replicas": Field(
         _nodes("a list of different brokers' ids"),

@@ -75,6 +75,11 @@ def thaw(injection: Injection) -> None:
 class StopKind(ProcessKind):
     """Stops the process, and starts it again at the end."""
 
+    def attempt(self, injection: Injection) -> str | None:
+        if injection.fault.new_address and not injection.cluster.change_address(injection.target):
+            return "only whole Kafka in virtual time has names and addresses"
+        return None
+
     def undo(self, injection: Injection) -> None:
         start_again(injection, injection.target)
 
@@ -98,7 +103,7 @@ class Kill(StopKind):
     name = "kill"
     example = "kill broker 1 at 3s for 4s"
     description = "{nodes} was killed"
-    may = ("remains",)
+    may = ("remains", "new_address")
     milder = "pause"
 
     def begin(self, injection: Injection) -> None:
@@ -116,7 +121,7 @@ class PowerLoss(StopKind):
     name = "power-loss"
     example = "power-loss leader orders-0 for 5s"
     description = "{nodes} was without power"
-    may = ("remains",)
+    may = ("remains", "new_address")
     milder = "kill"
 
     def begin(self, injection: Injection) -> None:

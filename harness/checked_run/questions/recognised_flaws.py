@@ -5,7 +5,8 @@ the flaw's own trigger on the same object, and the catalogue says that the flaw 
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
 from fencepost.checkers.kafka.quorum.log import MAJORITY
 from fencepost.checkers.kafka.specification.settings import normalised
@@ -18,11 +19,13 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.modes import Mode
-from fencepost.histories.partition_names import key_of
+from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.model.bugs.catalogue import is_known_for
 from fencepost.model.bugs.released import flaws_of
 
 _DELETED_SETTINGS, _REMOVED_REPLICA, _CLEARED = "DELETED-TOPIC-SETTINGS", "ELR-REMOVED-REPLICA", "ELR-CLEARED"
+#: A controller commits what a request asks for within this time.
+_HANDLING_US = 1_000_000
 
 
 def known_flaws_in(
@@ -60,17 +63,23 @@ class _MetadataScan:
         #: The indexes of the events that have emptied lists of eligible leader replicas.
         self._clearings: set[int] = set()
         self._times_us: dict[int, int] = {}
+        self._late: list[ev.LateRequest] = []
 
     def take(self, event: Event) -> None:
         if isinstance(event, ev.MetadataApplied):
             self._on_commit(event)
         elif isinstance(event, ev.DescribeConfig) and event.type == OK:
             self._on_read(event)
+        elif isinstance(event, ev.LateRequest):
+            self._late.append(event)
 
     def _on_commit(self, event: ev.MetadataApplied) -> None:
         self._view.feed(event)
         self._times_us[event.index] = event.time_us
+        self._late = [late for late in self._late if event.time_us <= late.time_us + _HANDLING_US]
         for _, kind, fields in self._view.new_records:
+            for late in self._late:
+                self._acts += self._granted(late, kind, fields)
             if kind == "ConfigRecord" and fields["resource_type"] == "topic":
                 self._written[fields["resource_name"]].add((fields["name"], normalised(fields["value"])))
             elif kind == "TopicRecord":
@@ -80,6 +89,18 @@ class _MetadataScan:
                 self._deleted[fields["topic_name"]] |= self._written.pop(fields["topic_name"], set())
             elif kind == "ClearElrRecord":
                 self._clearings.add(event.index)
+
+    def _granted(self, late: ev.LateRequest, kind: str, fields: Mapping[str, Any]) -> Iterator[Act]:
+        """Yield the acts of a flaw if this record is what the late request has asked for."""
+        if (late.api, kind) == ("Envelope", "RemoveTopicRecord"):
+            topic = fields["topic_name"]
+            keys = {key_of(name) for name in self._view.states if topic_of(key_of(name)) == topic}
+            yield from (Act(late.time_us, "LATE-FORWARDED-REQUEST", key) for key in (topic, *sorted(keys)))
+        elif (late.api, kind) == ("AlterPartition", "PartitionChangeRecord") and fields.get("isr"):
+            if late.key == f"{self._view.name_of(fields['topic_id'])}-{fields['partition']}":
+                yield Act(late.time_us, "LATE-ALTER-PARTITION", late.key)
+        elif (late.api, kind) == ("BrokerRegistration", "RegisterBrokerRecord") and fields["broker_id"] == late.from_:
+            yield Act(late.time_us, "LATE-REGISTRATION", f"broker {late.from_}")
 
     def _on_read(self, read: ev.DescribeConfig) -> None:
         """A read has all committed settings of a topic, and further ones that only its predecessors had."""

@@ -173,7 +173,7 @@ class VirtualCluster(MemberCluster):
     def cannot(self, kind: str, node_id: int | None) -> str | None:
         if node_id not in (None, *self.controllers, *self.brokers, *self.zookeepers, *self.client_ids):
             return f"the cluster has no node {node_id}"
-        if node_id in self.client_ids and kind in kinds_with(Trait.DELAYS_FSYNC):
+        if node_id in self.client_ids and kind in kinds_with(Trait.DELAYS_FSYNC | Trait.FAILS_WRITES):
             return "a client has no disk"
         return self._unsupported.get(kind)
 

@@ -45,13 +45,16 @@ from fencepost.nemesis.core.faults import Fault, sorted_by_time
 from fencepost.nemesis.generators.selection import ALL, generate_schedule, named_kinds, without_excluded
 from fencepost.nemesis.generators.themes.opening import Opening
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
+from fencepost.nemesis.kinds.process import PowerLoss
 from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.outages import faults_after
 
 #: With Kafka's own timeouts, a fault period of this length gets as many episodes as the default one of the model.
 DURATION_US = 60_000_000
-#: Random episodes have these kinds only if they are named. A real disk may have the last copy of a record, and every
-#: release has known flaws that a late request triggers.
+#: No machine is back sooner after a power loss.
+_REBOOT_US = 1_000_000
+#: Random episodes have these kinds only if they are named. A real disk may have the last copy of a record. Late
+#: requests come from TCP's retransmissions after each cut, as often as Linux makes them.
 _ONLY_IF_NAMED = kinds_with(Trait.HOLDS_MESSAGES | Trait.WIPES_DISK)
 
 
@@ -118,11 +121,19 @@ def generated(spec: RunSpec, features: Sequence[Feature] = ()) -> Generated:
     faults += of_plugins
     if theme is not None:
         faults = [*theme.faults, *faults_after(faults, theme.now_us - 1, named)]
-    faults = sorted_by_time([replace(one, draws=index) for index, one in enumerate(possible_faults(faults, mode))])
+    faults = [_with_reboot(fault) for fault in possible_faults(faults, mode)]
+    faults = sorted_by_time([replace(one, draws=index) for index, one in enumerate(faults)])
     bursts = Contention(streams("bursts"), spec.shape, config, rest).for_schedule(faults)
     bursts = [one for one in possible_operations(bursts) if mode == "kraft" or one.f not in KRAFT_ONLY]
     # Nobody could tell which of the load's concurrent writes a deletion up to the high watermark has covered.
     return Generated(faults, theme, [one for one in bursts if (one.f, one.offset) != ("delete-records", -1)])
+
+
+def _with_reboot(fault: Fault) -> Fault:
+    """Return a generated power loss that lasts long enough. A point could end it at any time."""
+    if fault.kind != PowerLoss.name or fault.remains or fault.part_of:
+        return fault
+    return replace(fault, duration_us=max(fault.duration_us, _REBOOT_US), until=None)
 
 
 def _is_possible(theme: Opening, selection: str, mode: Mode) -> bool:

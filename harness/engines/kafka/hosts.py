@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from fencepost.harness.engines.kafka.clock import VirtualClock
-from fencepost.harness.jvm.virtual_jvm import VirtualJvm, address_of
+from fencepost.harness.jvm.virtual_jvm import VirtualJvm, name_of
 from fencepost.harness.real.hosts.disk import MountedDisk
 from fencepost.harness.real.hosts.server_host import ServerHost
 from fencepost.harness.real.network.links import Links
@@ -17,7 +17,7 @@ class VirtualHost(ServerHost):
 
     def __init__(self, node_id: int, clock: VirtualClock) -> None:
         self.node_id = node_id
-        self.address = address_of(node_id)
+        self.address = name_of(node_id)
         self.disk = MountedDisk(clock.jvm.folder / str(node_id), mounts=False)
         self._clock, self._jvm = clock, clock.jvm
         self._is_running = False

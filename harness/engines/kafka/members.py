@@ -141,9 +141,6 @@ class MemberCluster(ProgramCluster):
             self._lose_files(node_id, directories.folder(index))
         return survives
 
-    def fail_disk(self, node_id: int, failure: str) -> None:
-        """Do nothing: only a broker gets this that a failed log directory has stopped."""
-
     def repair_log_directory(self, node_id: int, index: int) -> None:
         self.clock.jvm.fail_folder(node_id, self._directories[node_id].folder(index), False)
         self._directories[node_id].repair(index)

@@ -9,10 +9,12 @@ from fencepost.harness.engines.kafka.clock import VirtualClock
 from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
 from fencepost.harness.engines.kafka.hosts import VirtualHost, VirtualLinks
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.jvm.virtual_jvm import FileChanged, Message, Said, Syncing, VirtualJvm
+from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged, Message, Said, Syncing, VirtualJvm
 from fencepost.harness.real.kafka.observation.cluster import ObservedCluster
 from fencepost.harness.real.kafka.servers import BROKER_PORT
 from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.histories import vocabulary as ev
+from fencepost.model.kernel.disk import BROKEN
 
 
 class Program(Protocol):
@@ -50,6 +52,9 @@ class ProgramCluster(ObservedCluster):
         self.evidence: EvidenceCollector | None = None
         self._hosts: dict[int, VirtualHost] = {}
         self._doubts: list[str] = []
+        #: How each failing disk fails, and the nodes at which a write has met that.
+        self._disk_failures: dict[int, str] = {}
+        self._failed_writers: set[int] = set()
 
     def host(self, node_id: int) -> VirtualHost:
         if node_id not in self._hosts:
@@ -85,10 +90,43 @@ class ProgramCluster(ObservedCluster):
 
     def power_off(self, node_id: int) -> None:
         self.record_exits()
+        self.clock.jvm.power_off(node_id)
         self.host(node_id).kill()
         self._ended(node_id, "power-loss")
-        self.clock.jvm.lose_power(node_id)
+        self._lose_unsynced(node_id)
+
+    def _lose_unsynced(self, node_id: int) -> None:
+        self.clock.jvm.lose_unsynced(node_id)
         self.clock.run_jvm()
+        if self.evidence is not None:
+            self.evidence.read_again(node_id, self.host(node_id).disk.folder)
+
+    def fail_disk(self, node_id: int, failure: str) -> None:
+        self._disk_failures[node_id] = failure
+        self.clock.jvm.fail_disk(node_id, failure)
+
+    def repair_disk(self, node_id: int) -> None:
+        """A server that has outlived a failed write is stopped, because only a restart brings its directory back."""
+        failure = self._disk_failures.pop(node_id, None)
+        if node_id in self._failed_writers:
+            self._failed_writers.remove(node_id)
+            self.kill(node_id)
+            if failure == BROKEN:
+                self._lose_unsynced(node_id)
+        self.clock.jvm.repair_disk(node_id)
+        super().repair_disk(node_id)
+
+    def _take_failed_write(self, failed: FileChanged) -> None:
+        if failed.host not in self._failed_writers:
+            self._failed_writers.add(failed.host)
+            value = {"failure": self._disk_failures[failed.host]}
+            self.recorder.observe(
+                time_us=0, f=ev.DiskFailed.F, node=failed.host, key=failed.path, value=value, error=None, epochs=None
+            )
+
+    def change_address(self, node_id: int) -> bool:
+        self.clock.jvm.change_address(node_id)
+        return True
 
     def wipe_disk(self, node_id: int) -> None:
         super().wipe_disk(node_id)
@@ -105,6 +143,9 @@ class ProgramCluster(ObservedCluster):
         """Take note of the beginning or the end of a sync, while a fault waits for one."""
 
     def _receive(self, message: Message) -> None:
+        if isinstance(message, FileChanged) and message.change is FileChange.FAILED:
+            self._take_failed_write(message)
+            return
         if isinstance(message, FileChanged):
             assert self.evidence is not None
             self.evidence.take_file(message)

@@ -17,6 +17,7 @@ from fencepost.harness.engines.kafka.jvms import NO_AGENT, borrowed_jvm, heap_mb
 from fencepost.harness.engines.kafka.operations import workload_header
 from fencepost.harness.engines.kafka.patch import MeasuredBuild
 from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.jvm.virtual_jvm import FileSystem
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.real.run.execution import execute, logs_of, recorded_history, start_servers
 from fencepost.harness.results.analysis.causes.trace import Trace
@@ -30,6 +31,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY
 from fencepost.model.kernel.change_activity import ChangeActivity
+from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.generators.selection import named_kinds
 
 _OF_POLLS_AND_CLIENTS = ("leader-seen", "broker-polled", "stale-request", "node-started", "consumer-rebalanced")
@@ -69,7 +71,7 @@ class KafkaRun(EngineRun):
         agent = self.build.agent if self.build else NO_AGENT
         agent = agent._replace(edition=agent.edition + repr(self._setup.shared_by_jvm))
         with borrowed_jvm(self._class_path, self._is_fresh, agent, heap_mb_for(self._setup)) as jvm:
-            jvm.begin(self.spec.seed)
+            jvm.begin(self.spec.seed, _file_system_of(self.spec))
             cluster = VirtualCluster(self._setup, jvm, self._class_path, self._has_evidence)
             if cluster.evidence is not None and self._is_fresh:
                 self._evidence, cluster.evidence.keeps_messages = cluster.evidence, True
@@ -138,6 +140,10 @@ class KafkaRun(EngineRun):
         return finish(make, self.header, self.events, results=self.results)
 
 
+def _file_system_of(spec: RunSpec) -> FileSystem:
+    return Stream(spec.seed, "file system").choice(list(FileSystem))
+
+
 def _gets_signals() -> bool:
     """A worker of a campaign leaves signals to its parent."""
     is_main = threading.current_thread() is threading.main_thread()
@@ -150,6 +156,7 @@ def _header_of_spec(spec: RunSpec, given: RunSpec, is_one_of_many: bool) -> Head
         target="kafka",
         release=spec.whole_kafka.release,
         virtual_time=True,
+        file_system=_file_system_of(spec).value,
         excuses=spec.excuses,
         # It is a patch's baseline that must fail.
         expects_failure=spec.expects_failure and not spec.has_patch,

@@ -1,6 +1,7 @@
 package fencepost.core;
 
 import java.io.File;
+import java.nio.file.Path;
 import java.util.Arrays;
 
 /**
@@ -15,6 +16,16 @@ public final class Folders {
     public static final String PREFIX = "/hosts/";
 
     private Folders() {}
+
+    /** Returns the path without parts such as "..", so that a file has only one. */
+    static String normal(String path) {
+        return path != null && path.contains("/.") ? Path.of(path).normalize().toString() : path;
+    }
+
+    /** Returns whether this is a result of `real`. The runtime works on such paths, which no hook follows. */
+    static boolean isReal(String path) {
+        return path.regionMatches(0, PREFIX, 1, PREFIX.length() - 1);
+    }
 
     public static String real(String path) {
         boolean isOfHost = path.length() > PREFIX.length() && path.startsWith(PREFIX) && isDigit(path.charAt(PREFIX.length()));

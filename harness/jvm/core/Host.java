@@ -8,14 +8,14 @@ import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
 import java.util.function.IntConsumer;
 
-/** A machine with an address, a wall clock, a disk, a log, and at most one process at a time. */
+/** A machine with a name, an address, a wall clock, a disk, a log, and at most one process at a time. */
 public final class Host {
     /** One step logs at most this much, so that an endless loop cannot fill the machine's disk. */
     private static final int MOST_BYTES_OF_STEP = 4 << 20;
 
     public final int id;
-    /** 10.0.x.y, where x and y are the bytes of the id. */
-    public final InetAddress address;
+    /** It resolves to the present address. */
+    public final String name;
     public final Disk disk;
     /** How far its wall clock is ahead. */
     public long clockOffsetNs;
@@ -23,26 +23,66 @@ public final class Host {
     private FileOutputStream log;
     private boolean isInLine;
     private int starts;
+    private InetAddress address;
+    private int moves;
+    private boolean isMoving;
+    private boolean isPowered = true;
+    private int boot;
 
     Host(int id) {
         this.id = id;
         this.disk = new Disk(this);
+        this.name = Resolver.PREFIX + id;
+    }
+
+    /** Returns 10.m.x.y, where m counts its moves, and x and y are the bytes of the id. */
+    public InetAddress address() {
+        if (address != null) return address;
         try {
-            address = InetAddress.getByAddress(new byte[] {10, 0, (byte) (id >> 8), (byte) id});
+            return address = InetAddress.getByAddress(name, new byte[] {10, (byte) moves, (byte) (id >> 8), (byte) id});
         } catch (UnknownHostException impossible) {
             throw new AssertionError(impossible);
         }
     }
 
-    /** Returns the id of the host with this address, or -1 if no host can have it. */
+    /** Returns the id of the host that has or had this address, or -1 if no host can have it. */
     public static int idOf(InetAddress address) {
         byte[] bytes = address.getAddress();
-        return bytes.length == 4 && bytes[0] == 10 && bytes[1] == 0 ? (bytes[2] & 0xff) << 8 | bytes[3] & 0xff : -1;
+        return bytes.length == 4 && bytes[0] == 10 ? (bytes[2] & 0xff) << 8 | bytes[3] & 0xff : -1;
+    }
+
+    /** Returns whether its kernel gets what is sent to this address. */
+    public boolean answersAt(InetAddress destination) {
+        return isPowered && address().equals(destination);
+    }
+
+    /** Returns a number that changes whenever its kernel forgets all sockets. */
+    public int boot() {
+        return boot;
+    }
+
+    /** Ends the process without a word to its peers. The host is silent until the next one starts. */
+    public void powerOff() {
+        isPowered = false;
+        boot++;
+        kill();
+    }
+
+    /** Lets the next process start at another address. From then on, nothing answers at the present one. */
+    public void changeAddress() {
+        isMoving = true;
     }
 
     /** Starts a process. `onExit` gets its exit code, unless it is killed. */
     public void start(Runnable main, IntConsumer onExit) {
         if (isRunning()) throw new IllegalStateException("node " + id + " is running");
+        if (isMoving) {
+            moves++;
+            boot++;
+            address = null;
+        }
+        isMoving = false;
+        isPowered = true;
         process = new SimulatedProcess(this, ++starts, onExit);
         process.startMain(main);
     }
@@ -88,7 +128,7 @@ public final class Host {
             begin = next;
         }
         try {
-            if (log == null) log = new FileOutputStream(Folders.PREFIX + id + ".log", true);
+            if (log == null) log = new FileOutputStream(Folders.real(Folders.PREFIX + id + ".log"), true);
             lines.writeTo(log);
         } catch (IOException failure) {
             Simulation.failMachine(failure.getMessage());

@@ -56,7 +56,7 @@ public final class Machine {
         }
     }
 
-    // File's methods only say that they have failed. A second attempt through java.nio.file throws the reason.
+    // File.list only says that it has failed. A second attempt through java.nio.file throws the reason.
 
     public static String[] listed(String[] names, File folder) {
         if (names != null || !Simulation.isSimulated() || !folder.isDirectory()) return names;
@@ -67,15 +67,5 @@ public final class Machine {
         }
         failed("a folder cannot be listed");
         return null;
-    }
-
-    public static boolean madeFolder(boolean isMade, File folder) {
-        if (isMade || !Simulation.isSimulated()) return isMade;
-        try {
-            Files.createDirectory(folder.toPath());
-            return true;
-        } catch (IOException reported) {
-            return false;
-        }
     }
 }

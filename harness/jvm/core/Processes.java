@@ -29,6 +29,6 @@ public final class Processes {
     }
 
     public static InetAddress localHost() {
-        return Simulation.process().host.address;
+        return Simulation.process().host.address();
     }
 }

@@ -23,6 +23,6 @@ public final class Reads {
         Loop.turn();
         thread.readNs += READ_NS + into.remaining() * BYTE_NS;
         if (thread.readNs >= CHARGE_NS) thread.work(thread.readNs * (thread.busySteps > STEPS_OF_BUSY_LOOP ? SLOWDOWN : 1));
-        thread.process.host.disk.requireWorking(channel.path);
+        thread.process.host.disk.requireFolder(channel.path);
     }
 }

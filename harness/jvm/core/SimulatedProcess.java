@@ -17,6 +17,7 @@ public final class SimulatedProcess {
     /** How many processes the host has started, with this one. */
     final int life;
     final List<Thread> shutdownHooks = new ArrayList<>();
+    final Resolver resolver = new Resolver();
     private final IntConsumer onExit;
     private final Set<Runnable> atDeath = new LinkedHashSet<>();
     private final List<Event> overdue = new ArrayList<>();

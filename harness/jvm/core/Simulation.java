@@ -24,6 +24,7 @@ public final class Simulation {
     public static FileWatcher fileWatcher;
     /** Null unless the driver waits for syncs. */
     public static BiConsumer<Host, String> syncListener;
+    static FileSystemKind fileSystem;
     private static boolean stopsEarly;
     private static Thread carrier;
     /** The thread of the current step. It stays set while the JDK puts that thread to sleep. */
@@ -46,7 +47,8 @@ public final class Simulation {
     private Simulation() {}
 
     /** Begins a new run at time 0. The caller becomes the carrier. */
-    public static void begin(long newSeed) {
+    public static void begin(long newSeed, FileSystemKind newFileSystem) {
+        fileSystem = newFileSystem;
         carrier = Thread.currentThread();
         seed = Dice.mix(newSeed);
         events = new PriorityQueue<>();

@@ -1,5 +1,7 @@
 package fencepost.launcher;
 
+import fencepost.core.Disk;
+import fencepost.core.FileSystemKind;
 import fencepost.core.Host;
 import fencepost.core.Simulation;
 import fencepost.core.Stacks;
@@ -43,7 +45,7 @@ final class Commands {
 
     private void execute(String[] words) throws IOException {
         switch (words[0]) {
-            case "begin" -> begin(Long.parseLong(words[1]));
+            case "begin" -> begin(Long.parseLong(words[1]), FileSystemKind.valueOf(words[2]));
             case "run" -> runUntil(nanoseconds(words[1]));
             case "watch-files" -> Simulation.fileWatcher = new ReportedFiles(words[1]);
             case "tell-tap" -> Network.current().tap.take(words[1]);
@@ -61,9 +63,9 @@ final class Commands {
         }
     }
 
-    private void begin(long seed) {
+    private void begin(long seed, FileSystemKind fileSystem) {
         StaticState.reset();
-        Simulation.begin(seed);
+        Simulation.begin(seed, fileSystem);
         Network.begin();
         trace = null;
         Driver.takeMessages();
@@ -133,9 +135,13 @@ final class Commands {
             case "move-clock" -> host.clockOffsetNs += nanoseconds(arguments[0]);
             case "slow-disk" -> host.disk.extraSyncNs += nanoseconds(arguments[0]);
             case "write-back" -> host.disk.writeBack();
-            case "lose-power" -> host.disk.losePower();
+            case "power-off" -> host.powerOff();
+            case "change-address" -> host.changeAddress();
+            case "lose-unsynced" -> host.disk.loseUnsynced();
+            case "fail-disk" -> host.disk.failure = Disk.Failure.valueOf(arguments[0]);
+            case "repair-disk" -> host.disk.failure = null;
             case "forget-files" -> host.disk.forgetFiles(arguments[0]);
-            case "fail-folder" -> host.disk.failedFolders.add(arguments[0]);
+            case "fail-folder" -> host.disk.failFolder(arguments[0]);
             case "repair-folder" -> host.disk.failedFolders.remove(arguments[0]);
             case "stall-disk" -> host.disk.stalls += Integer.parseInt(arguments[0]);
             default -> throw new IllegalArgumentException(change);
@@ -165,7 +171,7 @@ final class Commands {
     private static void changeLink(int from, int to, String change, String value) {
         Link link = Network.current().link(from, to);
         switch (change) {
-            case "cut" -> link.setCut(value.equals("1"));
+            case "cut" -> link.isCut = value.equals("1");
             case "hold" -> link.setHeld(value.equals("1"));
             case "latency" -> link.extraLatencyNs = nanoseconds(value);
             case "loss" -> link.lossPerMille = Integer.parseInt(value);

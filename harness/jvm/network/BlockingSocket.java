@@ -11,16 +11,13 @@ import java.net.SocketException;
 import java.net.SocketImpl;
 import java.net.UnknownHostException;
 import java.nio.ByteBuffer;
-import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
 
-/** What stands behind a java.net.Socket or ServerSocket. Only the option SO_TIMEOUT has an effect. */
+/** What stands behind a java.net.Socket or ServerSocket. Of its options, only SO_TIMEOUT and the sizes of the buffers have an effect. */
 public final class BlockingSocket extends SocketImpl {
-    private static final int BUFFER_BYTES = 102_400;
-
     private final Map<Integer, Object> options = new HashMap<>(Map.of(
-        SO_TIMEOUT, 0, SO_SNDBUF, BUFFER_BYTES, SO_RCVBUF, BUFFER_BYTES, SO_LINGER, -1, IP_TOS, 0));
+        SO_TIMEOUT, 0, SO_SNDBUF, Port.BUFFER_BYTES, SO_RCVBUF, Port.BUFFER_BYTES, SO_LINGER, -1, IP_TOS, 0));
     /** A connected socket has the first, and a listening one the second. */
     private Endpoint endpoint;
     private Listener listener;
@@ -53,6 +50,7 @@ public final class BlockingSocket extends SocketImpl {
         InetSocketAddress remote = (InetSocketAddress) to;
         if (remote.isUnresolved()) throw new UnknownHostException(remote.getHostString());
         endpoint = new Endpoint(Simulation.process());
+        options.forEach(endpoint::setOption);
         endpoint.connect(remote);
         endpoint.await(endpoint::isAnswered, timeoutMs);
         endpoint.finishConnect();
@@ -67,6 +65,7 @@ public final class BlockingSocket extends SocketImpl {
     @Override
     protected void listen(int backlog) throws IOException {
         if (listener == null) listener = new Listener();
+        options.forEach(listener::setOption);
         listener.bind(localport);
     }
 
@@ -105,7 +104,7 @@ public final class BlockingSocket extends SocketImpl {
             @Override
             public void write(byte[] from, int offset, int length) throws IOException {
                 if (endpoint.isClosed()) throw new SocketException("Socket closed");
-                if (length > 0) endpoint.write(Arrays.copyOfRange(from, offset, offset + length));
+                endpoint.writeAll(ByteBuffer.wrap(from, offset, length));
             }
         };
     }
@@ -151,6 +150,7 @@ public final class BlockingSocket extends SocketImpl {
     @Override
     public void setOption(int option, Object value) {
         options.put(option, value);
+        if (port() != null) port().setOption(option, value);
     }
 
     @Override

@@ -1,18 +1,24 @@
 package fencepost.network;
 
+import fencepost.core.Dice;
 import fencepost.core.Host;
 import fencepost.core.SimulatedProcess;
 import fencepost.core.Simulation;
+import fencepost.network.Wire.Kind;
 import java.io.IOException;
 import java.net.ConnectException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.SocketException;
 import java.nio.ByteBuffer;
 import java.nio.channels.SelectionKey;
 import java.util.ArrayDeque;
 
-/** One end of a connection. Its buffers have no limit, so a write never blocks. */
+/** One end of a connection. It outlives its process until its data has arrived, but not a power loss of its host. */
 final class Endpoint extends Port {
+    /** One in so many writes that need not block takes only a part, as if the kernel were short of memory. */
+    private static final int SPLIT_ONE_IN = 64;
+
     InetSocketAddress remote;
     private final ArrayDeque<ByteBuffer> received = new ArrayDeque<>();
     private Endpoint peer;
@@ -25,7 +31,13 @@ final class Endpoint extends Port {
     private boolean isConnected;
     private boolean hasPeerFinished;
     private boolean hasFinished;
-    private boolean isReset;
+    /** Why the connection is broken, or null. */
+    private String error;
+    private final int boot = process.host.boot();
+    private Dice splits;
+    /** What it has written and has not arrived, and what has arrived here and was not read. */
+    private int unsentBytes;
+    private int unreadBytes;
 
     Endpoint(SimulatedProcess process) {
         super(process);
@@ -40,17 +52,21 @@ final class Endpoint extends Port {
         if (there < 0) Simulation.refuse("connect to " + to + ", which is outside of the simulation");
         Network network = Network.current();
         remote = to;
-        local = new InetSocketAddress(process.host.address, network.nextEphemeralPort());
-        outgoing = new Wire(network.link(here, there), this, local.getPort());
-        outgoing.send(() -> arriveAt(there));
+        local = new InetSocketAddress(process.host.address(), network.nextEphemeralPort());
+        openWire(there, to.getAddress().isLoopbackAddress() ? local.getAddress() : to.getAddress(), local.getPort());
+        outgoing.send(Kind.HANDSHAKE, () -> arriveAt(there));
+    }
+
+    private void openWire(int there, InetAddress address, int clientPort) {
+        outgoing = new Wire(Network.current().link(process.host.id, there), this, address, clientPort);
+        splits = new Dice(process.host.id, there, -clientPort);
     }
 
     private void arriveAt(int there) {
         Network network = Network.current();
         Listener listener = network.listenerAt(there, remote.getPort());
-        Link back = network.link(there, process.host.id);
         if (listener == null) {
-            new Wire(back, this, local.getPort()).send(this::receiveReset);
+            refuseFrom(there);
             return;
         }
         peer = new Endpoint(listener.process);
@@ -60,21 +76,27 @@ final class Endpoint extends Port {
         peer.local = listener.local;
         peer.remote = local;
         peer.isEstablished = peer.isConnected = true;
-        peer.outgoing = new Wire(back, peer, local.getPort());
-        peer.outgoing.send(() -> {
-            isEstablished = true;
+        peer.openWire(process.host.id, local.getAddress(), local.getPort());
+        peer.outgoing.send(Kind.HANDSHAKE, () -> {
+            isEstablished = error == null;
+            if (isGone()) sendReset();
             signal();
         });
         listener.offer(peer);
     }
 
+    /** If the refusal is lost, the handshake is repeated, and refused again. */
+    private void refuseFrom(int there) {
+        new Wire(Network.current().link(there, process.host.id), this, local.getAddress(), local.getPort()).send(Kind.HANDSHAKE, this::receiveReset);
+    }
+
     boolean isAnswered() {
-        return isEstablished || isReset;
+        return isEstablished || error != null;
     }
 
     /** Returns whether the connection stands. */
     boolean finishConnect() throws ConnectException {
-        if (isReset && !isEstablished) throw new ConnectException("Connection refused");
+        if (error != null && !isEstablished) throw new ConnectException(error);
         isConnected = isEstablished;
         return isConnected;
     }
@@ -85,29 +107,75 @@ final class Endpoint extends Port {
 
     // --- data ---
 
-    void write(byte[] bytes) throws IOException {
-        if (isReset || hasFinished) throw new SocketException("Broken pipe");
+    /** Returns how many bytes a write can take. What the peer's buffer cannot take stays in this one. */
+    private int room() {
+        return sendBufferBytes - unsentBytes - Math.max(0, peer.unreadBytes - peer.receiveBufferBytes);
+    }
+
+    private boolean isWritable() {
+        return error != null || hasFinished || room() > 0;
+    }
+
+    /** Blocks until all bytes are in the buffer, and returns their number. */
+    long writeAll(ByteBuffer... from) throws IOException {
+        long total = remaining(from);
+        for (long rest = total; rest > 0; rest = remaining(from)) {
+            await(this::isWritable, 0);
+            write(from, rest);
+        }
+        return total;
+    }
+
+    /** Takes the first bytes without blocking, and returns their number. */
+    int writeSome(ByteBuffer[] from) throws IOException {
+        long size = remaining(from);
+        return size == 0 ? 0 : write(from, size > 1 && splits.oneIn(SPLIT_ONE_IN) ? 1 + splits.below(size - 1) : size);
+    }
+
+    private static long remaining(ByteBuffer[] buffers) {
+        long size = 0;
+        for (ByteBuffer buffer : buffers) size += buffer.remaining();
+        return size;
+    }
+
+    private int write(ByteBuffer[] from, long mostBytes) throws IOException {
+        if (error != null || hasFinished) throw new SocketException("Broken pipe");
+        if (room() <= 0) return 0;
+        byte[] bytes = new byte[(int) Math.min(mostBytes, room())];
+        for (int index = 0, filled = 0; filled < bytes.length; index++) {
+            int size = Math.min(from[index].remaining(), bytes.length - filled);
+            from[index].get(bytes, filled, size);
+            filled += size;
+        }
+        unsentBytes += bytes.length;
         Network.current().addToDigest(outgoing.link, bytes);
-        Wire.Arrival arrival = outgoing.send(() -> peer.receive(bytes));
-        if (conversation == null) return;
-        Simulation.observe(() -> {
-            Network.current().tappedWrite = arrival;
-            conversation.written(isOfServer, bytes);
+        Wire.Arrival arrival = outgoing.send(Kind.DATA, () -> {
+            unsentBytes -= bytes.length;
+            peer.receive(bytes);
+            signal();
         });
+        if (conversation != null) {
+            Simulation.observe(() -> {
+                Network.current().tappedWrite = arrival;
+                conversation.written(isOfServer, bytes);
+            });
+        }
+        return bytes.length;
     }
 
     private void receive(byte[] bytes) {
-        if (isClosed()) {
-            outgoing.send(peer::receiveReset);
-        } else if (!isReset) {
+        if (isClosed() || error != null) {
+            sendReset();
+        } else {
             received.add(ByteBuffer.wrap(bytes));
+            unreadBytes += bytes.length;
             signal();
         }
     }
 
     /** Moves received bytes into the buffer. Returns their number, or -1 at the end of the stream. */
     int read(ByteBuffer into) throws SocketException {
-        if (received.isEmpty() && isReset) throw new SocketException("Connection reset");
+        if (received.isEmpty() && error != null) throw new SocketException(error);
         if (received.isEmpty()) return hasPeerFinished ? -1 : 0;
         int total = 0;
         while (into.hasRemaining() && !received.isEmpty()) {
@@ -117,40 +185,68 @@ final class Endpoint extends Port {
             if (!first.position(first.position() + size).hasRemaining()) received.poll();
             total += size;
         }
+        boolean wasFull = unreadBytes > receiveBufferBytes;
+        unreadBytes -= total;
+        if (wasFull) peer.signal();
         int count = total;
         if (conversation != null) Simulation.observe(() -> conversation.read(isOfServer, count));
         return total;
     }
 
     int available() {
-        return received.stream().mapToInt(ByteBuffer::remaining).sum();
+        return unreadBytes;
     }
 
     boolean isReadable() {
-        return !received.isEmpty() || hasPeerFinished || isReset;
+        return !received.isEmpty() || hasPeerFinished || error != null;
     }
 
     @Override
     int readyOperations() {
         if (!isConnected) return isAnswered() ? SelectionKey.OP_CONNECT : 0;
-        return SelectionKey.OP_WRITE | (isReadable() ? SelectionKey.OP_READ : 0);
+        return (isWritable() ? SelectionKey.OP_WRITE : 0) | (isReadable() ? SelectionKey.OP_READ : 0);
     }
 
     // --- the end ---
 
+    /** Returns whether its host has forgotten it. */
+    private boolean isGone() {
+        return boot != process.host.boot();
+    }
+
+    /** Returns whether the kernel still repeats what was lost. It drops a socket that is closed before its handshake ends. */
+    boolean retransmits() {
+        return !isGone() && error == null && (isEstablished || !isClosed());
+    }
+
     /** Sends a FIN. */
     void finish() {
-        if (hasFinished || isReset || outgoing == null) return;
+        if (hasFinished || error != null || outgoing == null) return;
         hasFinished = true;
-        outgoing.send(() -> {
+        outgoing.send(Kind.DATA, () -> {
             if (peer == null) return;
             peer.hasPeerFinished = true;
             peer.signal();
         });
     }
 
+    /** The answer to data that nobody will read (RFC 2525, 2.17). The socket then gives up its own data too. */
+    private void sendReset() {
+        receiveReset();
+        outgoing.send(Kind.RESET, this::resetPeer);
+    }
+
     void receiveReset() {
-        isReset = true;
+        fail(isEstablished ? "Connection reset" : "Connection refused");
+    }
+
+    void timeOut() {
+        fail("Connection timed out");
+    }
+
+    private void fail(String why) {
+        if (error == null) error = why;
+        outgoing.abandon();
         signal();
     }
 
@@ -160,7 +256,8 @@ final class Endpoint extends Port {
 
     @Override
     void onClose() {
-        finish();
+        if (!isGone() && unreadBytes > 0) sendReset();
+        if (!isGone()) finish();
         received.clear();
     }
 }

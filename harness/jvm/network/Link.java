@@ -10,7 +10,8 @@ public final class Link {
     public final int to;
     /** This direction of each connection between the two hosts. */
     final Set<Wire> wires = new LinkedHashSet<>();
-    boolean isCut;
+    /** It loses every segment. */
+    public boolean isCut;
     /** Each segment takes this much longer. */
     public long extraLatencyNs;
     /** Of 1,000 transmissions, this many are lost and have to be repeated. */
@@ -19,13 +20,6 @@ public final class Link {
     Link(int from, int to) {
         this.from = from;
         this.to = to;
-    }
-
-    /** While a link is cut, its segments wait, as they would be retransmitted. */
-    public void setCut(boolean cut) {
-        boolean reopens = isCut && !cut;
-        isCut = cut;
-        if (reopens) wires.forEach(Wire::retransmit);
     }
 
     /** Holds or releases the segments of the connections that are open now. Later connections are not affected. */

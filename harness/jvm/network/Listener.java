@@ -18,10 +18,12 @@ final class Listener extends Port {
     void bind(int port) throws BindException {
         int chosen = port == 0 ? Network.current().nextEphemeralPort() : port;
         if (!Network.current().addListener(process.host.id, chosen, this)) throw new BindException("Address already in use");
-        local = new InetSocketAddress(process.host.address, chosen);
+        local = new InetSocketAddress(process.host.address(), chosen);
     }
 
     void offer(Endpoint accepted) {
+        accepted.sendBufferBytes = sendBufferBytes;
+        accepted.receiveBufferBytes = receiveBufferBytes;
         backlog.add(accepted);
         signal();
     }

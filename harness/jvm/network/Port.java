@@ -4,7 +4,10 @@ import fencepost.core.SimulatedProcess;
 import fencepost.core.Simulation;
 import java.net.InetSocketAddress;
 import java.net.SocketException;
+import java.net.SocketOption;
+import java.net.SocketOptions;
 import java.net.SocketTimeoutException;
+import java.net.StandardSocketOptions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.locks.LockSupport;
@@ -12,9 +15,17 @@ import java.util.function.BooleanSupplier;
 
 /** What a kernel keeps for a socket. It works while its process is paused, and is closed when that dies. */
 abstract class Port {
+    static final int BUFFER_BYTES = 102_400;
+    /** Linux keeps a buffer's size between SOCK_MIN_SNDBUF and net.core.wmem_max. */
+    private static final int LEAST_BUFFER_BYTES = 4_608;
+    private static final int MOST_BUFFER_BYTES = 212_992;
+
     final SimulatedProcess process;
     /** Null until it is bound or connected. */
     InetSocketAddress local;
+    /** SO_SNDBUF and SO_RCVBUF. An accepted socket inherits them. */
+    int sendBufferBytes = BUFFER_BYTES;
+    int receiveBufferBytes = BUFFER_BYTES;
     final List<SimulatedSelector.Key> keys = new ArrayList<>(1);
     private final List<Thread> waiting = new ArrayList<>(0);
     private final Runnable closeAtDeath = this::close;
@@ -29,6 +40,17 @@ abstract class Port {
     abstract int readyOperations();
 
     abstract void onClose();
+
+    /** Takes an option of SocketOptions. Only the sizes of the buffers have an effect. */
+    final void setOption(int option, Object value) {
+        if (option == SocketOptions.SO_SNDBUF) sendBufferBytes = Math.clamp((Integer) value, LEAST_BUFFER_BYTES, MOST_BUFFER_BYTES);
+        if (option == SocketOptions.SO_RCVBUF) receiveBufferBytes = Math.clamp((Integer) value, LEAST_BUFFER_BYTES, MOST_BUFFER_BYTES);
+    }
+
+    final void setOption(SocketOption<?> option, Object value) {
+        if (option == StandardSocketOptions.SO_SNDBUF) setOption(SocketOptions.SO_SNDBUF, value);
+        if (option == StandardSocketOptions.SO_RCVBUF) setOption(SocketOptions.SO_RCVBUF, value);
+    }
 
     final boolean isClosed() {
         return isClosed;

@@ -13,9 +13,10 @@ import java.nio.channels.NotYetConnectedException;
 import java.nio.channels.SocketChannel;
 import java.nio.channels.UnresolvedAddressException;
 import java.nio.channels.spi.SelectorProvider;
+import java.util.Arrays;
 import java.util.Set;
 
-/** A SocketChannel over an `Endpoint`. Its options have no effect. */
+/** A SocketChannel over an `Endpoint`. */
 final class SimulatedChannel extends SocketChannel {
     final Endpoint endpoint;
     private Socket socket;
@@ -67,12 +68,8 @@ final class SimulatedChannel extends SocketChannel {
     @Override
     public long write(ByteBuffer[] from, int offset, int length) throws IOException {
         requireConnected();
-        int size = 0;
-        for (int index = offset; index < offset + length; index++) size += from[index].remaining();
-        ByteBuffer all = ByteBuffer.allocate(size);
-        for (int index = offset; index < offset + length; index++) all.put(from[index]);
-        if (size > 0) endpoint.write(all.array());
-        return size;
+        ByteBuffer[] buffers = Arrays.copyOfRange(from, offset, offset + length);
+        return isBlocking() ? endpoint.writeAll(buffers) : endpoint.writeSome(buffers);
     }
 
     private void requireOpen() throws ClosedChannelException {
@@ -121,6 +118,7 @@ final class SimulatedChannel extends SocketChannel {
 
     @Override
     public <T> SocketChannel setOption(SocketOption<T> option, T value) {
+        endpoint.setOption(option, value);
         return this;
     }
 

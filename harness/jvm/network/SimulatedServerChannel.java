@@ -12,7 +12,7 @@ import java.nio.channels.SocketChannel;
 import java.nio.channels.spi.SelectorProvider;
 import java.util.Set;
 
-/** A ServerSocketChannel over a `Listener`. Its options have no effect. */
+/** A ServerSocketChannel over a `Listener`. */
 final class SimulatedServerChannel extends ServerSocketChannel {
     final Listener listener = new Listener();
     private final ServerSocket socket = new View();
@@ -47,6 +47,7 @@ final class SimulatedServerChannel extends ServerSocketChannel {
 
     @Override
     public <T> ServerSocketChannel setOption(SocketOption<T> option, T value) {
+        listener.setOption(option, value);
         return this;
     }
 

@@ -38,7 +38,8 @@ final class ClassPatch {
     /** Its salt, which comes from the clock, decides the order of Set.of and Map.of. */
     private static final String SALTED = "java/util/ImmutableCollections";
     /** The runtime cannot name these classes, so it gets their objects as those of a superclass. */
-    private static final Map<String, ClassDesc> HIDDEN = Map.of("java/lang/VirtualThread", CD_THREAD, "sun/nio/fs/UnixException", CD_Exception);
+    private static final Map<String, ClassDesc> HIDDEN = Map.of(
+        "java/lang/VirtualThread", CD_THREAD, "sun/nio/fs/UnixException", CD_Exception, "sun/nio/fs/UnixPath", ClassDesc.of("java.nio.file.Path"));
     private static final String START = "call of Thread.start0";
     private static final String PARENT = "call of currentThread in a constructor of Thread";
     private static final String SALT = "salt in ImmutableCollections";
@@ -104,6 +105,10 @@ final class ClassPatch {
                     builder.with(part);
                 }
             });
+            case AccessFlags flags when Hook.OPENED.contains(name) -> {
+                applied.accept(name);
+                type.withFlags(flags.flagsMask() | ClassFile.ACC_PUBLIC);
+            }
             default -> type.with(member);
         }
     }
@@ -122,8 +127,7 @@ final class ClassPatch {
         String signature = methodName + declared.descriptorString();
         List<Hook> hooks = Hook.ALL.stream().filter(one -> one.fits(name, signature)).toList();
         boolean isStatic = (flags & ClassFile.ACC_STATIC) != 0;
-        ClassDesc receiver = HIDDEN.getOrDefault(name, self);
-        MethodTypeDesc withThis = isStatic ? declared : declared.insertParameterTypes(0, receiver);
+        MethodTypeDesc withThis = isStatic ? declared : declared.insertParameterTypes(0, self);
         boolean isPinned = hooks.stream().anyMatch(hook -> hook.kind() == Kind.PINNED);
         if (method.code().isPresent()) hooks.forEach(hook -> applied.accept(nameOf(hook)));
         if (isPinned) {
@@ -211,7 +215,13 @@ final class ClassPatch {
 
     private static CodeBuilder call(CodeBuilder code, String target, MethodTypeDesc type) {
         String[] parts = target.split("\\.");
-        return code.invokestatic(ClassDesc.of("fencepost.core", parts[0]), parts[1], type);
+        List<ClassDesc> parameters = type.parameterList().stream().map(ClassPatch::visible).toList();
+        return code.invokestatic(ClassDesc.of("fencepost.core", parts[0]), parts[1], MethodTypeDesc.of(type.returnType(), parameters));
+    }
+
+    private static ClassDesc visible(ClassDesc type) {
+        String descriptor = type.descriptorString();
+        return type.isClassOrInterface() ? HIDDEN.getOrDefault(descriptor.substring(1, descriptor.length() - 1), type) : type;
     }
 
     private static CodeBuilder loadAll(CodeBuilder code, MethodTypeDesc type) {

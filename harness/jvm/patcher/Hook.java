@@ -33,6 +33,9 @@ record Hook(String owner, String method, Kind kind, String target) {
         PINNED
     }
 
+    private static final String SYSTEM_CALLS = "sun/nio/fs/UnixNativeDispatcher";
+    private static final String CHANNEL_CALLS = "sun/nio/ch/UnixFileDispatcherImpl";
+
     static final List<Hook> ALL = List.of(
         // Threads
         new Hook("java/lang/VirtualThread", "schedule(", Kind.ALWAYS, "Threads.schedule"),
@@ -57,6 +60,8 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("java/lang/Runtime", "removeShutdownHook(", Kind.IF_SIMULATED, "Processes.removeShutdownHook"),
         new Hook("jdk/internal/misc/Signal", "handle(", Kind.IF_SIMULATED, "Processes.ignoreSignalHandler"),
         new Hook("java/net/InetAddress", "getLocalHost(", Kind.IF_SIMULATED, "Processes.localHost"),
+        new Hook("java/net/InetAddress", "getAllByName0(Ljava/lang/String;Z)", Kind.IF_SIMULATED, "Resolver.addressesOf"),
+        new Hook("java/net/InetAddress", "getHostFromNameService(", Kind.IF_SIMULATED, "Resolver.nameOf"),
         // Clocks. The calls of System's own two are redirected, because those methods are native.
         new Hook("java/time/Clock", "currentInstant(", Kind.IF_SIMULATED, "Clocks.instant"),
         // Random numbers
@@ -67,6 +72,23 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("java/util/SplittableRandom", "<init>()", Kind.AFTER, "Randomness.seed"),
         new Hook("java/util/concurrent/ThreadLocalRandom", "nextSeed(", Kind.IF_SIMULATED, "Randomness.nextSeed"),
         new Hook("java/security/SecureRandom", "nextBytes([B)", Kind.IF_SIMULATED, "Randomness.nextBytes"),
+        // Names of files. These come before the hooks of paths, which replace the argument.
+        new Hook("java/io/FileOutputStream", "open(", Kind.BEFORE, "FileNames.beforeOpen"),
+        new Hook("java/io/RandomAccessFile", "open(", Kind.BEFORE, "FileNames.beforeOpen"),
+        new Hook(SYSTEM_CALLS, "open(", Kind.BEFORE, "FileNames.beforeOpen"),
+        new Hook(SYSTEM_CALLS, "mkdir(", Kind.BEFORE, "FileNames.beforeMakeFolder"),
+        new Hook(SYSTEM_CALLS, "mkdir(", Kind.AFTER, "FileNames.madeFolder"),
+        new Hook(SYSTEM_CALLS, "rename(", Kind.BEFORE, "FileNames.beforeMove"),
+        new Hook(SYSTEM_CALLS, "rename(", Kind.AFTER, "FileNames.moved"),
+        new Hook(SYSTEM_CALLS, "unlink(", Kind.BEFORE, "FileNames.beforeDelete"),
+        new Hook(SYSTEM_CALLS, "unlink(", Kind.AFTER, "FileNames.deleted"),
+        new Hook(SYSTEM_CALLS, "rmdir(", Kind.BEFORE, "FileNames.beforeDelete"),
+        new Hook(SYSTEM_CALLS, "rmdir(", Kind.AFTER, "FileNames.deleted"),
+        new Hook(SYSTEM_CALLS, "link(", Kind.BEFORE, "FileNames.beforeLink"),
+        new Hook("java/io/File", "createNewFile(", Kind.IF_SIMULATED, "FileNames.create"),
+        new Hook("java/io/File", "mkdir(", Kind.IF_SIMULATED, "FileNames.makeFolder"),
+        new Hook("java/io/File", "renameTo(", Kind.IF_SIMULATED, "FileNames.move"),
+        new Hook("java/io/File", "delete(", Kind.IF_SIMULATED, "FileNames.delete"),
         // Paths
         new Hook("sun/nio/fs/UnixPath", "getByteArrayForSysCalls(", Kind.RESULT, "Folders.real"),
         new Hook("java/io/UnixFileSystem", "getFileForSysCalls(", Kind.ARGUMENT, "Folders.real"),
@@ -81,7 +103,6 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("java/lang/InternalError", "<init>(Ljava/lang/String;)", Kind.AFTER, "Machine.thrown"),
         new Hook("sun/nio/fs/UnixException", "translateToIOException(", Kind.BEFORE, "Machine.translated"),
         new Hook("java/io/File", "normalizedList(", Kind.OUTCOME, "Machine.listed"),
-        new Hook("java/io/File", "mkdir(", Kind.OUTCOME, "Machine.madeFolder"),
         // Files
         new Hook("java/io/File", "normalizedList(", Kind.RESULT, "Disks.sorted"),
         new Hook("java/nio/file/Files", "newDirectoryStream(", Kind.RESULT, "Disks.sorted"),
@@ -89,26 +110,25 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("java/io/FileDescriptor", "sync(", Kind.IF_SIMULATED, "Disks.sync"),
         new Hook("java/nio/MappedByteBuffer", "force(II)", Kind.IF_SIMULATED, "Disks.force"),
         new Hook("sun/nio/ch/FileChannelImpl", "force(", Kind.IF_SIMULATED, "Disks.force"),
-        new Hook("sun/nio/ch/FileChannelImpl", "open(", Kind.RESULT, "Disks.opened"),
+        new Hook("sun/nio/ch/FileChannelImpl", "open(", Kind.OUTCOME, "Disks.opened"),
         new Hook("java/io/FileOutputStream", "<init>(Ljava/io/File;Z)", Kind.AFTER, "Disks.opened"),
         new Hook("java/io/FileInputStream", "<init>(Ljava/io/File;)", Kind.AFTER, "Disks.opened"),
         new Hook("java/io/RandomAccessFile", "<init>(Ljava/io/File;Ljava/lang/String;)", Kind.AFTER, "Disks.opened"),
-        new Hook("java/io/FileOutputStream", "write(I)", Kind.AFTER, "Disks.wrote"),
-        new Hook("java/io/FileOutputStream", "write([B", Kind.AFTER, "Disks.wrote"),
-        new Hook("sun/nio/ch/FileChannelImpl", "write(Ljava/nio/ByteBuffer;)", Kind.BEFORE, "Disks.beginWrite"),
-        new Hook("sun/nio/ch/FileChannelImpl", "write(Ljava/nio/ByteBuffer;)", Kind.AFTER, "Disks.endWrite"),
-        new Hook("sun/nio/ch/FileChannelImpl", "write([", Kind.BEFORE, "Disks.beginWrite"),
-        new Hook("sun/nio/ch/FileChannelImpl", "write([", Kind.AFTER, "Disks.endWrite"),
-        new Hook("sun/nio/ch/FileChannelImpl", "truncate(J)Ljava/nio/channels/File", Kind.AFTER, "Disks.resized"),
-        new Hook("java/io/RandomAccessFile", "setLength(", Kind.BEFORE, "Disks.beginResize"),
-        new Hook("java/io/RandomAccessFile", "setLength(", Kind.AFTER, "Disks.resized"),
-        new Hook("sun/nio/ch/FileChannelImpl", "map(Ljava/nio/channels/FileChannel$MapMode;JJ)", Kind.BEFORE, "Disks.beginMap"),
-        new Hook("sun/nio/ch/FileChannelImpl", "map(Ljava/nio/channels/FileChannel$MapMode;JJ)", Kind.RESULT, "Disks.mapped"),
-        new Hook("java/nio/file/Files", "move(", Kind.AFTER, "Disks.moved"),
-        new Hook("java/io/File", "renameTo(", Kind.AFTER, "Disks.moved"),
-        new Hook("java/nio/file/Files", "delete(", Kind.AFTER, "Disks.deleted"),
-        new Hook("java/nio/file/Files", "deleteIfExists(", Kind.AFTER, "Disks.deleted"),
-        new Hook("java/io/File", "delete(", Kind.AFTER, "Disks.deleted"),
+        new Hook("java/io/FileOutputStream", "write(I)", Kind.BEFORE, "Writes.beforeWrite"),
+        new Hook("java/io/FileOutputStream", "write([B", Kind.BEFORE, "Writes.beforeWrite"),
+        new Hook("java/io/RandomAccessFile", "write(I)", Kind.BEFORE, "Writes.beforeWrite"),
+        new Hook("java/io/RandomAccessFile", "write(I)", Kind.AFTER, "Writes.wrote"),
+        new Hook("java/io/RandomAccessFile", "writeBytes([BII)", Kind.BEFORE, "Writes.beforeWrite"),
+        new Hook("java/io/RandomAccessFile", "writeBytes([BII)", Kind.AFTER, "Writes.wrote"),
+        new Hook("java/io/RandomAccessFile", "setLength(", Kind.BEFORE, "Writes.beforeResize"),
+        new Hook(CHANNEL_CALLS, "write(", Kind.BEFORE, "Writes.beforeWrite"),
+        new Hook(CHANNEL_CALLS, "pwrite(", Kind.BEFORE, "Writes.beforeWrite"),
+        new Hook(CHANNEL_CALLS, "writev(", Kind.BEFORE, "Writes.beforeGatheringWrite"),
+        new Hook(CHANNEL_CALLS, "truncate(", Kind.BEFORE, "Writes.beforeResize"),
+        new Hook("sun/nio/ch/FileChannelImpl", "write(", Kind.AFTER, "Writes.wrote"),
+        new Hook("sun/nio/ch/FileChannelImpl", "transferToDirect(", Kind.IF_SIMULATED, "Writes.declineTransfer"),
+        new Hook("sun/nio/ch/FileChannelImpl", "transferFromDirect(", Kind.IF_SIMULATED, "Writes.declineTransfer"),
+        new Hook("sun/nio/ch/FileChannelImpl", "map(Ljava/nio/channels/FileChannel$MapMode;JJ)", Kind.OUTCOME, "Writes.mapped"),
         new Hook("sun/nio/ch/FileChannelImpl", "read(Ljava/nio/ByteBuffer;J)", Kind.BEFORE, "Reads.beforeRead"),
         // What the runtime does not have
         new Hook("sun/nio/ch/Net", "socket(", Kind.ESCAPE, "open a real socket"),
@@ -116,10 +136,20 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("java/nio/channels/spi/AsynchronousChannelProvider", "provider(", Kind.ESCAPE, "open an asynchronous socket"),
         new Hook("java/nio/channels/AsynchronousFileChannel", "open(", Kind.ESCAPE, "open an asynchronous file"),
         new Hook("sun/nio/fs/AbstractWatchService", "<init>(", Kind.ESCAPE, "watch a folder"),
+        new Hook(SYSTEM_CALLS, "symlink(", Kind.ESCAPE, "make a symbolic link"),
+        new Hook(SYSTEM_CALLS, "mknod(", Kind.ESCAPE, "make a special file"),
+        new Hook(SYSTEM_CALLS, "openat(", Kind.ESCAPE, "open a file relative to an open folder"),
+        new Hook(SYSTEM_CALLS, "renameat(", Kind.ESCAPE, "rename a file relative to an open folder"),
+        new Hook(SYSTEM_CALLS, "unlinkat(", Kind.ESCAPE, "delete a file relative to an open folder"),
+        new Hook(SYSTEM_CALLS, "fsetxattr(", Kind.ESCAPE, "set an extended attribute of a file"),
+        new Hook(SYSTEM_CALLS, "fremovexattr(", Kind.ESCAPE, "remove an extended attribute of a file"),
+        new Hook("sun/nio/fs/UnixFileSystem", "copyFile(", Kind.ESCAPE, "copy a file with Files.copy"),
+        new Hook(CHANNEL_CALLS, "setDirectIO(", Kind.ESCAPE, "open a file for direct I/O"),
+        new Hook("sun/nio/ch/FileChannelImpl", "map(Ljava/nio/channels/FileChannel$MapMode;JJLjava", Kind.ESCAPE, "map a file into an Arena"),
         new Hook("java/lang/ProcessImpl", "start(", Kind.ESCAPE, "start a real process"),
         new Hook("java/lang/ThreadBuilders", "newVirtualThread(", Kind.ESCAPE, "start a virtual thread of its own"));
 
-    /** The members that the runtime uses, although the JDK hides them. */
+    /** The classes and members that the runtime uses, although the JDK hides them. */
     static final List<String> OPENED = List.of(
         "java/lang/Thread.start0",
         "java/lang/VirtualThread.state",
@@ -138,7 +168,16 @@ record Hook(String owner, String method, Kind kind, String target) {
         "java/util/SplittableRandom.seed",
         "java/util/SplittableRandom.gamma",
         "java/io/FileOutputStream.fd",
-        "java/io/RandomAccessFile.path",
+        "java/io/FileInputStream.fd",
+        "java/io/RandomAccessFile.fd",
+        CHANNEL_CALLS,
+        CHANNEL_CALLS + ".seek0",
+        "sun/nio/fs/UnixConstants",
+        "sun/nio/fs/UnixConstants.O_CREAT",
+        "sun/nio/fs/UnixConstants.O_EXCL",
+        "sun/nio/fs/UnixConstants.O_TRUNC",
+        "sun/nio/fs/UnixConstants.O_RDWR",
+        "sun/nio/fs/UnixConstants.O_WRONLY",
         "java/nio/MappedByteBuffer.fd",
         "sun/nio/ch/FileChannelImpl.fd",
         "sun/nio/ch/FileChannelImpl.path");

@@ -197,6 +197,9 @@ class RealCluster:
     def expire_session(self, node_id: int) -> bool:
         return False
 
+    def change_address(self, node_id: int) -> bool:
+        return False
+
     def delete_controller(self) -> bool:
         return False
 

@@ -94,8 +94,7 @@ def unsupported_in(mode: Mode) -> Mapping[str, str]:
     modelled = (kind for kind in kinds_with(Trait.SIMULATION_ONLY) if kind not in _WITH_KAFKA)
     return {
         **dict.fromkeys(modelled, "only the simulation can inject this fault"),
-        **dict.fromkeys(kinds_with(Trait.FAILS_WRITES), "writes cannot fail in virtual time"),
-        "move-controller": "a server keeps its address in virtual time",
+        "move-controller": "a server keeps its name in virtual time; `kill` with new_address=true changes its address",
         "expire-session": "ending a broker's session needs the session's password",
         **{name: OF_OTHER_MODE for name, kind in KINDS.items() if mode not in kind.modes},
     }

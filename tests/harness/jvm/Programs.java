@@ -3,11 +3,11 @@ import fencepost.launcher.Driver;
 import java.io.File;
 import java.io.FileOutputStream;
 import java.io.IOException;
-import java.io.RandomAccessFile;
 import java.net.DatagramSocket;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.net.SocketTimeoutException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.channels.SelectionKey;
@@ -68,11 +68,12 @@ public final class Programs {
             case "echo" -> echo();
             case "pings" -> pings(arguments[1]);
             case "sends-once" -> sendOnce(arguments[1]);
+            case "floods" -> flood(arguments[1]);
+            case "reconnects" -> reconnect(arguments[1]);
             case "syncs" -> syncs(Path.of(arguments[1]));
             case "reads" -> reads(Path.of(arguments[1]), 10_000);
             case "reads-long" -> reads(Path.of(arguments[1]), 41_000);
             case "takes-locks" -> takeLocks();
-            case "writes" -> writes(Path.of(arguments[1]));
             case "locks" -> lock(Path.of(arguments[1]));
             case "never-blocks" -> neverBlock();
             default -> escape(arguments[0]);
@@ -224,6 +225,37 @@ public final class Programs {
         }
     }
 
+    /** Writes without blocking until nothing fits. It says how many bytes did, and how many writes were split. Then it blocks. */
+    private static void flood(String address) throws Exception {
+        SocketChannel channel = SocketChannel.open(new InetSocketAddress(address, PORT));
+        channel.socket().setSendBufferSize(10_000);
+        channel.configureBlocking(false);
+        Driver.receive();
+        int total = 0;
+        int splits = 0;
+        for (int count; (count = channel.write(ByteBuffer.allocate(100))) > 0; sleep(1)) {
+            total += count;
+            if (count < 100) splits++;
+        }
+        say(total);
+        say(splits - 1); // the last one has filled the buffer
+        channel.configureBlocking(true);
+        channel.write(ByteBuffer.allocate(1));
+        say("unblocked");
+    }
+
+    private static void reconnect(String name) throws IOException {
+        for (; ; sleep(15_000)) {
+            InetSocketAddress address = new InetSocketAddress(name, PORT);
+            try (Socket socket = new Socket()) {
+                socket.connect(address, 1_000);
+                say(address.getAddress().getHostAddress() + " answers");
+            } catch (SocketTimeoutException silence) {
+                say(address.getAddress().getHostAddress() + " is silent");
+            }
+        }
+    }
+
     private static void syncs(Path folder) throws Exception {
         try (FileChannel channel = FileChannel.open(folder.resolve("a"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
                 FileOutputStream stream = new FileOutputStream(new File(folder.toFile(), "b"))) {
@@ -253,28 +285,6 @@ public final class Programs {
             lock.unlock();
         }
         say(String.valueOf((System.nanoTime() - beganNs) / 1_000_000));
-    }
-
-    /** Each file gets "kept", a sync, and " lost". */
-    private static void writes(Path folder) throws Exception {
-        FileChannel channel = FileChannel.open(folder.resolve("new"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
-        channel.write(ByteBuffer.wrap("kept or not".getBytes()));
-        channel.truncate(4).force(true);
-        Files.move(folder.resolve("new"), folder.resolve("channel"));
-        channel.write(ByteBuffer.wrap(" lost".getBytes()));
-        FileOutputStream padded = new FileOutputStream(folder.resolve("padded").toFile());
-        padded.getChannel().write(ByteBuffer.allocate(1), 11);
-        padded.write("kept".getBytes());
-        padded.getFD().sync();
-        padded.write(" lost".getBytes());
-        RandomAccessFile mapped = new RandomAccessFile(folder.resolve("mapped").toFile(), "rw");
-        mapped.setLength(10);
-        var buffer = mapped.getChannel().map(FileChannel.MapMode.READ_WRITE, 0, 10);
-        buffer.put("kept".getBytes());
-        buffer.force().put(" lost".getBytes());
-        Files.writeString(folder.resolve("unsynced"), "lost");
-        Files.readString(folder.resolve("given"));
-        Files.delete(Files.writeString(folder.resolve("deleted"), ""));
     }
 
     private static void lock(Path file) throws IOException {

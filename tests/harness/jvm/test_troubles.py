@@ -108,7 +108,7 @@ def test_a_full_heap_is_named() -> None:
 
 def test_a_power_loss_shortens_a_read_only_file(jvm: VirtualJvm) -> None:
     said(jvm, "writes-read-only")
-    jvm.lose_power(1)
+    jvm.lose_unsynced(1)
     jvm.run_until(jvm.now_us)
     status = (jvm.folder / "1" / "a").stat()
     assert (jvm.escape, status.st_size, status.st_mode & 0o222) == (None, 0, 0)

@@ -12,13 +12,11 @@ import pytest
 
 from fencepost.harness.jvm.build import built_runtime
 from fencepost.harness.jvm.virtual_jvm import (
-    FileChange,
-    FileChanged,
     Message,
     StaticParts,
     Syncing,
     VirtualJvm,
-    address_of,
+    name_of,
 )
 
 pytestmark = pytest.mark.needs("jdk25")
@@ -57,7 +55,7 @@ def connected(jvm: VirtualJvm, client: str = "pings") -> None:
     """Start a server and its client. The first ping is answered at 0.1 s, and the time is then 0.5 s."""
     jvm.start(SERVER, "Programs", "echo")
     until(jvm, 0.1)
-    jvm.start(CLIENT, "Programs", client, address_of(SERVER))
+    jvm.start(CLIENT, "Programs", client, name_of(SERVER))
     assert until(jvm, 0.5, CLIENT) == ([(0.1, "pong")] if client == "pings" else [])
 
 
@@ -149,7 +147,7 @@ def test_an_uncaught_exception_is_logged_on_its_host(jvm: VirtualJvm) -> None:
 
 
 def test_a_port_without_a_server_refuses(jvm: VirtualJvm) -> None:
-    jvm.start(CLIENT, "Programs", "pings", address_of(SERVER))
+    jvm.start(CLIENT, "Programs", "pings", name_of(SERVER))
     assert until(jvm, 1) == [(0, "Connection refused"), (0, 0)]
 
 
@@ -159,17 +157,89 @@ def test_a_cut_stops_one_direction_until_it_ends(jvm: VirtualJvm, link: tuple[in
     jvm.cut(*link, True)
     assert until(jvm, 10) == during
     jvm.cut(*link, False)
-    assert [text for _, text in until(jvm, 10.3, CLIENT)] == ["pong"]
+    assert until(jvm, 15, CLIENT) == [(14.4, "pong")]
 
 
-@pytest.mark.parametrize(("fault", "arrives"), [("cut", ["Connection reset"]), ("hold", ["got", "closed"])])
-def test_only_a_hold_delivers_what_its_sender_has_given_up(jvm: VirtualJvm, fault: str, arrives: list[str]) -> None:
+@pytest.mark.parametrize(("cut_s", "later_s"), [(8, 5.3), (15, 11.6), (30, 23.2), (45, 8.2), (110, None)])
+def test_a_closed_socket_retransmits_until_the_kernel_gives_up(jvm: VirtualJvm, cut_s: int, later_s: float) -> None:
+    """Measured between two network namespaces: 5.3, 11.6, 25.0 and 8.0 s after the cut. See tcp_orphan_retries."""
     connected(jvm, "sends-once")
-    getattr(jvm, fault)(CLIENT, SERVER, True)
+    jvm.cut(CLIENT, SERVER, True)
     jvm.tell(CLIENT, "send")
-    assert until(jvm, 10) == [(1.0, "SocketTimeoutException"), (1.0, 0)]
-    getattr(jvm, fault)(CLIENT, SERVER, False)
-    assert [text for _, text in until(jvm, 11)] == arrives
+    assert until(jvm, 0.5 + cut_s) == [(1.0, "SocketTimeoutException"), (1.0, 0)]
+    jvm.cut(CLIENT, SERVER, False)
+    arrivals_s = [time_s - 0.5 - cut_s for time_s, text in until(jvm, 1_000) if text == "got"]
+    assert arrivals_s == pytest.approx([later_s] if later_s else [], abs=0.11)
+
+
+def test_an_open_connection_times_out_after_a_quarter_of_an_hour(jvm: VirtualJvm) -> None:
+    """See tcp_retries2 in tcp(7)."""
+    connected(jvm)
+    jvm.cut(CLIENT, SERVER, True)
+    (time_s, text), _ = until(jvm, 2_000)
+    assert (text, 13 * 60 < time_s < 17 * 60) == ("Connection timed out", True)
+
+
+def test_a_handshake_is_repeated_after_one_three_and_seven_seconds(jvm: VirtualJvm) -> None:
+    """See RFC 6298, 2.1 and 5.5."""
+    jvm.start(SERVER, "Programs", "echo")
+    jvm.cut(CLIENT, SERVER, True)
+    jvm.start(CLIENT, "Programs", "pings", name_of(SERVER))
+    assert until(jvm, 3.5) == []
+    jvm.cut(CLIENT, SERVER, False)
+    assert until(jvm, 7.5, CLIENT) == [(7, "pong")]
+
+
+def test_a_hold_delivers_what_its_sender_has_given_up(jvm: VirtualJvm) -> None:
+    connected(jvm, "sends-once")
+    jvm.hold(CLIENT, SERVER, True)
+    jvm.tell(CLIENT, "send")
+    assert until(jvm, 200) == [(1.0, "SocketTimeoutException"), (1.0, 0)]
+    jvm.hold(CLIENT, SERVER, False)
+    assert until(jvm, 201) == [(200, "got"), (200, "closed")]
+
+
+def test_a_host_without_power_is_silent_until_it_is_back_and_then_resets(jvm: VirtualJvm) -> None:
+    """See "half-open connections" in RFC 9293, 3.5.1."""
+    connected(jvm)
+    jvm.power_off(SERVER)
+    assert until(jvm, 5) == []
+    jvm.start(SERVER, "Programs", "echo")
+    assert until(jvm, 10) == [(7.7, "Connection reset"), (7.7, 0)]
+
+
+def test_a_host_without_power_retransmits_nothing(jvm: VirtualJvm) -> None:
+    connected(jvm, "sends-once")
+    jvm.cut(CLIENT, SERVER, True)
+    jvm.tell(CLIENT, "send")
+    until(jvm, 2)
+    jvm.power_off(CLIENT)
+    jvm.cut(CLIENT, SERVER, False)
+    assert until(jvm, 200) == []
+
+
+def test_a_write_blocks_when_both_buffers_are_full(jvm: VirtualJvm) -> None:
+    """See send(2). The sender's buffer has 10,000 bytes here, and the receiver's the 102,400 that Kafka asks for."""
+    connected(jvm, "floods")
+    jvm.pause(SERVER)
+    jvm.tell(CLIENT, "send")
+    (_, full), (_, split) = until(jvm, 20)
+    assert (full, 0 < int(split) < 100) == ("112400", True)
+    jvm.resume(SERVER)
+    assert until(jvm, 20.1, CLIENT) == [(20, "unblocked"), (20, 0)]
+
+
+def test_a_name_keeps_its_old_address_for_thirty_seconds_in_each_process(jvm: VirtualJvm) -> None:
+    """See networkaddress.cache.ttl in the JDK's java.security."""
+    jvm.start(SERVER, "Programs", "echo")
+    jvm.start(CLIENT, "Programs", "reconnects", name_of(SERVER))
+    assert until(jvm, 2) == [(0, "10.0.0.1 answers"), (0, "closed")]
+    jvm.change_address(SERVER)
+    jvm.kill(SERVER)
+    jvm.start(SERVER, "Programs", "echo")
+    jvm.start(3, "Programs", "pings", name_of(SERVER))
+    assert until(jvm, 2.5, 3) == [(2, "pong")]
+    assert until(jvm, 39, CLIENT) == [(16, "10.0.0.1 is silent"), (31, "10.1.0.1 answers")]
 
 
 def test_a_hold_spares_later_connections(jvm: VirtualJvm) -> None:
@@ -200,7 +270,7 @@ def test_a_kill_closes_the_connections_and_frees_the_port(jvm: VirtualJvm) -> No
     jvm.kill(SERVER)
     jvm.start(SERVER, "Programs", "echo")
     assert until(jvm, 2) == [(1.1, "closed"), (1.1, 0)]
-    jvm.start(CLIENT, "Programs", "pings", address_of(SERVER))
+    jvm.start(CLIENT, "Programs", "pings", name_of(SERVER))
     assert until(jvm, 2.5) == [(2, "got"), (2, "pong")]
 
 
@@ -274,48 +344,6 @@ def test_a_failed_folder_interrupts_a_read(jvm: VirtualJvm) -> None:
 def test_the_seed_decides_whether_threads_stall_at_locks(shared_jvm: VirtualJvm) -> None:
     stalled_ms = [int(str(outcome(shared_jvm, seed, "takes-locks")[0][2])) for seed in (*range(9), 8)]
     assert (min(stalled_ms), max(stalled_ms) > 100, stalled_ms[-1]) == (0, True, stalled_ms[-2])
-
-
-def written(jvm: VirtualJvm) -> list[Message]:
-    folder = disk(jvm)
-    (jvm.folder / "1" / "given").write_text("by the driver")
-    jvm.start(1, "Programs", "writes", folder)
-    return jvm.run_until(SECOND_US)
-
-
-@pytest.mark.parametrize("is_written_back", [False, True])
-def test_a_power_loss_drops_what_was_not_synced(jvm: VirtualJvm, is_written_back: bool) -> None:
-    written(jvm)
-    if is_written_back:
-        jvm.write_back(1)
-    jvm.lose_power(1)
-    until(jvm, 2)
-    tail = b" lost" if is_written_back else b""
-    assert {file.name: file.read_bytes() for file in (jvm.folder / "1").iterdir()} == {
-        "channel": b"kept" + tail,
-        "padded": (b"kept" + tail).ljust(12, b"\0"),
-        "mapped": (b"kept" + tail).ljust(10, b"\0"),
-        "unsynced": tail.strip(),
-        "given": b"by the driver",
-    }
-
-
-def test_the_driver_learns_what_happens_to_watched_files(jvm: VirtualJvm) -> None:
-    jvm.watch_files("new|channel")
-    messages = written(jvm)
-    jvm.lose_power(1)
-    assert [one[2:] for one in (*messages, *jvm.run_until(2 * SECOND_US)) if isinstance(one, FileChanged)] == [
-        (FileChange.OPENED, "new", 0, b""),
-        (FileChange.WRITTEN, "new", 0, b"kept or not"),
-        (FileChange.TRUNCATED, "new", 4, b""),
-        (FileChange.SYNCED, "new", 4, b""),
-        (FileChange.MOVED, "new", 0, b"channel"),
-        (FileChange.WRITTEN, "channel", 4, b" lost"),
-        (FileChange.DELETED, "deleted", 0, b""),
-        (FileChange.LOST, "channel", 4, b""),
-        (FileChange.LOST, "padded", 4, b""),
-        (FileChange.LOST, "unsynced", 0, b""),
-    ]
 
 
 def test_a_kill_releases_the_locks_of_files(jvm: VirtualJvm) -> None:

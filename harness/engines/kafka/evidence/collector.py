@@ -3,6 +3,7 @@
 from base64 import b64decode
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Sequence
+from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.state.metadata_view import MetadataView
@@ -11,6 +12,7 @@ from fencepost.harness.engines.kafka.evidence.controllers import ControllerFence
 from fencepost.harness.engines.kafka.evidence.folders import KAFKA_FILES, LogFolders
 from fencepost.harness.engines.kafka.evidence.groups import Generations
 from fencepost.harness.engines.kafka.evidence.journal import Journal
+from fencepost.harness.engines.kafka.evidence.late_requests import LateRequests
 from fencepost.harness.engines.kafka.evidence.messages import (
     FIELDS,
     ZOOKEEPER_FRAME,
@@ -42,6 +44,7 @@ _OF_BOTH_MODES = (
 _OF_KRAFT = (
     *(ev.RaftState, ev.RaftVoteGranted, ev.RaftAppend, ev.RaftTruncate, ev.RaftHighWatermark, ev.RaftLogStart),
     *(ev.Promise, ev.ControllerRenounced, ev.ControllerRequest, ev.ControllerResponse, ev.BrokerState),
+    ev.LateRequest,
 )
 _OF_ZOOKEEPER = (ev.ZkCommitted, ev.BrokerList, ev.ControlRequest)
 
@@ -86,6 +89,7 @@ class EvidenceCollector:
             return [*self._control_requests.subscriptions(), *fences.subscriptions(), *of_partitions]
         fences = ControllerFences(self._journal, self._quorum.is_newest_leader, knows_brokers=True)
         of_kraft = [*self._quorum.subscriptions(), *self._controllers.subscriptions()]
+        of_kraft += LateRequests(self._journal).subscriptions()
         return [*of_kraft, *fences.subscriptions(), *of_partitions]
 
     def watch(self, jvm: VirtualJvm) -> None:
@@ -147,6 +151,15 @@ class EvidenceCollector:
         if changed.change is FileChange.LOST and not changed.path.endswith(".log"):
             value = {"lost": f"the bytes from {changed.number:,} on"}
             self._journal.add(ev.DiskLost, changed.host, changed.path, value)
+        elif changed.change is FileChange.UNDONE:
+            self._journal.add(ev.DiskLost, changed.host, changed.path, {"lost": changed.data.decode()})
+
+    def read_again(self, node: int, disk: Path) -> None:
+        """Read the logs whose files a power loss has removed or brought back. disk: the node's folder."""
+        if node in self._zookeepers:
+            self._ensemble.read_again(node, disk)
+        else:
+            self._folders.read_again(node, disk)
 
     # --- what Fencepost does to the nodes -----------------------------------------------------------------------------
 

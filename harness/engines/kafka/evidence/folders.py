@@ -5,6 +5,7 @@ import uuid
 from base64 import urlsafe_b64decode
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.state.quorum_log import QUORUM_STATE
@@ -57,12 +58,16 @@ class LogFolders:
         self._metadata_paths: dict[int, str] = {}
         #: The temporary files, by node and path.
         self._small: dict[tuple[int, str], _SmallFile] = {}
+        #: The folders of logs in which the current power loss has undone a change.
+        self._undone: dict[str, None] = {}
 
     def take(self, changed: FileChanged) -> None:
         """Take a change of any file of a Kafka server."""
         node, change = changed.host, changed.change
         path, _, name = changed.path.rpartition("/")
         key = path.rpartition("/")[2]
+        if change is FileChange.UNDONE:
+            self._undone.update(dict.fromkeys(one for one in (changed.path, path) if is_partition(Path(one).name)))
         if change is FileChange.MOVED and (node, changed.path) in self._folders:
             self._give_up(node, changed.path)
         elif not is_partition(key):
@@ -87,6 +92,8 @@ class LogFolders:
 
     def _take_small(self, changed: FileChanged, path: str, key: str) -> None:
         place = changed.host, changed.path
+        if changed.path.endswith(f"{QUORUM_STATE}.tmp"):
+            self._take_election(changed)
         if changed.change is FileChange.OPENED:
             self._small[place] = _SmallFile()
         if (small := self._small.get(place)) is None:
@@ -95,16 +102,44 @@ class LogFolders:
             small.content, small.is_synced = small.content + changed.data, False
         elif changed.change is FileChange.SYNCED:
             small.is_synced = True
-        elif changed.change is FileChange.MOVED and changed.path.endswith(f"{QUORUM_STATE}.tmp"):
-            replica = self._quorum.replica(changed.host)
-            if replica.take_election(small.content, small.is_synced):
-                self._on_election(replica)
-        elif changed.change is FileChange.MOVED and key != METADATA_LOG and (found := _TOPIC_ID.search(small.content)):
-            self._identify(changed.host, path, key, str(uuid.UUID(bytes=urlsafe_b64decode(found[1] + b"=="))))
+        elif changed.change is FileChange.MOVED and key != METADATA_LOG:
+            self._identify(changed.host, path, key, _topic_id(small.content))
 
-    def _identify(self, node: int, path: str, key: str, topic_id: str) -> None:
+    def _take_election(self, changed: FileChanged) -> None:
+        replica, is_new = self._quorum.replica(changed.host), False
+        if changed.change is FileChange.MOVED and (small := self._small.get((changed.host, changed.path))):
+            is_new = replica.take_election(small.content, small.is_synced, is_awaited=bool(changed.number))
+        elif changed.change is FileChange.MOVE_SYNCED:
+            is_new = replica.take_durable_rename()
+        elif changed.change is FileChange.UNDONE and changed.data.endswith(QUORUM_STATE.encode()):
+            replica.lose_rename()
+        if is_new:
+            self._on_election(replica)
+
+    def read_again(self, node: int, disk: Path) -> None:
+        """Read the folders in which a power loss has undone a change."""
+        paths, self._undone = self._undone, {}
+        for path in paths:
+            key, folder = Path(path).name, disk / path
+            contents = {file.name: file.read_bytes() for file in folder.glob("*.log*")}
+            if key == METADATA_LOG:
+                self._quorum.replica(node).files.read_again(contents)
+                continue
+            identity = folder / "partition.metadata"
+            topic_id = _topic_id(identity.read_bytes()) if identity.exists() else None
+            replica = self._folders.get((node, path), _Folder()).replica
+            # The folder is gone, or that of a deleted topic is back in its place.
+            if replica is not None and (not folder.exists() or topic_id not in (None, replica.partition.topic_id)):
+                replica.files.read_again({})
+                del self._folders[node, path]
+                self._replicas.pop((node, key), None)
+            self._identify(node, path, key, topic_id)
+            if (replica := self._folders[node, path].replica) is not None:
+                replica.files.read_again(contents)
+
+    def _identify(self, node: int, path: str, key: str, topic_id: str | None) -> None:
         folder = self._folders.setdefault((node, path), _Folder())
-        if folder.replica is None:
+        if folder.replica is None and topic_id is not None:
             partition = self._partitions.setdefault((key, topic_id), Partition(key, topic_id))
             folder.replica = self._replicas[node, key] = Replica(self._journal, node, partition)
             self._pass_on(folder)
@@ -130,6 +165,12 @@ class LogFolders:
 
     def _record_wipe(self, node: int, key: str, end_offset: int) -> None:
         self._journal.add(ev.DiskLost, node, key, {"from_offset": 0, "end_offset": end_offset, "wiped": True})
+
+
+def _topic_id(metadata: bytes) -> str | None:
+    """Return the id in the content of a `partition.metadata`."""
+    found = _TOPIC_ID.search(metadata)
+    return None if found is None else str(uuid.UUID(bytes=urlsafe_b64decode(found[1] + b"==")))
 
 
 def _data_of(changed: FileChanged) -> bytes:

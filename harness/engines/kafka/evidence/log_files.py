@@ -4,8 +4,9 @@ Kafka compacts by writing a `.cleaned` segment and renaming it to `.swap`. It th
 the new one their place (LocalLog.replaceSegments). After a crash, its recovery completes those steps.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import takewhile
 from typing import NamedTuple, Protocol
 
 from fencepost.harness.jvm.virtual_jvm import FileChange
@@ -14,6 +15,7 @@ from fencepost.harness.wire.codec.batches import (
     LOG_OVERHEAD_BYTES,
     BatchHeader,
     ClientRecord,
+    has_valid_checksum,
     read_header,
     read_records,
 )
@@ -41,6 +43,11 @@ class Batch(NamedTuple):
         return read_records(self.data, _MOST_BATCH_BYTES)
 
 
+def _position(batch: Batch) -> tuple[int, int]:
+    """Return what identifies a batch, also after a compaction has rewritten it."""
+    return batch.base_offset, batch.header.leader_epoch
+
+
 @dataclass(slots=True)
 class _Segment:
     base_offset: int
@@ -58,6 +65,8 @@ class _Segment:
         data, first, position = self.partial + data, len(self.batches), 0
         begin_bytes = self.batches[-1].end_bytes if self.batches else 0
         while position + HEADER_BYTES <= len(data):
+            if not any(data[position : position + HEADER_BYTES]):  # preallocated, or left by a power loss
+                break
             header = read_header(data[position : position + HEADER_BYTES])
             end = position + LOG_OVERHEAD_BYTES + header.length
             if header.length <= 0 or end > len(data):
@@ -66,6 +75,10 @@ class _Segment:
             position = end
         self.partial = data[position:]
         return self.batches[first:]
+
+    def drop_damaged(self) -> None:
+        """Remove the first batch with a wrong checksum and all later ones, as Kafka's recovery will."""
+        self.batches, self.partial = list(takewhile(lambda batch: has_valid_checksum(batch.data), self.batches)), b""
 
     def truncate(self, length_bytes: int) -> list[Batch]:
         """Remove and return the batches that end beyond this length."""
@@ -86,6 +99,9 @@ class LogListener(Protocol):
 
     def lost(self, old_end_offset: int) -> None:
         """Take note that a power loss has lowered the end."""
+
+    def restored(self, batches: Sequence[Batch]) -> None:
+        """Take note that a power loss has brought back batches at the end."""
 
     def synced(self) -> None:
         """Take note that more of the log may be durable."""
@@ -156,6 +172,30 @@ class LogFiles:
             case FileChange.MOVED | FileChange.DELETED:
                 del self._segments[name]
                 self._rename(segment, name, data.decode())
+
+    def read_again(self, contents: Mapping[str, bytes]) -> None:
+        """Take the files that a power loss has left, by name, after it has undone changes of names or sizes."""
+        old = [batch for batch in self.backwards() if batch.base_offset < self.end_offset]
+        known = {_position(batch) for batch in self.backwards()}
+        self._segments, self._replaced = {}, []
+        for name, content in contents.items():
+            if name.endswith((_LIVE, _CLEANED, _SWAP)):
+                segment = self._segments[name] = _Segment(int(name.partition(".")[0]), synced_bytes=len(content))
+                segment.write(content)
+                segment.drop_damaged()
+        swapped = (batch for name, one in self._segments.items() if name.endswith(_SWAP) for batch in one.batches)
+        present = {_position(batch) for batch in (*self.backwards(), *swapped)}
+        gone = [batch.base_offset for batch in takewhile(lambda batch: _position(batch) not in present, old)]
+        live = self._live()
+        if len(gone) == len(old) and not (live and live[-1].end_offset == self.end_offset and not old):
+            gone.append(live[0].base_offset if live else 0)
+        self._lower_end(min(gone, default=self.end_offset), is_lost=True)
+        if self.start_offset > self.end_offset:
+            self._restart(self.start_offset)
+        back = [one for one in self.backwards() if one.base_offset >= self.end_offset and _position(one) not in known]
+        if back:
+            self.end_offset = back[0].end_offset
+            self._listener.restored(back[::-1])
 
     def _lower_end(self, end_offset: int, is_lost: bool = False) -> None:
         if end_offset < (old := self.end_offset):

@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import takewhile
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.harness.engines.kafka.evidence.journal import Journal
@@ -46,6 +46,14 @@ class _Election:
     voted: int | None = None
 
 
+class _Rename(NamedTuple):
+    """A rename of quorum-state that is not durable. See `RaftReplica.take_election`."""
+
+    election: _Election
+    is_synced: bool
+    is_awaited: bool
+
+
 class RaftReplica:
     """One node's copy of the metadata log, and its election state. Implements `LogListener`.
 
@@ -64,6 +72,7 @@ class RaftReplica:
         self.voter_sets: list[tuple[int, list[Voter]]] = []
         self._quorum, self._journal = quorum, journal
         self._election: _Election | None = None
+        self._renames: list[_Rename] = []
 
     @property
     def epoch(self) -> int:
@@ -76,14 +85,37 @@ class RaftReplica:
     def stop(self) -> None:
         """Take note that its process has ended."""
         self._election, self.watermarks = None, SentWatermarks()
+        self._renames = [rename._replace(is_awaited=False) for rename in self._renames]
 
-    def take_election(self, content: bytes, is_synced: bool) -> bool:
-        """Take the content of its quorum-state file, and return whether that is new to its process."""
+    def take_election(self, content: bytes, is_synced: bool, is_awaited: bool) -> bool:
+        """Take a quorum-state file that has got its name. Return whether its process is in a new state.
+
+        is_synced: its content is durable.
+        is_awaited: the process syncs the folder, and so enters that state only when the rename is durable.
+        """
         stored = json.loads(content)
         leader, voted = (None if stored[name] < 0 else stored[name] for name in ("leaderId", "votedId"))
-        before, election = self._election, _Election(stored["leaderEpoch"], leader, voted)
-        synced = self.durable
-        self._election, self.durable = election, election if is_synced else synced
+        election = _Election(stored["leaderEpoch"], leader, voted)
+        self._renames.append(_Rename(election, is_synced, is_awaited))
+        return not is_awaited and self._enter(election)
+
+    def take_durable_rename(self) -> bool:
+        """Take note that the oldest rename of quorum-state is durable. Return whether that begins a new state."""
+        if not self._renames:
+            return False
+        rename = self._renames.pop(0)
+        is_new = rename.is_awaited and self._enter(rename.election)
+        if rename.is_synced:
+            self.durable = rename.election
+        return is_new
+
+    def lose_rename(self) -> None:
+        """Take note that a power loss has undone the last rename of quorum-state."""
+        del self._renames[-1:]
+
+    def _enter(self, election: _Election) -> bool:
+        before, self._election = self._election, election
+        synced, leader, voted = self.durable, election.leader, election.voted
         if election == before:
             return False
         if leader is None:
@@ -98,19 +130,23 @@ class RaftReplica:
             self._quorum.record_vote(self.node, election.epoch, voted)
         if state == "leader" and list(self._quorum.voters_of(self)) == [self.node]:
             # The only voter sends nobody its vote, but leads by it.
-            value = {"what": "vote", "promised": [election.epoch, self.node], "durable": [synced.epoch, synced.voted]}
-            self._journal.add(ev.Promise, self.node, None, value)
+            vote = {"what": "vote", "promised": [election.epoch, self.node], "durable": [synced.epoch, synced.voted]}
+            self._journal.add(ev.Promise, self.node, None, vote)
         return True
 
     def _record(self, kind: type[ev.RaftEvent], **value: Any) -> None:
         self._journal.add(kind, self.node, None, value, leader_epoch=self.epoch)
 
-    def appended(self, batches: Sequence[Batch]) -> None:
+    def restored(self, batches: Sequence[Batch]) -> None:
+        self.appended(batches, restored=True)
+
+    def appended(self, batches: Sequence[Batch], **further: bool) -> None:
         entries = [
             [one.base_offset, one.header.leader_epoch, f"{zlib.crc32(one.data):08x}", one.end_offset - one.base_offset]
             for one in batches
         ]
-        self._record(ev.RaftAppend, base_offset=entries[0][0], end_offset=self.files.end_offset, entries=entries)
+        offsets = {"base_offset": entries[0][0], "end_offset": self.files.end_offset}
+        self._record(ev.RaftAppend, **offsets, entries=entries, **further)
         for batch in batches:
             if batch.header.attributes & CONTROL:
                 self._take_voters(batch)

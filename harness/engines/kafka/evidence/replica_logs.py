@@ -193,6 +193,12 @@ class Replica:
         value = {"from_offset": self._end_offset, "end_offset": old_end_offset}
         self._journal.add(ev.DiskLost, self.node, self.partition.name, value)
 
+    def restored(self, batches: Sequence[Batch]) -> None:
+        for batch in batches:
+            records = self.partition.batches.setdefault(_identity(batch), _record_ids(self.partition.key, batch))
+            value = {"restored": True, **self._skip_to(batch, is_leader=False), **_of_producer(batch)}
+            self._append(batch.base_offset, records, batch.header.leader_epoch, value)
+
     def _cut(self) -> None:
         self._end_offset = min(self._end_offset, self.files.end_offset)
         self._start_offset = min(self._start_offset, self._end_offset)

@@ -8,6 +8,7 @@ import zlib
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
@@ -54,6 +55,15 @@ class Ensemble:
     def forget(self, node: int) -> None:
         """Take note that a server's files are gone."""
         self._files = {place: file for place, file in self._files.items() if place[0] != node}
+
+    def read_again(self, node: int, disk: Path) -> None:
+        """Read a server's log after a power loss, which may have undone truncations and deletions."""
+        self.forget(node)
+        for path in sorted(disk.glob("**/version-2/log.*")):
+            content = bytearray(path.read_bytes())
+            entries = list(transactions_in(content, FILE_HEADER_BYTES))
+            del content[entries[-1][0] if entries else FILE_HEADER_BYTES :]
+            self._files[node, str(path.relative_to(disk))] = _LogFile(content, entries)
 
     def is_newest_controller(self, node: int) -> bool:
         """Whether the broker's process has won the last election."""

@@ -2,6 +2,7 @@
 
 import uuid
 from base64 import urlsafe_b64encode
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, TypeVar, cast
 
@@ -30,6 +31,9 @@ def batch(base_offset: int, *values: str | None, epoch: int = 0) -> bytes:
     return encoded(BatchHeader(base_offset, leader_epoch=epoch, last_offset_delta=len(values) - 1), records)
 
 
+FIRST, SECOND = batch(0, "a"), batch(1, "b")
+
+
 class Cluster:
     """Brokers 1 and 2 have empty replicas of orders-0. Broker 1 is elected in each of the epochs 0 to 2."""
 
@@ -46,9 +50,10 @@ class Cluster:
             self.store(broker, f"{FOLDER}/partition.metadata", b"topic_id: " + urlsafe_b64encode(TOPIC_ID.bytes)[:22])
             self.file(broker, FileChange.OPENED, 0)
 
-    def store(self, node: int, path: str, content: bytes, is_synced: bool = True) -> None:
+    def store(self, node: int, path: str, content: bytes, is_synced: bool = True, is_move_synced: bool = True) -> None:
         changes = [(FileChange.OPENED, b""), (FileChange.WRITTEN, content), *[(FileChange.SYNCED, b"")] * is_synced]
-        for change, data in (*changes, (FileChange.MOVED, path.encode())):
+        changes += [(FileChange.MOVED, path.encode()), *[(FileChange.MOVE_SYNCED, b"")] * is_move_synced]
+        for change, data in changes:
             self.evidence.take_file(FileChanged(0, node, change, f"{path}.tmp", 0, data))
 
     def file(
@@ -208,15 +213,79 @@ def test_a_gap_that_a_power_loss_leaves_before_a_new_segment_stays_visible(clust
     assert [one.records for one in cluster.all(ev.LogAppend)][1:] == [["(no record)"] * 2, ["c"]]
 
 
-@pytest.mark.parametrize(("is_synced", "durable"), [(True, [5, 102]), (False, [0, None])])
-def test_a_vote_is_compared_with_the_synced_file(cluster: Cluster, is_synced: bool, durable: list[Any]) -> None:
+@pytest.mark.parametrize(
+    ("syncs", "durable"), [((True, True), [5, 102]), ((False, True), [0, None]), ((True, False), [0, None])]
+)
+def test_a_vote_is_compared_with_the_synced_file(
+    cluster: Cluster, syncs: tuple[bool, bool], durable: list[Any]
+) -> None:
     topic = {"topicName": METADATA_TOPIC}
     number = cluster.ask("Vote", 102, 101, topic, replicaEpoch=5, replicaId=102)
     election = b'{"leaderId":-1,"leaderEpoch":5,"votedId":102}'
-    cluster.store(101, f"data/{METADATA_TOPIC}-0/quorum-state", election, is_synced)
+    cluster.store(101, f"data/{METADATA_TOPIC}-0/quorum-state", election, *syncs)
     cluster.answer(number, topic, voteGranted=True)
     assert [(one.node, one.candidate) for one in cluster.all(ev.RaftVoteGranted)] == [(101, 102)]
     assert [(one.promised, one.durable) for one in cluster.all(ev.Promise)] == [([5, 102], durable)]
+
+
+def after_power_loss(cluster: Cluster, disk: Path, undone: str, segments: dict[int, bytes]) -> list[tuple[object, ...]]:
+    """Leave these segments on broker 1's disk, and return what the history then says of its log."""
+    first = len(cluster.recorder.events)
+    for base, content in segments.items():
+        (disk / FOLDER).mkdir(parents=True, exist_ok=True)
+        (disk / FOLDER / "partition.metadata").write_bytes(b"topic_id: " + urlsafe_b64encode(TOPIC_ID.bytes)[:22])
+        (disk / FOLDER / f"{base:020}.log").write_bytes(content)
+    cluster.evidence.take_file(FileChanged(0, 1, FileChange.UNDONE, undone, 0, b"its change"))
+    cluster.evidence.read_again(1, disk)
+    named, *events = cluster.recorder.events[first:]
+    assert (named.f, named.key, named.value) == ("disk-lost", undone, {"lost": "its change"})
+    return [(one.f, one.value.get("from_offset", one.value.get("records")), "restored" in one.value) for one in events]
+
+
+@pytest.mark.parametrize("tail", [b"", bytes(100), batch(2, "c")[:-3] + bytes(3)], ids=["none", "zeros", "damaged"])
+def test_an_undone_truncation_brings_back_the_intact_records(tmp_path: Path, tail: bytes) -> None:
+    cluster = Cluster()
+    cluster.write(1, 0, FIRST + SECOND)
+    cluster.file(1, FileChange.TRUNCATED, 0, number=len(FIRST))
+    events = after_power_loss(cluster, tmp_path, f"{FOLDER}/{0:020}.log", {0: FIRST + SECOND + tail})
+    assert events == [("log-append", ["b"], True)]
+
+
+@pytest.mark.parametrize(("segments", "from_offset"), [({0: FIRST}, 1), ({}, 0)])
+def test_an_undone_creation_loses_its_records(tmp_path: Path, segments: dict[int, bytes], from_offset: int) -> None:
+    cluster = Cluster()
+    cluster.write(1, 0, FIRST)
+    cluster.write(1, 1, SECOND)
+    undone = f"{FOLDER}/{1:020}.log" if segments else FOLDER
+    assert after_power_loss(cluster, tmp_path, undone, segments) == [("disk-lost", from_offset, False)]
+
+
+def test_the_folder_of_a_deleted_log_comes_back(tmp_path: Path) -> None:
+    cluster = Cluster()
+    cluster.write(1, 0, FIRST)
+    cluster.evidence.take_file(FileChanged(0, 1, FileChange.MOVED, FOLDER, 0, f"{FOLDER}.1-delete".encode()))
+    assert after_power_loss(cluster, tmp_path, FOLDER, {0: FIRST}) == [("log-append", ["a"], True)]
+
+
+@pytest.mark.parametrize(("end", "epochs"), [(FileChange.MOVE_SYNCED, [5]), (FileChange.UNDONE, [])])
+def test_a_voter_enters_a_state_only_after_the_sync_that_it_waits_for(end: FileChange, epochs: list[int]) -> None:
+    cluster, path = Cluster(), f"data/{METADATA_TOPIC}-0/quorum-state"
+    election = b'{"leaderId":-1,"leaderEpoch":5,"votedId":102}'
+    steps = (FileChange.OPENED, b""), (FileChange.WRITTEN, election), (FileChange.MOVED, path.encode())
+    for change, data in (*steps, (end, b"its renaming to quorum-state")):
+        assert not cluster.all(ev.RaftState)
+        cluster.evidence.take_file(FileChanged(0, 101, change, f"{path}.tmp", 1, data))
+    assert [one.leader_epoch for one in cluster.all(ev.RaftState)] == epochs
+
+
+@pytest.mark.parametrize(("order", "late"), [((1, 2), []), ((2, 1), [(101, "Envelope", 3)])])
+def test_a_request_is_late_if_a_later_one_was_read_first(order: tuple[int, int], late: list[object]) -> None:
+    cluster = Cluster()
+    for number in (1, 2):
+        cluster.evidence.take_message([Moment.REQUEST_WRITTEN, number, ["Envelope", number, 3, 101, {}]])
+    for number in order:
+        cluster.evidence.take_message([Moment.REQUEST_READ, number])
+    assert [(one.node, one.api, one.from_) for one in cluster.all(ev.LateRequest)] == late
 
 
 @pytest.mark.parametrize(("written", "is_proposed"), [([1], True), ([2], False)])

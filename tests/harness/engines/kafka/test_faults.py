@@ -105,6 +105,38 @@ def test_a_broker_survives_a_failed_log_directory_and_gives_up_its_partitions(fe
     assert "KAFKA_STORAGE_ERROR" in {event.error for event in events}
 
 
+@pytest.mark.parametrize(("kind", "failure"), [("full-disk", "full"), ("io-error", "broken")])
+def test_a_broker_exits_when_a_write_fails(fencepost: Command, kind: str, failure: str) -> None:
+    events = valid_run(fencepost, f"{kind} broker 2 at 1200ms for 2s")
+    failed, stopped = first(events, "disk-failed"), first(events, "node-stopped")
+    assert (failed.node, failed.value, stopped.node, stopped.value["exit_code"]) == (2, {"failure": failure}, 2, 1)
+    assert failed.time_us <= stopped.time_us < first(events, "node-started", 1).time_us == 3_200_000
+
+
+@pytest.mark.conformance
+def test_clients_reach_a_broker_at_its_new_address_when_their_caches_expire(fencepost: Command) -> None:
+    events = valid_run(fencepost, "kill broker 2 at 1s for 1s new_address=true")
+    answers = (one for one in events if (one.f, one.node, one.error) == ("broker-polled", 2, None))
+    assert 20_000_000 < next(one.time_us for one in answers if one.time_us > 1_000_000) < 35_000_000
+
+
+@pytest.mark.conformance
+def test_a_plain_partition_delivers_a_deletion_after_its_retry(fencepost: Command) -> None:
+    schedule = {
+        "duration": "10s",
+        "simulation": {"properties": {"controller.socket.timeout.ms": "500"}},
+        "faults": ["partition brokers from controllers at 2s for 3450ms"],
+        "workload": [
+            WORKLOAD[0],
+            {"at": "2100ms", "client": 0, "f": "delete-topic", "key": "orders"},
+            WORKLOAD[0] | {"at": "7s"},
+        ],
+    }
+    Path("schedule.json").write_text(json.dumps(schedule))
+    code, out, _ = fencepost("real", "kafka", "--virtual-time", "--schedule", "schedule.json", "--clients", "1")
+    assert (code, "TopicLastsUntilDeleted" in out, "LATE-FORWARDED-REQUEST" in out) == (1, True, True)
+
+
 @pytest.mark.parametrize(
     ("fault", "words"),
     [

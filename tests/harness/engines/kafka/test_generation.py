@@ -82,3 +82,8 @@ def test_no_default_of_fencepost_overrides_the_users_time_for_a_segment() -> Non
     own = with_default_settings(spec, {"log.roll.hours": "1"})
     assert "log.roll.ms" in VirtualSetup(with_default_settings(spec, BUSY_LOGS)).servers()
     assert "log.roll.ms" not in VirtualSetup(with_default_settings(own, BUSY_LOGS)).servers()
+
+
+def test_a_generated_reboot_takes_at_least_a_second() -> None:
+    specs = (replace(spec_in("kraft", seed), draw_from="power-loss") for seed in (1, 2, 3))
+    assert min(one.duration_us for spec in specs for one in generated(spec).faults if not one.remains) == 1_000_000

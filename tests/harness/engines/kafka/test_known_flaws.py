@@ -107,3 +107,44 @@ def test_a_partition_stays_offline_by_a_known_flaw_only_after_its_trigger(
     violation = ReportedViolation("IsrEventuallyConverges", "", "", 600_000_000, key=key)
     assert flaws_in(history, violation) == flaws
     assert flaws_in(history, violation, release="3.9.1") == []
+
+
+@pytest.mark.parametrize(
+    ("api", "key", "record", "violation", "flaw"),
+    [
+        (
+            "Envelope",
+            None,
+            ("RemoveTopicRecord", {"topic_id": "id", "topic_name": "t"}),
+            ("TopicLastsUntilDeleted", "t"),
+            "LATE-FORWARDED-REQUEST",
+        ),
+        (
+            "AlterPartition",
+            "t-0",
+            ("PartitionChangeRecord", {"topic_id": "id", "partition": 0, "isr": [1, 2]}),
+            ("NoAckedRecordLost", "t-0"),
+            "LATE-ALTER-PARTITION",
+        ),
+        (
+            "BrokerRegistration",
+            None,
+            ("RegisterBrokerRecord", {"broker_id": 1, "broker_epoch": 2, "incarnation_id": "a", "fenced": True}),
+            ("EventuallyUnfenced", None),
+            "LATE-REGISTRATION",
+        ),
+    ],
+)
+@pytest.mark.parametrize("is_late", [True, False])
+def test_a_late_request_explains_only_what_it_has_changed(
+    api: str, key: str | None, record: Record, violation: tuple[str, str | None], flaw: str, is_late: bool
+) -> None:
+    partition = {"topic_id": "id", "partition": 0, "leader": 1, "leader_epoch": 0, "partition_epoch": 0}
+    history = committed([*creation("id"), ("PartitionRecord", {**partition, "isr": [1], "replicas": [1, 2]})])
+    if is_late:
+        history.observe("late-request", 101, {"api": api, "from": 1}, key=key)
+    value = {"records": [[2, *record]], "end_offset": 3, "role": "controller"}
+    history.observe("metadata-applied", 1, value, leader_epoch=1)
+    rule, own = violation
+    assert flaws_in(history, ReportedViolation(rule, "", "", 600_000_000, key=own, node=1)) == [flaw] * is_late
+    assert flaws_in(history, ReportedViolation(rule, "", "", 600_000_000, key=own and "other", node=2)) == []

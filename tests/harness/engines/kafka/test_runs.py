@@ -55,8 +55,8 @@ OWN = """
 from fencepost.plugin import Fault, fault, workload
 
 @fault
-def filling(run):
-    yield Fault("full-disk", duration="1s", target="leader orders-0")
+def tearing(run):
+    yield Fault("torn-tail", duration="1s", target="leader orders-0")
     yield Fault("pause", at="200ms", duration="100ms", target="follower orders-0")
 
 @workload
@@ -266,7 +266,7 @@ def test_a_failure_that_does_not_repeat_is_unknown(fencepost: Command, monkeypat
 @pytest.mark.conformance
 def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Command) -> None:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("fencepost.harness.engines.kafka.hosts.address_of", lambda node: f"192.0.2.{node % 200}")
+        patch.setattr("fencepost.harness.engines.kafka.hosts.name_of", lambda node: f"192.0.2.{node % 200}")
         report, _ = run(fencepost, *release("4.2.0"), "--fault", "pause broker 1 for 1s")
     assert report["verdict"] == "unknown"
     assert "which is outside of the simulation" in json.dumps(report["gaps"])
@@ -281,7 +281,7 @@ def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Co
         (("--kafka-version", "3.8.1"), "is too old for virtual time; use 3.9 or later"),
         (("--kafka-version", "3.9.1", "--consumer-property", "group.protocol=consumer"), "the brokers have"),
         (("--mode", "zk", "--runs", "2", "--accept", "known"), "no flaw of ZooKeeper mode is recognised"),
-        (("--fault", "full-disk broker 1 for 1s"), "the fault full-disk (writes cannot fail"),
+        (("--fault", "torn-tail broker 1 for 1s"), "the fault torn-tail (only the simulation"),
         (("--faults", "kill,torn-tail"), "the fault torn-tail"),
         (
             ("--fault", "kill broker 1 for 1s", "--faults", "kill"),
@@ -313,8 +313,8 @@ def test_what_it_cannot_do_is_refused_by_name(fencepost: Command, arguments: tup
         (("run", "--schedule", "grow-dynamic-quorum"), "whole Kafka cannot follow a procedure"),
         (("run", "--broker-property", "authorizer.class.name=com.acme.Missing"), "com.acme.Missing: no release"),
         (
-            ("run", "--plugin", "own.py", "--faults", "filling"),
-            "--plugin: whole Kafka cannot follow the fault full-disk",
+            ("run", "--plugin", "own.py", "--faults", "tearing"),
+            "--plugin: whole Kafka cannot follow the fault torn-tail",
         ),
         (("run", "--plugin", "own.py", "--workload", "listing"), "cannot follow the operation list-groups"),
         (("campaign", "--sweep"), "--sweep: it traces the model's failovers"),

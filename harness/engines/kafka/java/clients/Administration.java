@@ -145,7 +145,7 @@ final class Administration {
     }
 
     private RaftVoterEndpoint endpoint() {
-        return new RaftVoterEndpoint("CONTROLLER", Simulation.host(Integer.parseInt(operation.key())).address.getHostAddress(), CONTROLLER_PORT);
+        return new RaftVoterEndpoint("CONTROLLER", Simulation.host(Integer.parseInt(operation.key())).name, CONTROLLER_PORT);
     }
 
     private AclBinding acl() {

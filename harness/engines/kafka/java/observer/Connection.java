@@ -15,14 +15,14 @@ import org.apache.kafka.common.requests.ResponseHeader;
 
 /** Kafka's protocol to one node, without retries. After a failure, the next request connects again. */
 final class Connection {
-    private final InetSocketAddress address;
+    private final String address;
     private final int timeoutMs;
     private Socket socket;
     private int correlationId;
 
     /** `address` is HOST:PORT. */
     Connection(String address, int timeoutMs) {
-        this.address = parse(address);
+        this.address = address;
         this.timeoutMs = timeoutMs;
     }
 
@@ -39,7 +39,7 @@ final class Connection {
             if (socket == null) {
                 socket = new Socket();
                 socket.setSoTimeout(timeoutMs);
-                socket.connect(address, timeoutMs);
+                socket.connect(parse(address), timeoutMs);
             }
             socket.getOutputStream().write(ByteBuffer.allocate(Integer.BYTES + body.remaining()).putInt(body.remaining()).put(body).array());
             DataInputStream input = new DataInputStream(socket.getInputStream());
