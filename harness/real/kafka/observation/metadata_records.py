@@ -137,7 +137,7 @@ def _layout(fields: list[dict[str, Any]], version: int, structs: list[dict[str, 
         inner: list[dict[str, Any]] = field.get("fields") or next(
             (one["fields"] for one in structs if one["name"] == kind), []
         )
-        tag = field["tag"] if _within(version, field.get("taggedVersions", "none")) else None
+        tag = int(field["tag"]) if _within(version, field.get("taggedVersions", "none")) else None
         tag = tag if _within(version, field["versions"]) else -1
         number = NUMBERS.get(kind) if tag is None and not is_array else None
         members, is_nullable = _layout(inner, version, structs), is_array or not inner
