@@ -133,7 +133,9 @@ class Series:
             limit = f"at most {self.share:.0%} may do so"
             gaps.append(Gap(kind, f"{share}, and {limit}; the usual reason: {self._examples[kind].message}"))
         if self.accepted_flaws and not self.tested:
-            gaps.append(Gap(GapKind.NOT_CHECKED, "no run passed without an accepted flaw; try more seeds"))
+            gaps.append(
+                Gap(GapKind.NOT_CHECKED, "no run has passed, because each met a flaw that you accept; try more seeds")
+            )
         return gaps
 
     @property

@@ -39,8 +39,8 @@ class _Goal(NamedTuple):
 GOALS = (
     _Goal(
         "Run fault campaigns",
-        ("campaign", "run", "soak", "bugs", "faults"),
-        ("campaign --bug KAFKA-1211 --until-failure",),
+        ("campaign", "run", "soak", "real", "conform", "bugs", "faults"),
+        ("campaign --bug KAFKA-1211 --until-failure", "campaign --real-kafka --runs 5"),
     ),
     _Goal("Replay a failure", ("replay", "debug", "shrink", "report", "serve"), ("debug store/kraft-7",)),
     _Goal("Check a history", ("check", "convert"), ("check history.edn --model cas-register --initial 0",)),
@@ -51,7 +51,7 @@ GOALS = (
     ),
     _Goal(
         "Assess my cluster",
-        ("advise", "real", "compare", "conform"),
+        ("advise", "compare"),
         ("advise --server-properties server.properties",),
     ),
 )
@@ -115,6 +115,7 @@ class _ByGoal(WithBriefHelp, click.Group):
         formatter.write_paragraph()
         formatter.write_text("COMMAND --help lists its options. --version shows the version.")
         formatter.write_text("Exit codes: 0 valid, 1 invalid, 2 unknown, 254 bad arguments, 255 crash.")
+        formatter.write_text("A command's help says if it has others, as that of replay does.")
 
 
 def _print_version(context: click.Context, _: click.Parameter, is_given: bool) -> None:

@@ -31,7 +31,7 @@ from fencepost.model.procedures.migration_steps import (
     stage_of,
 )
 from fencepost.model.procedures.operator import Operator
-from fencepost.model.procedures.steps import ABOVE_QUORUM, Action, Condition, Step
+from fencepost.model.procedures.steps import ABOVE_QUORUM, Action, Condition, ProcedureStep
 from fencepost.model.zk_controller import znodes
 
 PHASES = (START, HYBRID, AWAIT, KRAFT, FINALISE)
@@ -62,7 +62,7 @@ class MigrationPlan:
         self._requested_rollback: tuple[str, ...] = ()
         #: The current node, and the steps that follow the operator's current one.
         self._node: int | None = None
-        self._later_steps: list[Step] = []
+        self._later_steps: list[ProcedureStep] = []
         self._rolls_back = False
         #: The brokers that were restarted in KRaft mode prematurely.
         self._too_early: dict[int, None] = {}
@@ -208,20 +208,22 @@ class MigrationPlan:
             self._operator.begin(self._later_steps.pop(0))
         return False
 
-    def _steps_of(self, stage: str, node_id: int) -> list[Step]:
+    def _steps_of(self, stage: str, node_id: int) -> list[ProcedureStep]:
         if stage == START:
-            return [Step(Action.START, (node_id,), until=Condition.STARTED)]
+            return [ProcedureStep(Action.START, (node_id,), until=Condition.STARTED)]
         if stage == AWAIT:
-            return [Step(Action.WAIT, until=Condition.STARTED if self._is_finalised else Condition.DUAL_WRITES)]
+            return [
+                ProcedureStep(Action.WAIT, until=Condition.STARTED if self._is_finalised else Condition.DUAL_WRITES)
+            ]
         if stage in (REMOVE, REMOVE_ALL):
-            return [Step(Action.STOP, (node_id,)) if stage == REMOVE else Step(Action.STOP_QUORUM)]
+            return [ProcedureStep(Action.STOP, (node_id,)) if stage == REMOVE else ProcedureStep(Action.STOP_QUORUM)]
         if stage == DELETE:
-            steps = [Step(Action.DELETE_ZNODE, path=path) for path in (znodes.CONTROLLER, znodes.MIGRATION)]
+            steps = [ProcedureStep(Action.DELETE_ZNODE, path=path) for path in (znodes.CONTROLLER, znodes.MIGRATION)]
             if self._cluster.composer(QuorumRemoval)(self._cluster).must_compare_epochs():
-                steps.insert(0, Step(Action.SET_ZNODE, path=znodes.CONTROLLER_EPOCH, value=ABOVE_QUORUM))
+                steps.insert(0, ProcedureStep(Action.SET_ZNODE, path=znodes.CONTROLLER_EPOCH, value=ABOVE_QUORUM))
             return steps
         action = Action.WAIT if self._is_set_up(stage, node_id) else Action.RESTART
-        return [Step(action, (node_id,), SETTINGS_AT[stage], until=Condition.FULL_ISRS, may_time_out=True)]
+        return [ProcedureStep(action, (node_id,), SETTINGS_AT[stage], until=Condition.FULL_ISRS, may_time_out=True)]
 
     def _stage_of(self, node_id: int) -> str:
         return stage_of(self._operator.hosts.nodes[node_id].settings)

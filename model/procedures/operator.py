@@ -19,7 +19,7 @@ from fencepost.model.procedures.migration_steps import stage_of
 from fencepost.model.procedures.nodes import ConfiguredNode
 from fencepost.model.procedures.requests import Requests
 from fencepost.model.procedures.settings import MIGRATION, ROLES
-from fencepost.model.procedures.steps import ABOVE_QUORUM, Action, Condition, Files, Group, Step
+from fencepost.model.procedures.steps import ABOVE_QUORUM, Action, Condition, Files, Group, ProcedureStep
 from fencepost.model.procedures.upgrades import UPDATE_FEATURE
 from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
 
@@ -62,7 +62,7 @@ class Nemesis:
         """Return the nodes that a fault with this target would hit now."""
         raise NotImplementedError
 
-    def operation_of(self, step: Step) -> Op | str:
+    def operation_of(self, step: ProcedureStep) -> Op | str:
         """Return the request that the fault with this step's name and fields would send now, or why there is none."""
         raise NotImplementedError
 
@@ -73,7 +73,7 @@ class Operator:
     progress_us: when the operator last got further.
     """
 
-    _step: Step
+    _step: ProcedureStep
 
     def __init__(self, hosts: Hosts) -> None:
         self.hosts, self._cluster = hosts, hosts.cluster
@@ -91,7 +91,7 @@ class Operator:
         """What the operator sees of the cluster now."""
         return Health(self.hosts, self.nemesis.outside())
 
-    def begin(self, step: Step, number: int = 0) -> None:
+    def begin(self, step: ProcedureStep, number: int = 0) -> None:
         """Begin a step. number: its number in a procedure, from 1. Only such a step is recorded, and has a point."""
         self._step, self._number, self._tasks = step, number, [self._plan]
         if number:

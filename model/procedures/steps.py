@@ -96,7 +96,7 @@ class Files(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class ProcedureStep:
     """One step. An action has only some of the fields."""
 
     action: Action
@@ -160,7 +160,7 @@ class Step:
 class Procedure:
     """The steps, with what the user's files say beyond the settings that all nodes share."""
 
-    steps: tuple[Step, ...]
+    steps: tuple[ProcedureStep, ...]
     #: node -> how its file differs at the start
     nodes: Mapping[int, Changes] = field(default_factory=dict)
     cluster_id: str = "original"

@@ -21,7 +21,7 @@ from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.vocabulary import ClusterHealth
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.procedures.settings import CLUSTER_ID, MIGRATION, SERVERS, VOTERS
-from fencepost.model.procedures.steps import Action, Condition, Procedure, Role, Step
+from fencepost.model.procedures.steps import Action, Condition, Procedure, ProcedureStep, Role
 
 TOPIC = "orders"
 
@@ -36,58 +36,58 @@ class Ending(NamedTuple):
 
 TWO, THREE = {VOTERS: "101,102"}, {VOTERS: "101,102,103"}
 MIGRATE = (
-    Step(Action.START, (101,)),
-    Step(Action.RESTART, (1,), {MIGRATION: "true", VOTERS: "101"}),
-    Step(Action.WAIT, until=Condition.DUAL_WRITES),
+    ProcedureStep(Action.START, (101,)),
+    ProcedureStep(Action.RESTART, (1,), {MIGRATION: "true", VOTERS: "101"}),
+    ProcedureStep(Action.WAIT, until=Condition.DUAL_WRITES),
 )
 ROLL_BACK = (
-    Step(Action.FORMAT, (101,)),
-    Step(Action.DELETE_ZNODE, path="/controller"),
-    Step(Action.RESTART, (1,), {MIGRATION: None, VOTERS: None}),
+    ProcedureStep(Action.FORMAT, (101,)),
+    ProcedureStep(Action.DELETE_ZNODE, path="/controller"),
+    ProcedureStep(Action.RESTART, (1,), {MIGRATION: None, VOTERS: None}),
 )
 #: name -> the mode, the steps and their ending
 CASES = {
     "two voters at once": (
         "kraft",
-        (Step(Action.STOP, (101,)), Step(Action.ADD, (102, 103), THREE, Role.CONTROLLER)),
+        (ProcedureStep(Action.STOP, (101,)), ProcedureStep(Action.ADD, (102, 103), THREE, Role.CONTROLLER)),
         Ending(has_topic=False),
     ),
     "one voter at a time": (
         "kraft",
         (
-            Step(Action.RESTART, (1,), THREE),
-            Step(Action.ADD, (102,), TWO, Role.CONTROLLER, Condition.STARTED),
-            Step(Action.RESTART, (101,), TWO, until=Condition.CAUGHT_UP),
-            Step(Action.ADD, (103,), THREE, Role.CONTROLLER, Condition.STARTED),
-            Step(Action.RESTART, (101,), THREE),
-            Step(Action.RESTART, (102,), THREE, until=Condition.CAUGHT_UP),
+            ProcedureStep(Action.RESTART, (1,), THREE),
+            ProcedureStep(Action.ADD, (102,), TWO, Role.CONTROLLER, Condition.STARTED),
+            ProcedureStep(Action.RESTART, (101,), TWO, until=Condition.CAUGHT_UP),
+            ProcedureStep(Action.ADD, (103,), THREE, Role.CONTROLLER, Condition.STARTED),
+            ProcedureStep(Action.RESTART, (101,), THREE),
+            ProcedureStep(Action.RESTART, (102,), THREE, until=Condition.CAUGHT_UP),
         ),
         Ending(),
     ),
     "another cluster id": (
         "kraft",
-        (Step(Action.ADD, (2,), {CLUSTER_ID: "another"}, Role.BROKER),),
+        (ProcedureStep(Action.ADD, (2,), {CLUSTER_ID: "another"}, Role.BROKER),),
         Ending(refused=(2,)),
     ),
-    "the same cluster id": ("kraft", (Step(Action.ADD, (2,), role=Role.BROKER),), Ending()),
+    "the same cluster id": ("kraft", (ProcedureStep(Action.ADD, (2,), role=Role.BROKER),), Ending()),
     "migration znode left": ("migration", (*MIGRATE, *ROLL_BACK, *MIGRATE), Ending(has_topic=False)),
     "migration znode deleted": (
         "migration",
-        (*MIGRATE, *ROLL_BACK, Step(Action.DELETE_ZNODE, path="/migration"), *MIGRATE),
+        (*MIGRATE, *ROLL_BACK, ProcedureStep(Action.DELETE_ZNODE, path="/migration"), *MIGRATE),
         Ending(),
     ),
     "three servers at once": (
         "zk",
-        (Step(Action.ADD, (203, 204, 205), {SERVERS: "201,202,203,204,205"}, Role.ZOOKEEPER),),
+        (ProcedureStep(Action.ADD, (203, 204, 205), {SERVERS: "201,202,203,204,205"}, Role.ZOOKEEPER),),
         Ending(leaders=2),
     ),
     "one server at a time": (
         "zk",
         (
-            Step(Action.ADD, (203,), {SERVERS: "201,202,203"}, Role.ZOOKEEPER),
+            ProcedureStep(Action.ADD, (203,), {SERVERS: "201,202,203"}, Role.ZOOKEEPER),
             # 203 may be elected here, and 202 cannot follow it until its own restart.
-            Step(Action.RESTART, (201,), {SERVERS: "201,202,203"}, until=Condition.READY),
-            Step(Action.RESTART, (202,), {SERVERS: "201,202,203"}, until=Condition.CAUGHT_UP),
+            ProcedureStep(Action.RESTART, (201,), {SERVERS: "201,202,203"}, until=Condition.READY),
+            ProcedureStep(Action.RESTART, (202,), {SERVERS: "201,202,203"}, until=Condition.CAUGHT_UP),
         ),
         Ending(),
     ),

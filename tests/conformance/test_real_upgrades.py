@@ -26,7 +26,7 @@ from fencepost.histories.vocabulary import ClusterHealth, ProcedureEnded
 from fencepost.model.configuration.features import METADATA_VERSION
 from fencepost.model.configuration.releases import ELR_FEATURE
 from fencepost.model.configuration.shape import Shape
-from fencepost.model.procedures.steps import RELEASE, Action, Procedure, Role, Step
+from fencepost.model.procedures.steps import RELEASE, Action, Procedure, ProcedureStep, Role
 
 OLD, MIDDLE, NEW, TOPIC = "3.9.1", "4.0.0", "4.1.1", "orders"
 
@@ -38,14 +38,14 @@ class Ending(NamedTuple):
     exited: tuple[int, ...] = ()
 
 
-def on(release: str, *nodes: int) -> list[Step]:
-    return [Step(Action.RESTART, (node,), {RELEASE: release}) for node in nodes]
+def on(release: str, *nodes: int) -> list[ProcedureStep]:
+    return [ProcedureStep(Action.RESTART, (node,), {RELEASE: release}) for node in nodes]
 
 
-UPGRADE = (*on(NEW, 101, 1), Step(Action.UPGRADE_FEATURE, feature=METADATA_VERSION, level=27))
-RETIRE = (Step(Action.ADD, (2,), role=Role.BROKER), Step(Action.REMOVE, (2,)))
-IMPATIENT = Step(Action.RESTART, (1,), {RELEASE: OLD, "initial.broker.registration.timeout.ms": "20000"})
-LOWER = Step(Action.DOWNGRADE_FEATURE, feature=METADATA_VERSION, level=25)
+UPGRADE = (*on(NEW, 101, 1), ProcedureStep(Action.UPGRADE_FEATURE, feature=METADATA_VERSION, level=27))
+RETIRE = (ProcedureStep(Action.ADD, (2,), role=Role.BROKER), ProcedureStep(Action.REMOVE, (2,)))
+IMPATIENT = ProcedureStep(Action.RESTART, (1,), {RELEASE: OLD, "initial.broker.registration.timeout.ms": "20000"})
+LOWER = ProcedureStep(Action.DOWNGRADE_FEATURE, feature=METADATA_VERSION, level=25)
 #: name -> the first release, the steps and their ending
 CASES = {
     "clean upgrade": (OLD, UPGRADE, Ending()),
@@ -53,7 +53,7 @@ CASES = {
     "downgrade after the level": (OLD, (*UPGRADE, IMPATIENT, *on(OLD, 101)), Ending(exited=(1, 101))),
     "downgrade after the level was lowered": (MIDDLE, (*UPGRADE, LOWER, *on(MIDDLE, 101)), Ending(exited=(101,))),
     "stale registration": (OLD, (*RETIRE, *UPGRADE), Ending(blocking_broker=2)),
-    "unregistered broker": (OLD, (*RETIRE, Step(Action.UNREGISTER_BROKER, (2,)), *UPGRADE), Ending()),
+    "unregistered broker": (OLD, (*RETIRE, ProcedureStep(Action.UNREGISTER_BROKER, (2,)), *UPGRADE), Ending()),
 }
 
 
@@ -135,7 +135,7 @@ def test_enabling_eligible_leader_replicas_loses_a_record_if_it_raises_the_minim
             written = real.await_value(lambda: acknowledged(real.address(2), TOPIC))
             proxy.holds_metadata = True
             time.sleep(2)  # The last fetch returns.
-            real.take(Step(Action.UPGRADE_FEATURE, feature=ELR_FEATURE, level=1))
+            real.take(ProcedureStep(Action.UPGRADE_FEATURE, feature=ELR_FEATURE, level=1))
             assert not real.refusal
             processes.pause("1")
             time.sleep(7)  # The leader takes its follower out of the ISR.

@@ -14,7 +14,7 @@ from fencepost.model.broker.recorded_requests import RequestRecorder
 from fencepost.model.cluster.request_witness import RequestWitness
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
-from fencepost.model.procedures.steps import Action, Procedure, Step
+from fencepost.model.procedures.steps import Action, Procedure, ProcedureStep
 from fencepost.model.protocol import controller, group, transaction, zk_controller
 
 REFUSES, FORGETS, ALTERS = LIES = "refuses-but-stores", "acknowledges-but-forgets", "stores-another"
@@ -89,7 +89,10 @@ _TXN = (
     {"f": "init-transactions", "key": "app"},
     {"f": "txn", "key": "app", "steps": [["offsets", "orders", 0, 0]], "end": "commit", "group": "billing"},
 )
-_STEPS = Step(Action.WAIT, duration_us=FROM_US), Step(Action.UPGRADE_FEATURE, feature="metadata.version", level=25)
+_STEPS = (
+    ProcedureStep(Action.WAIT, duration_us=FROM_US),
+    ProcedureStep(Action.UPGRADE_FEATURE, feature="metadata.version", level=25),
+)
 _UPGRADE = Procedure(_STEPS, metadata_version=23)
 REQUESTS = (
     _admin({"configs": {"retention.ms": "900000"}}, **_TOPIC, key="new"),

@@ -9,7 +9,7 @@ from pathlib import Path
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.processes.command import Command
-from fencepost.harness.application.virtual.cluster import VirtualCluster
+from fencepost.harness.application.virtual.cluster import SteppedCluster
 from fencepost.harness.application.virtual.launch import launch_command
 from fencepost.harness.application.virtual.supervisor import Launcher
 
@@ -23,7 +23,7 @@ def started(folder: Path, source: str, *faults: object, words: tuple[str, ...] =
     (script := folder / "app.py").write_text(PRELUDE + source.removeprefix("\n"))
     launcher = Launcher(lambda program: partial(launch_command, program, ()))
     deployment = describe({"brokers": 1, "controllers": 1, **arguments})
-    with VirtualCluster(launcher, LiveClusterPlan(deployment, arguments.get("seed", 1), directory=folder)) as cluster:
+    with SteppedCluster(launcher, LiveClusterPlan(deployment, arguments.get("seed", 1), directory=folder)) as cluster:
         cluster.inject(*faults)
         yield cluster, cluster.supervise(Command(words or (sys.executable, str(script)), None))
 

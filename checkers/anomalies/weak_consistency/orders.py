@@ -26,7 +26,7 @@ class Reason(NamedTuple):
     decisive: bool
 
 
-class Step(NamedTuple):
+class OrderStep(NamedTuple):
     """One step of a cycle: `before` comes before `after`."""
 
     before: Hashable
@@ -52,7 +52,7 @@ class OrderConstraints:
         if known is None or (because.decisive and not known.decisive):
             self._reasons[before, after] = because
 
-    def cycles(self) -> list[list[Step]]:
+    def cycles(self) -> list[list[OrderStep]]:
         """Return, per strongly connected component, a shortest cycle that starts with a decisive constraint."""
         import networkx  # imported late, because it takes a tenth of a second
 
@@ -70,14 +70,14 @@ class OrderConstraints:
             for one, other in paced(graph.edges, self.spend)
             if component_of.get(one, -1) == component_of.get(other)
         )
-        found: dict[int, list[Step]] = {}
+        found: dict[int, list[OrderStep]] = {}
         for (before, after), because in paced(self._reasons.items(), self.spend):
             number = component_of.get((before,), -1)
             if not because.decisive or number < 0 or component_of.get((after,)) != number or number in found:
                 continue
             back = [value for (value,) in networkx.shortest_path(inner, (after,), (before,))]
-            found[number] = [Step(before, after, because), *self._steps(back)]
+            found[number] = [OrderStep(before, after, because), *self._steps(back)]
         return list(found.values())
 
-    def _steps(self, path: Iterable[Hashable]) -> list[Step]:
-        return [Step(before, after, self._reasons[before, after]) for before, after in pairwise(path)]
+    def _steps(self, path: Iterable[Hashable]) -> list[OrderStep]:
+        return [OrderStep(before, after, self._reasons[before, after]) for before, after in pairwise(path)]

@@ -19,7 +19,7 @@ from itertools import pairwise
 from typing import Any
 
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport, report
-from fencepost.checkers.anomalies.weak_consistency.orders import OrderConstraints, Reason, Step
+from fencepost.checkers.anomalies.weak_consistency.orders import OrderConstraints, OrderStep, Reason
 from fencepost.checkers.anomalies.weak_consistency.registers import (
     FUNCTIONS,
     READ,
@@ -350,7 +350,7 @@ def _one_after_another(register: Register, first: Access, then: Access) -> str:
     )
 
 
-def _cycle_anomaly(name: str, register: Register, cycle: list[Step]) -> Anomaly:
+def _cycle_anomaly(name: str, register: Register, cycle: list[OrderStep]) -> Anomaly:
     sentences: list[str] = []
     place = 0
     while place < len(cycle):

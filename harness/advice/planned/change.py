@@ -26,7 +26,7 @@ from fencepost.histories.errors import InputError
 from fencepost.model.configuration.cluster.precedence import ELR, MIN_ISR, OFFSETS_REPLICATION, Version
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, version_of
 from fencepost.model.procedures.settings import CLUSTER_ID, CONNECT, MIGRATION, ROLES, NodeSettings
-from fencepost.model.procedures.steps import Procedure, Role, Step
+from fencepost.model.procedures.steps import Procedure, ProcedureStep, Role
 
 _OFFSETS_PARTITIONS = "offsets.topic.num.partitions"
 _LEFT_BEHIND = (
@@ -72,7 +72,7 @@ class PlannedChange:
         """Why a simulation without a failure would prove nothing."""
         return [doubt for check in self.checks for doubt in check.doubts]
 
-    def spec_with(self, steps: Sequence[Step]) -> RunSpec:
+    def spec_with(self, steps: Sequence[ProcedureStep]) -> RunSpec:
         """Return the run that takes these steps from today's state."""
         procedure = self.spec.procedure
         assert procedure is not None
@@ -84,7 +84,7 @@ class PlannedChange:
         return self.spec_with(list(self.steps.values()))
 
     @property
-    def steps(self) -> dict[int, Step]:
+    def steps(self) -> dict[int, ProcedureStep]:
         """The steps of the rolling update, by their numbers in the run."""
         assert self.spec.procedure is not None
         return dict(enumerate((step for move in self.moves for step in move.steps), len(self.spec.procedure.steps) + 1))

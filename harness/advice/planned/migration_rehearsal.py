@@ -17,7 +17,7 @@ from fencepost.harness.simulation.spec.procedures.releases import other_release
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.procedures.settings import ALL_CONTROLLERS, CONNECT, MIGRATION, ROLES, VOTERS
-from fencepost.model.procedures.steps import Action, Condition, Group, Procedure, Role, Step
+from fencepost.model.procedures.steps import Action, Condition, Group, Procedure, ProcedureStep, Role
 
 
 class MigrationRehearsal(NamedTuple):
@@ -29,16 +29,20 @@ class MigrationRehearsal(NamedTuple):
     downtime: Mapping[int, StepDowntime] = {}
 
 
-def _steps(spec: RunSpec) -> tuple[Step, ...]:
+def _steps(spec: RunSpec) -> tuple[ProcedureStep, ...]:
     """Return the steps of `migration_words.WORDS`, with the edits that the preconditions ask for."""
     ended = dict.fromkeys((MIGRATION, CONNECT))
     edits = {name: value for name, value in FOR_KRAFT.items() if name != AUTHORIZER or spec.properties.get(name)}
     return (
-        Step(Action.START, Group.CONTROLLERS, until=Condition.LEADER),
-        Step(Action.RESTART, Group.BROKERS, {MIGRATION: "true", VOTERS: ALL_CONTROLLERS}, until=Condition.IN_SYNC),
-        Step(Action.WAIT, until=Condition.DUAL_WRITES),
-        Step(Action.RESTART, Group.BROKERS, {ROLES: str(Role.BROKER), **ended, **edits}, until=Condition.IN_SYNC),
-        Step(Action.RESTART, Group.CONTROLLERS, ended, until=Condition.CAUGHT_UP),
+        ProcedureStep(Action.START, Group.CONTROLLERS, until=Condition.LEADER),
+        ProcedureStep(
+            Action.RESTART, Group.BROKERS, {MIGRATION: "true", VOTERS: ALL_CONTROLLERS}, until=Condition.IN_SYNC
+        ),
+        ProcedureStep(Action.WAIT, until=Condition.DUAL_WRITES),
+        ProcedureStep(
+            Action.RESTART, Group.BROKERS, {ROLES: str(Role.BROKER), **ended, **edits}, until=Condition.IN_SYNC
+        ),
+        ProcedureStep(Action.RESTART, Group.CONTROLLERS, ended, until=Condition.CAUGHT_UP),
     )
 
 

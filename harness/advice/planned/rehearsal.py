@@ -25,7 +25,7 @@ from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.vocabulary import ClusterHealth, Injected
 from fencepost.histories.vocabulary.procedures import StepBegan
-from fencepost.model.procedures.steps import Action, Condition, Step
+from fencepost.model.procedures.steps import Action, Condition, ProcedureStep
 from fencepost.nemesis.core.events import STEP
 from fencepost.nemesis.core.faults import Fault, Trigger
 
@@ -160,7 +160,7 @@ def _crashes(change: PlannedChange, whole: RunSpec) -> Iterator[tuple[int, RunSp
 def _returns(change: PlannedChange) -> Iterator[tuple[int, RunSpec]]:
     """Yield the last step of each `Move`, and a run that rolls back from there."""
     # Once a controller has ended a migration, the old file starts but writes to ZooKeeper no more.
-    wait = [Step(Action.WAIT, until=Condition.DUAL_WRITES)] if change.roll.has_dual_writes_today else []
+    wait = [ProcedureStep(Action.WAIT, until=Condition.DUAL_WRITES)] if change.roll.has_dual_writes_today else []
     for done in (change.moves[: count + 1] for count in range(len(change.moves))):
         forward = [step for move in done for step in move.steps]
         back = [step for move in reversed(done) for step in move.undo]

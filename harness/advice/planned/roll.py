@@ -29,7 +29,7 @@ from fencepost.model.procedures.settings import (
     ROLES,
     VOTERS,
 )
-from fencepost.model.procedures.steps import Action, Changes, Condition, Role, Step
+from fencepost.model.procedures.steps import Action, Changes, Condition, ProcedureStep, Role
 
 FOLDER_SETTINGS = (*DIRECTORY_SETTINGS, "dataDir", "dataLogDir")
 _ORDER = (Role.ZOOKEEPER, Role.CONTROLLER, Role.COMBINED, Role.BROKER)
@@ -38,8 +38,8 @@ _ORDER = (Role.ZOOKEEPER, Role.CONTROLLER, Role.COMBINED, Role.BROKER)
 class Move(NamedTuple):
     """Steps that the deployment takes without a break, and those that bring today's files back."""
 
-    steps: Sequence[Step]
-    undo: Sequence[Step]
+    steps: Sequence[ProcedureStep]
+    undo: Sequence[ProcedureStep]
 
 
 class Roll:
@@ -104,7 +104,7 @@ class Roll:
                 file[CONNECT] = file.get(CONNECT) or ALL_ZOOKEEPERS
         return dict(files)
 
-    def steps_until_today(self) -> Iterator[Step]:
+    def steps_until_today(self) -> Iterator[ProcedureStep]:
         """Yield the steps of a migration that today's files have taken already."""
         if self._spec.mode != "migration":
             return
@@ -112,14 +112,14 @@ class Roll:
         brokers = {self.ids[name]: node for name, node in self._today.items() if node.role is Role.BROKER}
         joined = tuple(broker for broker, node in brokers.items() if node.settings.keys() & {ROLES, MIGRATION})
         if controllers:
-            yield Step(Action.START, tuple(controllers), until=Condition.LEADER)
+            yield ProcedureStep(Action.START, tuple(controllers), until=Condition.LEADER)
         if joined:
-            yield Step(Action.RESTART, joined, {MIGRATION: "true"})
+            yield ProcedureStep(Action.RESTART, joined, {MIGRATION: "true"})
         if len(joined) == len(brokers):
-            yield Step(Action.WAIT, until=Condition.DUAL_WRITES)
+            yield ProcedureStep(Action.WAIT, until=Condition.DUAL_WRITES)
         for node_id, node in (brokers | controllers).items():
             if ROLES in node.settings and (node_id in brokers or MIGRATION not in node.settings):
-                yield Step(Action.RESTART, (node_id,), self.file_of(node))
+                yield ProcedureStep(Action.RESTART, (node_id,), self.file_of(node))
 
     @property
     def has_dual_writes_today(self) -> bool:
@@ -150,7 +150,7 @@ class Roll:
             for name in sorted(today, key=lambda name: (_ORDER.index(today[name].role), self.ids[name]), reverse=True)
             if name not in planned
         ]
-        removals = [Move([Step(Action.STOP, node)], [Step(Action.START, node)]) for node in leaving]
+        removals = [Move([ProcedureStep(Action.STOP, node)], [ProcedureStep(Action.START, node)]) for node in leaving]
         restarts = [Move(self._restart(name, today, planned), self._restart(name, planned, today)) for name in changed]
         if is_strimzi:
             restarts = [Move(*map(_with_waits, move)) for move in restarts]
@@ -191,29 +191,29 @@ class Roll:
         node, node_ids = self._planned[names[0]], tuple(sorted(self.ids[name] for name in names))
         file = self.file_of(node)
         step = (
-            Step(Action.START, node_ids, file)
+            ProcedureStep(Action.START, node_ids, file)
             if names[0] in self._existing
-            else Step(Action.ADD, node_ids, file, node.role)
+            else ProcedureStep(Action.ADD, node_ids, file, node.role)
         )
-        drain = [Step(Action.DRAIN, node_ids)] if "broker" in node.role else []
-        return Move([step], [*drain, Step(Action.REMOVE, node_ids)])
+        drain = [ProcedureStep(Action.DRAIN, node_ids)] if "broker" in node.role else []
+        return Move([step], [*drain, ProcedureStep(Action.REMOVE, node_ids)])
 
-    def _restart(self, name: str, before: Nodes, after: Nodes) -> list[Step]:
+    def _restart(self, name: str, before: Nodes, after: Nodes) -> list[ProcedureStep]:
         old, new = self.file_of(before[name]), self.file_of(after[name])
-        restart = Step(
+        restart = ProcedureStep(
             Action.RESTART, (self.ids[name],), {key: value for key, value in new.items() if old[key] != value}
         )
         is_ephemeral = before[name].is_ephemeral or after[name].is_ephemeral
         if not is_ephemeral and not folder_change(self._today[name], self._planned[name]).empties_disk:
             return [restart]
-        return [replace(restart, action=Action.FORMAT), Step(Action.START, restart.nodes)]
+        return [replace(restart, action=Action.FORMAT), ProcedureStep(Action.START, restart.nodes)]
 
 
 def _lines(node: DeployedNode) -> dict[str, str]:
     return {**node.settings, **({} if node.role is Role.ZOOKEEPER else checked_lines(node.others))}
 
 
-def _with_waits(steps: Sequence[Step]) -> list[Step]:
+def _with_waits(steps: Sequence[ProcedureStep]) -> list[ProcedureStep]:
     starts = (Action.RESTART, Action.START)
     return [replace(step, until=Condition.IN_SYNC) if step.action in starts else step for step in steps]
 
@@ -244,9 +244,9 @@ def _folders(node: DeployedNode) -> Directories:
     )
 
 
-def _at_once(steps: Sequence[Step], restarted: tuple[int, ...]) -> list[Step]:
+def _at_once(steps: Sequence[ProcedureStep], restarted: tuple[int, ...]) -> list[ProcedureStep]:
     """Return the steps with one stop of all restarted nodes before them, and without any wait."""
-    hasty = [Step(Action.STOP, restarted)] if restarted else []
+    hasty = [ProcedureStep(Action.STOP, restarted)] if restarted else []
     for step in steps:
         action = Action.START if step.action is Action.RESTART else step.action
         hasty.append(

@@ -22,7 +22,7 @@ from fencepost.model.configuration.features import (
 )
 from fencepost.model.configuration.known import version_of
 from fencepost.model.configuration.releases import listed_release
-from fencepost.model.procedures.steps import RELEASE, Action, Role, Step
+from fencepost.model.procedures.steps import RELEASE, Action, ProcedureStep, Role
 
 
 @dataclass(slots=True)
@@ -64,8 +64,8 @@ class Upgrade:
         """Return the moves with the change of level, which Strimzi makes after the roll."""
         if self.levels is None or self.levels[0] == self.levels[1]:
             return moves
-        up = Step(Action.UPGRADE_FEATURE, feature=METADATA_VERSION, level=max(self.levels))
-        down = Step(Action.DOWNGRADE_FEATURE, feature=METADATA_VERSION, level=min(self.levels))
+        up = ProcedureStep(Action.UPGRADE_FEATURE, feature=METADATA_VERSION, level=max(self.levels))
+        down = ProcedureStep(Action.DOWNGRADE_FEATURE, feature=METADATA_VERSION, level=min(self.levels))
         return [*moves, Move([up], [down]) if up.level == self.levels[1] else Move([down], [up])]
 
 

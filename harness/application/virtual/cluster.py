@@ -37,7 +37,7 @@ KNOWN_SALT = "virtual time"
 _MOST_UNHANDLED = 3
 
 
-class VirtualCluster(DeployedCluster):
+class SteppedCluster(DeployedCluster):
     """A cluster whose application runs in virtual time.
 
     prepared: the topics and records that the setup has left, or None.

@@ -16,7 +16,7 @@ from fencepost.harness.application.deployment.cluster_plan import LiveClusterPla
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time
-from fencepost.harness.application.virtual.cluster import KNOWN_SALT, VirtualCluster
+from fencepost.harness.application.virtual.cluster import KNOWN_SALT, SteppedCluster
 from fencepost.harness.application.virtual.difference import difference
 from fencepost.harness.application.virtual.launch import (
     Invocation,
@@ -70,7 +70,7 @@ class VirtualTime(Time):
     def __getstate__(self) -> dict[str, Any]:
         return vars(self) | {"observed": Observed()}
 
-    def new_cluster(self, run_plan: LiveClusterPlan, run: RunCase, watch: ProgressListener) -> VirtualCluster:
+    def new_cluster(self, run_plan: LiveClusterPlan, run: RunCase, watch: ProgressListener) -> SteppedCluster:
         self._find_sources()
         close_fork_servers(keep=_MOST_FORK_SERVERS)
         prepared = prepare(run_plan.deployment, self.output, run, watch)
@@ -84,7 +84,7 @@ class VirtualTime(Time):
             line = CommandLine(self.arguments, self.directory) if may_store(self.arguments) else None
             command = StoredCommand(line, self.sources.digest, run, prepared)
             files[COMMAND] = partial(write_command, command)
-        cluster = VirtualCluster(Launcher(self._launch, self.debug_us), run_plan, prepared, self.salt, files)
+        cluster = SteppedCluster(Launcher(self._launch, self.debug_us), run_plan, prepared, self.salt, files)
         self.observed = cluster.observed
         return cluster
 

@@ -33,7 +33,7 @@ from fencepost.harness.application.deployment.run_records import LiveClusterReco
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running import real_time
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time
-from fencepost.harness.application.virtual.cluster import VirtualCluster
+from fencepost.harness.application.virtual.cluster import SteppedCluster
 from fencepost.harness.application.virtual.coroutines import Application, Ending, Program, launch_coroutine
 from fencepost.harness.application.virtual.difference import difference
 from fencepost.harness.application.virtual.patches import find_patches, lifted
@@ -62,7 +62,7 @@ _HASHING = (
 )
 
 
-class _TestCluster(VirtualCluster):
+class _TestCluster(SteppedCluster):
     """A cluster whose verdict also depends on how the coroutine has ended."""
 
     @property
@@ -137,7 +137,7 @@ class CoroutineRun:
 
     result: ApplicationResult
     value: Any
-    _cluster: VirtualCluster
+    _cluster: SteppedCluster
 
     def records(self, topic: str) -> list[Record]:
         """Return the committed records, partition after partition.

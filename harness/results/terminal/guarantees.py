@@ -306,8 +306,12 @@ def notable_skips(claims: Iterable[Claim]) -> list[str]:
         return []
     (rule, checks), *others = notable
     ((reason, _),) = checks.skipped.most_common(1)
-    first = f"{share_words(checks)} of the checks of {rule} ({causes.reason_words(reason)})"
-    return [", ".join([first, *(f"{share_words(checks)} of {rule}" for rule, checks in others)])]
+    first = f"{_skipped_part(rule, checks)}, because {causes.reason_words(reason)}"
+    return ["; ".join([first, *(_skipped_part(rule, checks) for rule, checks in others)])]
+
+
+def _skipped_part(rule: str, checks: Checks) -> str:
+    return f"{rule} in {share_words(checks)} of its cases" if checks.compared else rule
 
 
 def add_rule_table(screen: Screen, claims: Iterable[Claim]) -> None:

@@ -53,7 +53,7 @@ def add_explanation(screen: Screen, violation: ReportedViolation) -> None:
     faults = violation.faults or []
     if len(faults) > _MOST_FAULTS and not screen.verbose:
         faults = [*faults[: _MOST_FAULTS - 1], f"and {len(faults) - _MOST_FAULTS + 1} more (--verbose shows all)"]
-    screen.listed("in force", faults, hang=2)
+    screen.listed("during", faults, hang=2)
     for outcome, label in _OUTCOMES.items():
         experiments = [experiment for experiment in explanation.experiments or () if experiment.outcome == outcome]
         breaks = [

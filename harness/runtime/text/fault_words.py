@@ -12,6 +12,7 @@ from fencepost.histories.fault_traits import UNTIL_HEALED_US
 from fencepost.histories.text.durations import rounded_duration
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.core.events import is_of_application
+from fencepost.nemesis.core.failpoints import POINTS
 from fencepost.nemesis.core.faults import Fault, without_unused_names
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.target_text import target_text
@@ -45,22 +46,21 @@ _AT_STEPS = {"here": "that broker", "peer": "that instance"}
 def schedule_lines(schedule: Sequence[Fault]) -> list[str]:
     """Return each fault as a line that can be typed, or in words if it has no such line."""
     return [
-        fault_line(fault.to_data()) or f"{_when(fault)}: {scheduled_fault_words(fault, schedule)}{_trigger(fault)}"
+        fault_line(fault.to_data()) or f"{scheduled_fault_words(fault, schedule)}, {_when(fault)}"
         for fault in without_unused_names(schedule)
     ]
 
 
 def _when(fault: Fault) -> str:
-    time = rounded_duration(fault.begin_us)
-    return f"from {time}" if fault.at_point else time
-
-
-def _trigger(fault: Fault) -> str:
-    trigger = fault.at_point
+    """Say when a fault begins: "at 2 s", or "when a broker has begun to lead a partition (broker.became-leader)"."""
+    trigger, time = fault.at_point, rounded_duration(fault.begin_us)
     if trigger is None:
-        return ""
-    delay = f", {rounded_duration(trigger.delay_us)} later" if trigger.delay_us else ""
-    return f", at hit {trigger.count} of the failpoint {trigger.point}{delay}"
+        return f"at {time}"
+    known = POINTS.get(trigger.point)
+    step = f"{known.meaning} ({trigger.point})" if known else f"a node reaches {trigger.point}"
+    words = f"{rounded_duration(trigger.delay_us)} after {step}" if trigger.delay_us else f"as soon as {step}"
+    words += f", at occurrence {trigger.count}" if trigger.count > 1 else ""
+    return f"{words}, counted from {time}" if fault.begin_us else words
 
 
 def scheduled_fault_words(fault: Fault, schedule: Sequence[Fault]) -> str:

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from operator import itemgetter
 from typing import NamedTuple
 
-from fencepost.harness.search.failovers.tracing import Step, TracedFailover
+from fencepost.harness.search.failovers.tracing import FailoverStep, TracedFailover
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
@@ -81,7 +81,7 @@ def case_names(failover: TracedFailover, kinds: Sequence[str]) -> list[dict[str,
     return rows
 
 
-def _applies(kind: str, step: Step) -> bool:
+def _applies(kind: str, step: FailoverStep) -> bool:
     if kind in _OF_MESSAGES:
         return step.peer is not None
     return step.has_session if kind == _EXPIRY else step.is_on_server

@@ -32,7 +32,7 @@ _FSYNC_WORDS = {f"{SYNCING}any": "begins an fsync", f"{SYNCED}any": "ends an fsy
 _PATIENCE = 3
 
 
-class Step(NamedTuple):
+class FailoverStep(NamedTuple):
     """The first occurrence of a step.
 
     kind: its words without the ids of nodes.
@@ -69,7 +69,7 @@ class TracedFailover(NamedTuple):
     handover: HandoverKind
     spec: RunSpec
     times: SweepTimes
-    steps: Sequence[Step]
+    steps: Sequence[FailoverStep]
     heals_early: bool = False
     is_episode: bool = False
 
@@ -115,7 +115,7 @@ class _Trace:
         )
         self._occurrences.append(_Occurrence(now_us, node, peer, message, action, words))
 
-    def steps(self, from_us: int, to_us: int, has_clients: bool) -> list[Step]:
+    def steps(self, from_us: int, to_us: int, has_clients: bool) -> list[FailoverStep]:
         """Return the distinct steps in this time, in their order."""
         cluster = self.execution.cluster
         names = {
@@ -124,7 +124,7 @@ class _Trace:
             **dict.fromkeys(cluster.controllers, "controller"),
             **{node: "node" if node in cluster.controllers else "broker" for node in cluster.brokers},
         }
-        steps: dict[tuple[object, ...], Step] = {}
+        steps: dict[tuple[object, ...], FailoverStep] = {}
         instant: list[_Occurrence] = []
         first = bisect_left(self._occurrences, from_us, key=attrgetter("time_us"))
         end = bisect_right(self._occurrences, to_us, key=attrgetter("time_us"))
@@ -136,7 +136,7 @@ class _Trace:
             peer, after = "" if one.peer is None else f" {one.peer}", f", after {one.after}" if one.after else ""
             words, kind = f"{names[one.node]} {one.node} {what}{peer}{after}", f"{names[one.node]} {what}{after}"
             has_session = bool(cluster.zookeepers) and names[one.node] in ("broker", "controller")
-            steps[one[1:]] = Step(
+            steps[one[1:]] = FailoverStep(
                 words, kind, self._trigger(instant), one.node, one.peer, names[one.node] != "client", has_session
             )
         return list(steps.values())

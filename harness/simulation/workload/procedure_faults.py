@@ -4,7 +4,7 @@ from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.procedures.operator import ROLLING
-from fencepost.model.procedures.steps import REMOVALS, Group, Step
+from fencepost.model.procedures.steps import REMOVALS, Group, ProcedureStep
 from fencepost.nemesis.core.events import STEP
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.generators.selection import kinds_among
@@ -44,7 +44,7 @@ def fault_around_step(spec: RunSpec) -> Fault:
     )
 
 
-def _turns(spec: RunSpec, step: Step, *earlier: Step) -> int:
+def _turns(spec: RunSpec, step: ProcedureStep, *earlier: ProcedureStep) -> int:
     """Return the least number of times that a step acts: once for each node if it is a rolling step."""
     if step.action not in ROLLING or step.target:
         return 1

@@ -20,7 +20,7 @@ from fencepost.harness.real.zookeeper.session import QUIET
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.procedures import settings as names
 from fencepost.model.procedures.settings import first_settings, listed_ids, settings_of_new
-from fencepost.model.procedures.steps import RELEASE, Action, Condition, Step
+from fencepost.model.procedures.steps import RELEASE, Action, Condition, ProcedureStep
 from real_side.node import CLUSTER_ID, format_storage, free_ports, java, write_properties
 from real_side.processes import Processes
 
@@ -64,16 +64,16 @@ class RealProcedure:
             node for node, own in self._settings.items() if self._spec.mode != "migration" or not own.is_controller
         ]
         if zookeepers := tuple(node for node in nodes if self._settings[node].is_zookeeper):
-            self.take(Step(Action.START, zookeepers))
+            self.take(ProcedureStep(Action.START, zookeepers))
             with self._shell() as shell:
                 shell.create("/cluster/id", json.dumps({"version": "1", "id": CLUSTER_ID}).encode(), makepath=True)
-        self.take(Step(Action.START, tuple(node for node in nodes if node not in zookeepers)))
+        self.take(ProcedureStep(Action.START, tuple(node for node in nodes if node not in zookeepers)))
         self.await_brokers()
         admin = self.admin()
         admin.create_topics([NewTopic(topic, 1, 1)])[topic].result(_PATIENCE_S)
         self.await_value(lambda: self.has_topic(topic))
 
-    def take(self, step: Step) -> None:
+    def take(self, step: ProcedureStep) -> None:
         """Take one step."""
         if step.action is Action.DELETE_ZNODE:
             with self._shell() as shell:

@@ -49,7 +49,7 @@ def test_the_summary_begins_with_the_harm_and_lists_every_rule(fencepost: Comman
     lines = out.splitlines()
     assert code == 1
     assert lines[:3] == [
-        "INVALID: 1 of 1 run harmed clients, 0 only triggered a known flaw.",
+        "INVALID: 1 of 1 run broke a guarantee.",
         "Broken guarantees",
         "  NoAckedRecordLost in seed 0 (ELR-REMOVED-REPLICA)",
     ]

@@ -3,7 +3,7 @@
 from typing import Any, NamedTuple
 
 from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.model.procedures.steps import Action, Procedure, Step
+from fencepost.model.procedures.steps import Action, Procedure, ProcedureStep
 
 _MS = 1000
 _ACL = {"key": "topic:payroll", "operation": "READ", "permission": "ALLOW"}
@@ -63,7 +63,10 @@ SCENARIOS = {
     "levels": Scenario(
         "kraft",
         4000 * _MS,
-        {"properties": _SNAPSHOTS, "procedure": Procedure((Step(Action.WAIT, duration_us=1),), metadata_version=25)},
+        {
+            "properties": _SNAPSHOTS,
+            "procedure": Procedure((ProcedureStep(Action.WAIT, duration_us=1),), metadata_version=25),
+        },
     ),
     "zk": Scenario(
         "zk",

@@ -34,7 +34,7 @@ from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.simulation.spec import release_defaults
 from fencepost.histories.errors import EXIT_CODES, InputError, StoreError
 from fencepost.histories.text.plurals import count
-from fencepost.model.procedures.steps import Action, Step
+from fencepost.model.procedures.steps import Action, ProcedureStep
 
 _BLOCKED = "writes stop while a broker is down"
 
@@ -189,7 +189,7 @@ def _harm_words(change: PlannedChange, failure: StepFailure) -> str:
     return harm if failure.crashed is None else f"{harm}, if {some(_names(change, [failure.crashed]))} crashes"
 
 
-def _step_words(change: PlannedChange, step: Step) -> str:
+def _step_words(change: PlannedChange, step: ProcedureStep) -> str:
     if step.feature:
         return step.words
     names = _names(change, step.nodes)

@@ -186,7 +186,10 @@ class HuntOptions(VerdictOptions):
 @declared(shared.WORKLOAD, shared.SHRINK, shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
 @reads(HuntOptions)
 def hunt(options: HuntOptions) -> int:
-    """Run the default campaign against each bug until it is found, then shrink the failure."""
+    """Run the default campaign against each bug until it is found, then shrink the failure.
+
+    The exit code is 0 if every bug was found, and otherwise 2.
+    """
     from fencepost.harness.cli.commands.bugs import output as bug_output
     from fencepost.harness.cli.commands.common import shrink_output
     from fencepost.harness.results.runs.store import check_store

@@ -10,9 +10,12 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
+from rich.text import Text
+
 from fencepost.harness.results.terminal.output import MAX_SHOWN, add_commands, print_json, replay_line
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.search.campaign import CampaignListener
@@ -26,18 +29,19 @@ _SIZES = ("faults", "operations", "nodes")
 
 
 def print_bugs(bugs: Iterable[KnownBug], as_json: bool) -> None:
-    """Print the list of known bugs."""
+    """Print one line for each known bug. A terminal gets as much of it as fits."""
     if as_json:
         print_json(list(map(_listed, bugs)))
         return
-    page = Printer()
-    for bug in bugs:
-        also = f"; breaks {joined(bug.also)} too" if bug.also else ""
-        caught = f"caught by {joined(bug.rules)}{also}" if bug.rules else "no failing run is known"
-        page.line((f"{bug.bug_id}", "bold"), f"  ({bug.mode})  {caught}", hang=4)
-        page.line(f"    {bug.what_went_wrong}")
-        page.line(f"    {bug.versions}")
-        page.line(f"    {bug.source}", style="dim")
+    page, listed = Printer(), list(bugs)
+    width = max(len(bug.bug_id) for bug in listed)
+    for bug in listed:
+        row = f"  {bug.mode:<9}  {bug.what_went_wrong.partition('. ')[0].removesuffix('.')}"
+        room = len(row) if page.width is None else max(page.width - width, 20)
+        page.console.print(
+            Text.assemble((f"{bug.bug_id:<{width}}", "bold"), row if len(row) <= room else f"{row[: room - 3]}...")
+        )
+    remark("`fencepost bugs show ID` has a bug's releases, the rules that catch it, and its reproduction")
 
 
 def _listed(bug: KnownBug) -> dict[str, Any]:

@@ -16,12 +16,14 @@ ReplayOf = Callable[[SeedOutcome], str]
 
 
 def harm_words(campaign: Campaign) -> str:
-    """Return the headline of a campaign as released: how many runs harmed clients, and how many only met a flaw."""
+    """Return the headline of a campaign as released: how many runs broke a guarantee, and how many another rule."""
     broken, failed = campaign.broken, campaign.count("invalid")
-    words = f"{broken.harmed} of {count(campaign.done, 'run')} harmed clients"
-    words += f", {broken.triggered} only triggered a known flaw"
+    runs = count(campaign.done, "run")
+    words = f"{broken.harmed} of {runs} broke a guarantee" if broken.harmed else f"no guarantee was broken in {runs}"
+    if broken.triggered:
+        words += f", {broken.triggered} met a known flaw that no client noticed"
     if broken.unexplained:
-        words += f", {broken.unexplained} broke a mechanism without one"
+        words += f", {broken.unexplained} broke an internal rule for an unknown reason"
     if campaign.config.accepted:
         is_open = campaign.config.kafka_code and campaign.count("unknown") > campaign.series.set_aside.total()
         words += f"; {failed} not accepted" if failed else "" if is_open else "; all accepted"

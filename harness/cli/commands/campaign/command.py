@@ -47,7 +47,7 @@ class CampaignOptions(SearchOptions, SimulationOptions):
 @click.command(
     cls=GroupedCommand,
     first=("mode", "runs", "bug", "until-failure"),
-    short_help="Run many seeds in parallel; group failures by rule.",
+    short_help="Run many seeds of the model, or of whole Kafka.",
 )
 @shared.RUNS.here(unset=f"{_SEEDS}; with --time-limit, as many as fit")
 @shared.UNTIL_FAILURE.here("With --bug, stop at the first that catches the bug.")

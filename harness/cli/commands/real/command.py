@@ -65,7 +65,7 @@ REAL_CAMPAIGN = (
 )
 
 
-@click.group(short_help="Test real servers under faults.", invoke_without_command=True)
+@click.group(short_help="Test Kafka or ZooKeeper as processes, in real time.", invoke_without_command=True)
 @click.pass_context
 def real(context: click.Context) -> None:
     """Start real servers on this machine, inject faults, and check what their clients saw.

@@ -57,7 +57,10 @@ class ShrinkOptions(CodeOptions, ProgramOptions):
 @declared(shared.PLUGIN, *shared.KAFKA_CODE, *PROGRAM, shared.KAFKA_HOME_OF_RUN, shared.VERBOSE, shared.JSON)
 @reads(ShrinkOptions)
 def shrink(options: ShrinkOptions) -> int:
-    """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time."""
+    """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time.
+
+    The exit code is 0 if it has stored a run that still fails.
+    """
     from fencepost.harness.cli.commands.common import shrink_output
     from fencepost.harness.cli.commands.runs.given_code import given_code, given_home
     from fencepost.harness.results.runs.replay import is_of_whole_kafka, is_virtual

@@ -29,8 +29,8 @@ from fencepost.harness.real.kafka.written.rehearsal import (
     Inject,
     Invoke,
     Rehearsal,
+    RehearsedStep,
     Resume,
-    Step,
     Undo,
 )
 from fencepost.harness.real.run.spec import RealRunSpec
@@ -112,7 +112,7 @@ class Conductor(DirectedClients):
 
     # --- waits ------------------------------------------------------------------------------------------------------
 
-    def _await(self, step: Step) -> None:
+    def _await(self, step: RehearsedStep) -> None:
         """Wait for the step's state, and then for as long as the simulation has had that state."""
         if step.needs is not self._awaited:
             self._sleep_until(step.since_us)
@@ -172,7 +172,7 @@ class Conductor(DirectedClients):
 
     # --- steps ------------------------------------------------------------------------------------------------------
 
-    def _take(self, step: Step) -> None:
+    def _take(self, step: RehearsedStep) -> None:
         match step:
             case Invoke(operation):
                 self._followers[operation.client].begin(step)
@@ -193,7 +193,7 @@ class Conductor(DirectedClients):
             case _:
                 assert isinstance(step, Finish)
 
-    def _request(self, step: Step, operation: Op) -> None:
+    def _request(self, step: RehearsedStep, operation: Op) -> None:
         """Do what the simulated cluster has done by itself. It is no client's operation, so the history omits it."""
         began_s = time.monotonic()
         if (broker := self.cluster.serving_broker()) is not None:

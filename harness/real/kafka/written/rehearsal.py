@@ -60,7 +60,7 @@ class Outcome(NamedTuple):
 
 
 @dataclass(kw_only=True)
-class Step:
+class RehearsedStep:
     """Something to do at a simulated time.
 
     needs: the state before it, which the simulation has had since `since_us`.
@@ -72,7 +72,7 @@ class Step:
 
 
 @dataclass(kw_only=True)
-class Creating(Step):
+class Creating(RehearsedStep):
     """A step that may create a topic. `placement` then has the replicas of each partition."""
 
     placement: Sequence[Sequence[int]] = ()
@@ -90,7 +90,7 @@ class Invoke(Creating):
 
 
 @dataclass
-class Resume(Step):
+class Resume(RehearsedStep):
     """A client ends the pause in its transaction."""
 
     client: int
@@ -110,7 +110,7 @@ class CreateInternal(Creating):
 
 
 @dataclass
-class ElectPreferred(Step):
+class ElectPreferred(RehearsedStep):
     """The controller's timer gives a partition back to its first replica."""
 
     partition: str
@@ -137,7 +137,7 @@ class Inject(Creating):
 
 
 @dataclass
-class Undo(Step):
+class Undo(RehearsedStep):
     """The nemesis ends a fault."""
 
     index: int
@@ -147,14 +147,14 @@ class Undo(Step):
         return f"the end of the fault {self.kind}"
 
 
-class Heal(Step):
+class Heal(RehearsedStep):
     """The nemesis ends all faults."""
 
     def __str__(self) -> str:
         return "the end of all faults"
 
 
-class Finish(Step):
+class Finish(RehearsedStep):
     """The simulation has ended."""
 
     def __str__(self) -> str:
@@ -168,7 +168,7 @@ class Rehearsal(NamedTuple):
     checked_rules: those of them that a real run would find broken.
     """
 
-    steps: list[Step]
+    steps: list[RehearsedStep]
     objections: list[str]
     broken_rules: Sequence[str] = ()
     checked_rules: Sequence[str] = ()
@@ -197,7 +197,7 @@ class _Path:
         self._spec, self._clients = execution.spec, execution.cluster.clients
         self._injector = execution.injector
         self.objections: list[str] = []
-        self._steps: list[Step] = []
+        self._steps: list[RehearsedStep] = []
         self._metadata = MetadataFacts()
         self._others: dict[Fact, Any] = {}
         self._state: State = {}
@@ -241,7 +241,7 @@ class _Path:
         elif event.process is not None:
             self._take_operation(event.process, event)
 
-    def finish(self) -> list[Step]:
+    def finish(self) -> list[RehearsedStep]:
         if not any(isinstance(step, Heal) for step in self._steps):  # the model has crashed
             self._add(Heal())
         self._now_us = max(self._since_us, self._steps[-1].at_us)
@@ -268,7 +268,7 @@ class _Path:
                 self._now_us = max(self._now_us, step.at_us)
                 self._add(step)
 
-    def _add(self, step: Step) -> None:
+    def _add(self, step: RehearsedStep) -> None:
         step.at_us, step.since_us = self._now_us, self._since_us
         self._state = self._state or self._metadata.facts | self._others
         # The real cluster has formed before the first step.

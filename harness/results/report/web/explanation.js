@@ -38,7 +38,7 @@ function writeWords(picture) {
     broken.steps.length ? element("h2", {}, why) : null,
     element("ol", {class: "steps"}, ...broken.steps.map((step, index) => stepItem(step, index, chooseStep))),
     ...situationWords(broken.before),
-    ...(broken.faults?.length ? [element("h2", {}, "Faults in force"), bullets(broken.faults)] : []),
+    ...(broken.faults?.length ? [element("h2", {}, "Faults at that time"), bullets(broken.faults)] : []),
     ...(broken.logged?.length
       ? [element("h2", {}, "The error that it logged"), element("pre", {}, broken.logged.join("\n"))]
       : []),

@@ -19,7 +19,7 @@ from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.startup import PROTOCOL_VERSION
 from fencepost.model.configuration.values import STANDARD_AUTHORIZER, whole_number
 from fencepost.model.procedures.settings import MEMBERSHIP, ROLES, SERVERS
-from fencepost.model.procedures.steps import RELEASE, REMOVALS, Action, Changes, Group, Role, Step
+from fencepost.model.procedures.steps import RELEASE, REMOVALS, Action, Changes, Group, ProcedureStep, Role
 
 AUTO_JOIN, AUTHORIZER = "controller.quorum.auto.join.enable", "authorizer.class.name"
 #: Besides its role, a broker needs these changes to start in KRaft mode, if it has such lines.
@@ -120,11 +120,11 @@ class InputAccount:
             yield f"{name} bears on the steps, and is not simulated"
 
 
-def _steps(spec: RunSpec) -> tuple[Step, ...]:
+def _steps(spec: RunSpec) -> tuple[ProcedureStep, ...]:
     return spec.procedure.steps if spec.procedure else ()
 
 
-def _of_topic(step: Step) -> dict[str, str]:
+def _of_topic(step: ProcedureStep) -> dict[str, str]:
     name, _, value = str(step.request.get("setting") or "").partition("=")
     return {name: value} if name else {}
 

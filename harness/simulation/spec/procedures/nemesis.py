@@ -7,7 +7,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.workload import Op
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.procedures.operator import Nemesis
-from fencepost.model.procedures.steps import Step
+from fencepost.model.procedures.steps import ProcedureStep
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.spellings import stored_form
 from fencepost.nemesis.core.targets import TargetBindings, check_target, is_set, resolve_all
@@ -18,7 +18,7 @@ from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import parse_fault
 
 
-def fault_of(step: Step, where: str) -> Fault:
+def fault_of(step: ProcedureStep, where: str) -> Fault:
     """Return the fault with the name and the fields of a step that is one admin request. Raises InputError."""
     return parse_fault({"kind": str(step.action), "at_us": 0, "duration_us": 0, **step.request}, where)
 
@@ -54,7 +54,7 @@ class RunNemesis(Nemesis):
     def resolve(self, target: str) -> Sequence[int]:
         return resolve_all(target_of(target, "a step"), self._cluster, self._random, TargetBindings())
 
-    def operation_of(self, step: Step) -> Op | str:
+    def operation_of(self, step: ProcedureStep) -> Op | str:
         kind = KINDS[step.action]
         assert isinstance(kind, AdministrationKind)
         return kind.operation(Injection(self._cluster, 0, fault_of(step, "a step"), self._random, TargetBindings(), {}))

@@ -41,8 +41,8 @@ from fencepost.model.procedures.steps import (
     Files,
     Group,
     Procedure,
+    ProcedureStep,
     Role,
-    Step,
 )
 from fencepost.model.zk_controller import znodes
 from fencepost.nemesis.core.spellings import stored_times
@@ -149,7 +149,7 @@ class StepReader:
         self._source, self._is_stored, self._minimum = source, is_stored, minimum
         self.not_modelled: dict[str, list[str | None]] = {}
 
-    def read(self, steps: list[Any]) -> tuple[Step, ...]:
+    def read(self, steps: list[Any]) -> tuple[ProcedureStep, ...]:
         """Return the steps of the field `steps`."""
         if not 0 < len(steps) <= MOST_STEPS:
             raise InputError(f"{self._source}: steps has {len(steps)} entries; give 1 to {MOST_STEPS}")
@@ -162,7 +162,7 @@ class StepReader:
                 raise InputError(f"{self._source}: nodes has the key {name!r:.60}; it must be a node id")
         return {int(name): self._settings(settings, f"{self._source}: node {name}") for name, settings in data.items()}
 
-    def _step(self, data: Any, where: str) -> Step:
+    def _step(self, data: Any, where: str) -> ProcedureStep:
         if not isinstance(data, dict) or "do" not in data:
             raise InputError(f'{where}: must be an object with "do", such as {{"do": "restart", "node": 1}}')
         data = {**data, **_SYNONYMS.get(str(data["do"]), {})}
@@ -179,7 +179,7 @@ class StepReader:
             settings = {**settings, RELEASE: _release(data[RELEASE], where)}
         nodes = _nodes(data["node"], where) if "node" in data else ()
         reader = FieldReader(stored_times(data, {"for": "for_us"}, where), where, "the step")
-        step = Step(
+        step = ProcedureStep(
             action,
             nodes=nodes or (),
             target=data["node"] if nodes is None else "",
@@ -237,7 +237,7 @@ def read_metadata_level(value: Any, where: str) -> int:
     return level
 
 
-def _feature_step(action: Action, data: Mapping[str, Any], where: str) -> Step:
+def _feature_step(action: Action, data: Mapping[str, Any], where: str) -> ProcedureStep:
     feature, level = data["feature"], data.get("level")
     if feature not in FEATURES:
         raise InputError(f"{where}: feature is {feature!r:.60}; {did_you_mean(str(feature), FEATURES)}")
@@ -247,7 +247,7 @@ def _feature_step(action: Action, data: Mapping[str, Any], where: str) -> Step:
         level = read_metadata_level(level, f"{where}: level")
     elif "level" in data and (type(level) is not int or level not in (0, 1)):
         raise InputError(f"{where}: level is {level!r:.60}; {feature} can be 0 or 1")
-    return Step(action, feature=feature, level=level)
+    return ProcedureStep(action, feature=feature, level=level)
 
 
 def setting_text(value: Any) -> str | None:
@@ -287,8 +287,8 @@ def _check_fields(action: Action, data: Mapping[str, Any], where: str) -> None:
             raise InputError(f'{where}: {action} needs the field "{name}"')
 
 
-def _request(action: Action, data: Mapping[str, Any], where: str) -> Step:
-    step = Step(action, request={name: value for name, value in data.items() if name not in ("do", "comment")})
+def _request(action: Action, data: Mapping[str, Any], where: str) -> ProcedureStep:
+    step = ProcedureStep(action, request={name: value for name, value in data.items() if name not in ("do", "comment")})
     if (setting := fault_of(step, where).setting) is not None:
         name, _, value = setting.partition("=")
         read_topic_properties([Property(name, value, f"{where}: setting")])

@@ -23,7 +23,7 @@ from fencepost.model.procedures.settings import (
     listed_ids,
     settings_of_new,
 )
-from fencepost.model.procedures.steps import RELEASE, REMOVALS, Action, Changes, Condition, Group, Role, Step
+from fencepost.model.procedures.steps import RELEASE, REMOVALS, Action, Changes, Condition, Group, ProcedureStep, Role
 from fencepost.nemesis.kinds import KINDS
 
 _MOST_NODES = 60
@@ -124,7 +124,7 @@ def _check_known(node_ids: Sequence[int], nodes: dict[int, NodeSettings], where:
             raise InputError(f"{where}: there is no node {node_id}; there are {', '.join(map(str, sorted(nodes)))}")
 
 
-def _check_new(step: Step, nodes: dict[int, NodeSettings], where: str) -> None:
+def _check_new(step: ProcedureStep, nodes: dict[int, NodeSettings], where: str) -> None:
     if isinstance(step.nodes, Group) or step.target:
         raise InputError(f"{where}: add needs the ids of the new nodes, not {step.nodes or step.target}")
     for node_id in step.nodes:
@@ -141,7 +141,7 @@ def _check_ids(node_ids: Sequence[int], where: str) -> None:
             )
 
 
-def _check_mode(step: Step, mode: Mode, where: str) -> None:
+def _check_mode(step: ProcedureStep, mode: Mode, where: str) -> None:
     modes = ["kraft", "zk", "migration"]
     if step.action is Action.STOP_QUORUM or step.until is Condition.DUAL_WRITES:
         modes = ["migration"]

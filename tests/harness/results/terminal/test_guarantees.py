@@ -38,7 +38,7 @@ def test_skipped_checks_are_shown_where_their_share_matters() -> None:
     for rule, compared in (("Often", 3), ("Seldom", 99)):
         claim.checks(rule).compared = compared
         claim.checks(rule).skipped["postponed-by-fault"] = 1
-    assert notable_skips([claim]) == ["25% of the checks of Often (faults postponed the deadline)"]
+    assert notable_skips([claim]) == ["Often in 25% of its cases, because faults postponed the deadline"]
 
 
 def test_a_total_loss_has_its_balance() -> None:

@@ -24,7 +24,7 @@ from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
 from fencepost.model.bugs.catalogue import all_bugs
-from fencepost.model.procedures.steps import Action, Condition, Group, Procedure, Step
+from fencepost.model.procedures.steps import Action, Condition, Group, Procedure, ProcedureStep
 
 INCIDENTS = Path(__file__).parents[4] / "examples" / "procedures"
 WORKS, DATA, VOTERS = "ProcedureLeavesWorkingCluster", "ProcedureKeepsData", "controller.quorum.voters"
@@ -258,7 +258,7 @@ def test_a_campaign_injects_faults_around_the_steps(monkeypatch, capsys):
 
 
 def with_one_wait(spec: RunSpec) -> RunSpec:
-    procedure = Procedure((Step(Action.WAIT, duration_us=spec.duration_us),))
+    procedure = Procedure((ProcedureStep(Action.WAIT, duration_us=spec.duration_us),))
     return replace(spec, procedure=procedure, duration_us=spec.duration_us + 60_000_000)
 
 
@@ -308,10 +308,10 @@ def test_shrinking_removes_steps_and_keeps_waits_and_the_debugger_finds_them(mon
 def test_the_flaw_behind_a_failed_procedure_is_named():
     spec = spec_of(Path("migrate-and-roll-back"))
     start, *later = spec.procedure.steps
-    elections = [Step(Action.RESTART, Group.CONTROLLERS, until=Condition.LEADER)] * 4
+    elections = [ProcedureStep(Action.RESTART, Group.CONTROLLERS, until=Condition.LEADER)] * 4
     until_rollback = list(takewhile(lambda each: each.path != "/migration", later))
     steps = [start, *elections, *(each for each in until_rollback if each.action is not Action.SET_ZNODE)]
-    procedure = replace(spec.procedure, steps=(*steps, Step(Action.KILL, (2,))))
+    procedure = replace(spec.procedure, steps=(*steps, ProcedureStep(Action.KILL, (2,))))
     result = run(replace(spec, procedure=procedure, flaws=("ROLL-BACK-EPOCH", "KAFKA-18106")))
     name_flaws(result)
     assert result.flaws_by_rule[WORKS] == ("ROLL-BACK-EPOCH",)
