@@ -57,8 +57,9 @@ result says which was tested. `exec`, `client`, `advise` and `compare` use the r
 ### A campaign as released
 
 The first line counts the runs that broke a
-[guarantee](../results/verdicts.md#guarantees-and-mechanisms), and those that broke only an internal rule. Every broken rule follows with a seed and its flaws, the worst first. The counts are no rates
-in production. `--json` has them under `broken`.
+[guarantee](../results/verdicts.md#guarantees-and-mechanisms), and those that broke only an internal rule. Every broken
+rule follows with a seed and its flaws, the worst first. The counts are no rates in production. `--json` has them under
+`broken`.
 
 Both kinds of run are INVALID, and some flaws need no fault: in 4.1.0, deleting a topic that a share group reads
 triggers KAFKA-19695. To use the campaign as a gate, accept the flaws that you cannot avoid:

@@ -35,7 +35,8 @@ class DebugOptions(VerdictOptions, CodeOptions):
 def debug(options: DebugOptions) -> int:
     """Step forwards and back through a stored run (default: the latest).
 
-    Commands are read from the terminal or from a pipe: `echo why | fencepost debug`. The command `help` lists them. The exit code is 0, whatever the verdict.
+    Commands are read from the terminal or from a pipe: `echo why | fencepost debug`. The command `help` lists them. The
+    exit code is 0, whatever the verdict.
     """
     from fencepost.harness.cli.commands.runs.given_code import given_code
 

@@ -56,8 +56,8 @@ def replay(options: ReplayOptions) -> int:
     """Run a stored run (default: the latest) again, and give its verdict.
 
     The exit code is 0 if the run is identical, even if it is INVALID; 1 if it differs; and 2 if it differs after a
-    change of Fencepost or of your code. With a patch of Kafka, 0 means that the run passes, and 1 that it still fails. Your
-    program is rerun only if the run used --virtual-time.
+    change of Fencepost or of your code. With a patch of Kafka, 0 means that the run passes, and 1 that it still fails.
+    Your program is rerun only if the run used --virtual-time.
     """
     from fencepost.harness.cli.commands.runs.given_code import given_code, given_home
     from fencepost.harness.results.runs import replay as replays
