@@ -45,6 +45,8 @@ SPEC, HISTORY, RESULTS, REPLAY, REPORT = "spec.json", "history.jsonl", "results.
 RECORDING, OUTPUT, COMMAND, LOGS = "recording.gz", "output.json", "command.json", "logs"
 #: Ends the name of the file in `logs` that has the stacks of a server's threads.
 THREADS = ".threads"
+#: The folder in `logs` that `replay --log` writes, and its file with the digest of that replay's history.
+REPLAY_LOGS, REPLAY_DIGEST = "replay", "digest.txt"
 UNFINISHED = ".unfinished-"
 #: How much of a file is read to recognise it.
 HEAD_BYTES = 65_536
@@ -165,6 +167,26 @@ def store_logs(run_directory: Path, logs: Mapping[str, str]) -> None:
             (run_directory / LOGS / name).write_text(text, encoding="utf-8")
 
 
+def store_replay_logs(run_directory: Path, logs: Mapping[str, str], digest: str) -> Path:
+    """Replace the logs of a stored run's last replay, and return their folder. Raises StoreError."""
+    folder = run_directory / LOGS / REPLAY_LOGS
+    with _as_store_error(run_directory.parent, "the replay's logs"):
+        _delete_replay_logs(folder)
+        folder.mkdir(parents=True, exist_ok=True)
+        for name, text in {**logs, REPLAY_DIGEST: f"{digest}\n"}.items():
+            if not name.endswith(THREADS):
+                (folder / name).write_text(text, encoding="utf-8")
+    return folder
+
+
+def _delete_replay_logs(folder: Path) -> None:
+    for file in list(folder.glob("*")):
+        if file.name == REPLAY_DIGEST or re.fullmatch(r"[0-9]+\.log", file.name):
+            file.unlink()
+    with contextlib.suppress(OSError):
+        folder.rmdir()
+
+
 def store_summary(store: Path, name: str, summary: dict[str, Any], is_earlier: Callable[[Path], bool]) -> Path:
     """Write a campaign's summary to `name.json`, or to `name-2.json` and so on if that is taken.
 
@@ -221,6 +243,7 @@ def _delete_run_files(directory: Path) -> None:
     """Delete the files that Fencepost wrote into a run's directory, as far as that is possible."""
     with contextlib.suppress(OSError):
         if _has_server_logs(directory):
+            _delete_replay_logs(directory / LOGS / REPLAY_LOGS)
             for log in list((directory / LOGS).iterdir()):
                 if re.fullmatch(r"[0-9]+\.log", log.name):
                     log.unlink()

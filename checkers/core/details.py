@@ -22,6 +22,7 @@ class Details:
     producers: the ids of the transactional producers that it is about.
     input: the partition and the offset of the input record that a pipeline got wrong.
     symptom: names that tell two bugs of a client library apart if they break the same rule, such as a call that hung.
+    harm: the index of the event that did the harm, if the violation showed only later. An explanation ends there.
     """
 
     nodes: tuple[int, ...] = ()
@@ -33,6 +34,7 @@ class Details:
     producers: tuple[int, ...] = ()
     input: tuple[str, int] | None = None
     symptom: tuple[str, ...] = ()
+    harm: int | None = None
 
     def to_data(self) -> dict[str, Any]:
         """Return the fields that are set, as JSON data."""

@@ -22,6 +22,7 @@ from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import Injected
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.faults import at_time
+from fencepost.nemesis.schedule.reading import without_dangling
 
 #: The results of an experiment: no violation, the same rule is broken, or only other rules are.
 PASSES, FAILS, FAILS_OTHERWISE = "passes", "fails", "fails otherwise"
@@ -115,6 +116,28 @@ def _fault_name(fault: Injected, history_index: HistoryIndex) -> str:
     return f"the {fault.f} fault{target} at {seconds(fault.time_us)}"
 
 
+def without_fault(spec: RunSpec, index: int) -> RunSpec:
+    """Return a complete spec without one fault, for an engine that cannot leave it out of a running schedule."""
+    return spec.with_schedule(without_dangling(fault for other, fault in enumerate(spec.schedule) if other != index))
+
+
+def try_on_whole_kafka(variation: Variation, rule: str) -> Experiment | None:
+    """Run and check a changed spec of whole Kafka. Return None if it cannot be run, or is not fully checked."""
+    spec = variation.spec if variation.without is None else without_fault(variation.spec, variation.without)
+    trial, result = attempt(spec, lambda run: run.concluded())
+    if result is None or trial.crash or not (trial.rules or trial.is_whole):
+        return None
+    outcome = _outcome(rule, trial.rules)
+    skipped = 0 if outcome == FAILS else len(variation.spec.schedule) - len(spec.schedule) - 1
+    return Experiment(variation, outcome, trial.rules, skipped, result.events if outcome == PASSES else ())
+
+
+def _outcome(rule: str, broken: Sequence[str]) -> str:
+    if rule in broken:
+        return FAILS
+    return FAILS_OTHERWISE if broken else PASSES
+
+
 def try_variation(variation: Variation, rule: str, faults: set[int], budget: Budget) -> Experiment | None:
     """Run and check a changed spec. Return None if it cannot be run, is not fully checked, or the budget ends.
 
@@ -135,11 +158,6 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
         return None
     rules, events = trial.rules, result.events
     happened = {fault.fault for fault in HistoryIndex(result.header, events).faults}
-    if rule in rules:
-        outcome = FAILS
-    elif rules:
-        outcome = FAILS_OTHERWISE
-    else:
-        outcome = PASSES
+    outcome = _outcome(rule, rules)
     skipped = 0 if outcome == FAILS else len(faults - happened - {variation.without})
     return Experiment(variation, outcome, rules, skipped, events if outcome == PASSES else ())

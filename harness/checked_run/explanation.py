@@ -1,4 +1,4 @@
-"""Explains a failing simulated run: replays it with a trace, and varies it if it is small.
+"""Explains a failing run: replays it with a trace, and varies it if it is small.
 
 The trace shows which event caused which, and gives the steps that led to the violation. An experiment is the same run
 with one variation, such as one fault less. If it passes, that fault was needed, and the divergence is where the two
@@ -6,8 +6,17 @@ runs begin to differ. A budget of simulation work limits the replay and the expe
 """
 
 from collections.abc import Callable
+from dataclasses import replace
 
-from fencepost.harness.checked_run.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
+from fencepost.harness.checked_run.experiments import (
+    FAILS,
+    PASSES,
+    Budget,
+    Experiment,
+    try_on_whole_kafka,
+    try_variation,
+    variations,
+)
 from fencepost.harness.checked_run.questions.blame import blame_changes
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.contrast import PassingRun
@@ -29,6 +38,8 @@ WORK = 200_000
 MAX_FAULTS = 8
 #: A known flaw may turn out to explain the lowest rule, and another one then leads.
 _TRACED_RULES = 3
+#: Each experiment on whole Kafka costs seconds. So they only leave out faults, and only of a run with at most so many.
+MAX_FAULTS_OF_WHOLE_KAFKA = 3
 
 
 def explain(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
@@ -39,7 +50,10 @@ def explain(result: RunResult, rule: str | None = None, watch: ProgressListener 
     violations = violations_of(result.results)
     add_known_causes(violations, result)
     violation = next((violation for violation in lowest_first(violations) if rule in (None, violation.rule)), None)
-    if violation is None or not WORK or result.spec.whole_kafka:
+    if violation is None or not WORK:
+        return
+    if result.spec.whole_kafka is not None:
+        _vary_whole_kafka(result, violations.index(violation), violation, watch)
         return
     watch.begin("explaining")
     with infrequent_gc():
@@ -51,6 +65,30 @@ def explain(result: RunResult, rule: str | None = None, watch: ProgressListener 
         result.explained[violations.index(violation)] = explanation(causes, violation, experiments, untried, blame)
 
 
+def _vary_whole_kafka(result: RunResult, position: int, violation: ReportedViolation, watch: ProgressListener) -> None:
+    """Add experiments to the explanation that the run's messages have given."""
+    if result.header.doubts:  # the run cannot be repeated
+        return
+    causes = Causes(result.header, result.events)
+    changes = [
+        one for one in variations(result.spec, causes.history_index, violation.time_us) if one.without is not None
+    ]
+    experiments: list[Experiment] = []
+    for change in changes if len(changes) <= MAX_FAULTS_OF_WHOLE_KAFKA else ():
+        watch.begin(f"running it {change.words}")
+        experiments += filter(None, [try_on_whole_kafka(change, violation.rule)])
+    varied = explanation(causes, violation, experiments, len(changes) - len(experiments))
+    if (traced := result.explained.get(position)) is not None:
+        steps = causes.with_faults(traced.steps, _needed(experiments))
+        varied = replace(varied, steps=steps, before=causes.before(violation, steps))
+    result.explained[position] = varied
+
+
+def _needed(experiments: list[Experiment]) -> dict[int, bool]:
+    """Return, by the index of each fault that was left out, whether the violation then disappeared."""
+    return {one.variation.without: one.outcome != FAILS for one in experiments if one.variation.without is not None}
+
+
 def explain_by_messages(result: RunResult, trace_for: Callable[[ReportedViolation], Trace | None]) -> None:
     """Explain the first violations of the lowest rules in the result of a run that takes too long to be varied."""
     violations = violations_of(result.results)
@@ -58,7 +96,7 @@ def explain_by_messages(result: RunResult, trace_for: Callable[[ReportedViolatio
     for rule in rules(ordered)[:_TRACED_RULES]:
         violation = next(one for one in ordered if one.rule == rule)
         causes = Causes(result.header, result.events, trace_for(violation))
-        result.explained[violations.index(violation)] = explanation(causes, violation, [], 0)
+        result.explained[violations.index(violation)] = replace(explanation(causes, violation, [], 0), experiments=None)
 
 
 def explanation(
@@ -74,12 +112,7 @@ def explanation(
         for experiment in experiments
         if experiment.outcome == PASSES
     ]
-    # By the index of each fault that was left out: whether the violation then disappeared.
-    needed = {
-        experiment.variation.without: experiment.outcome != FAILS
-        for experiment in experiments
-        if experiment.variation.without is not None
-    }
+    needed = _needed(experiments)
     steps = causes.steps(violation, passing, needed, blame.needed if blame and not blame.failed_timings else ())
     return Explanation(
         steps,

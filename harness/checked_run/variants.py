@@ -7,6 +7,7 @@ from fencepost.harness.kafka_code.choice import Experiment
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.whole_kafka import Inspection
 from fencepost.histories.header import Header
 
 #: A change or a flaw shifts the timing of all that follows it, so one run without it proves little.
@@ -21,7 +22,12 @@ def timings_of(spec: RunSpec) -> list[RunSpec]:
 def as_extra_run(spec: RunSpec) -> RunSpec:
     """Return the spec without what concerns only the examined run, so that equal variants compare equal."""
     code = spec.kafka_code and spec.kafka_code.in_experiment(spec.kafka_code.experiment)
-    return replace(spec, doubted_flaws=(), kafka_code=code)
+    return inspected(replace(spec, doubted_flaws=(), kafka_code=code), Inspection())
+
+
+def inspected(spec: RunSpec, inspection: Inspection) -> RunSpec:
+    """Return the spec whose whole Kafka has these log levels and this debugger. That of the model is unchanged."""
+    return replace(spec, whole_kafka=spec.whole_kafka and replace(spec.whole_kafka, inspection=inspection))
 
 
 def with_flaws(spec: RunSpec, flaws: Iterable[str]) -> RunSpec:

@@ -1,8 +1,9 @@
 """What an engine offers: it says which parts of a spec it cannot follow, and performs and checks the others."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
+from types import MappingProxyType
 from typing import NamedTuple, Protocol
 
 from fencepost.checkers.core.findings import Result
@@ -12,6 +13,7 @@ from fencepost.harness.kafka_code.part import Act
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.results.analysis.outages.totals import OutageStats
+from fencepost.harness.results.analysis.wire_messages import WireMessage
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -103,12 +105,16 @@ class Repetition(NamedTuple):
     crash: why it has ended early.
     acts: those of the known flaws in Kafka's code, if they were traced.
     trace_for: returns the messages that have led to a violation, if the engine cannot trace them later.
+    logs: those of real servers, by the names of their files.
+    messages: those of whole Kafka, if the spec's inspection asks for them.
     """
 
     events: Sequence[Event]
     crash: str | None = None
     acts: Sequence[Act] = ()
     trace_for: Callable[[ReportedViolation], Trace | None] | None = None
+    logs: Mapping[str, str] = MappingProxyType({})
+    messages: Sequence[WireMessage] = ()
 
 
 class Engine(Protocol):

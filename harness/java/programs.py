@@ -78,3 +78,8 @@ def run_build_tool(command: Sequence[str], failure: str, variables: Mapping[str,
         said = [line for line in done.stdout.splitlines() if not _WITHOUT_CAUSE.match(line)]
         last = [line[:_LONGEST_LINE] for line in said[-_LAST_LINES:]] or [f"{tool} exited with {done.returncode}"]
         raise BuildToolError("\n  ".join([failure, *last]))
+
+
+def debugger_option(port: int) -> str:
+    """Return the option with which a JVM waits for a debugger on this port of the loopback address."""
+    return f"-agentlib:jdwp=transport=dt_socket,server=y,suspend=y,quiet=y,address=127.0.0.1:{port}"

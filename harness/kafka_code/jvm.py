@@ -17,7 +17,7 @@ from fencepost.checkers.core.plugin_claims import WHOLE_KAFKA
 from fencepost.harness.java.cache import cached
 from fencepost.harness.java.class_paths import jar_of, release_of
 from fencepost.harness.java.distributions import java_command
-from fencepost.harness.java.programs import compile_java
+from fencepost.harness.java.programs import compile_java, debugger_option
 from fencepost.harness.kafka_code.choice import Part
 from fencepost.harness.kafka_code.compilation import java_files, source_of
 from fencepost.harness.kafka_code.coverage.hits import Accounts, Hits
@@ -40,7 +40,6 @@ _SET_ORDER_OPTIONS = (
     "-XX:CompileCommand=quiet",
     *(f"-XX:CompileCommand=exclude,java.util.ImmutableCollections${name}*::*" for name in ("Set12", "SetN$", "MapN$")),
 )
-_DEBUGGER = "-agentlib:jdwp=transport=dt_socket,server=y,suspend=y,quiet=y,address=127.0.0.1:"
 
 
 class BridgeError(PluginError):
@@ -97,7 +96,7 @@ class Jvm:
             entries.insert(0, tools_class_path())
             options.append(agent_option(measured))
         if debug_port is not None:
-            options.append(f"{_DEBUGGER}{debug_port}")
+            options.append(debugger_option(debug_port))
         self._folder = _temporary_folder()
         options.append(f"-Djava.io.tmpdir={self._folder}")
         command = java_command(":".join(entries), "fencepost.bridge.Bridge", heap_mb=512, options=options)

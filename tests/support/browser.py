@@ -96,6 +96,9 @@ class Tab:
         self.value(f"document.querySelector({selector!r}).href")  # fails if there is no such link
         self._load("Runtime.evaluate", expression=f"document.querySelector({selector!r}).click()")
 
+    def reload(self) -> None:
+        self._load("Page.reload")
+
     def _load(self, method: str, **parameters: Any) -> None:
         self._is_loaded = False
         self.call(method, **parameters)

@@ -14,12 +14,14 @@ explains that.
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, described, references, unless_flaw
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state.removals import last_removal
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
@@ -157,7 +159,12 @@ def explain_losses(partition: Partition, lost: Sequence[Missing], reader: Reader
     for one in lost:
         groups.setdefault((causes[one.send][0], _overwritten_by(one) is None), []).append(one)
     for group in groups.values():
-        yield _damage(partition, group, *causes[group[0].send])
+        send, place, _ = group[0]
+        damage = _damage(partition, group, *causes[send])
+        removal = last_removal(reader.state.timeline, partition.key, send.records[place])
+        if removal is not None and removal.index < damage.event.index:
+            damage = damage._replace(details=replace(damage.details, harm=removal.index))
+        yield damage
 
 
 def _overwritten_by(missing: Missing) -> Send | None:
@@ -217,4 +224,5 @@ def _instead(missing: Missing) -> str:
         return f"begins at offset {missing.log.start_offset}, which no setting or request explains"
     if found is None:
         return "does not have it"
-    return f"has {found if missing.send.name is None else 'another record'} at that offset"
+    has_own_name = missing.send.name is None and found != missing.send.records[missing.place]
+    return f"has {found if has_own_name else 'another record'} at that offset"

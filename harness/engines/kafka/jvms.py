@@ -11,8 +11,10 @@ from typing import NamedTuple
 
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.java.class_paths import entries_of, release_of
+from fencepost.harness.java.programs import debugger_option
 from fencepost.harness.jvm.build import built_runtime
 from fencepost.harness.jvm.virtual_jvm import StaticParts, VirtualJvm
+from fencepost.harness.simulation.spec.whole_kafka import Inspection
 
 _SOURCES = Path(__file__).with_name("java")
 #: The release's own bindings of SLF4J, which `java/logging` replaces.
@@ -57,6 +59,13 @@ def with_programs(class_path: str) -> str:
     release = os.pathsep.join(map(str, jars))
     failure = f"Fencepost's Java clients do not compile with Kafka {release_of(class_path)}; use 3.9 to 4.4"
     return f"{built_runtime().compile_program('virtual-kafka', sources, release, failure)}{os.pathsep}{release}"
+
+
+def options_for(inspection: Inspection) -> tuple[str, ...]:
+    """Return the JVM's options for a closer look. A thread may stay at a breakpoint for any time."""
+    levels, port = inspection.log_levels, inspection.debug_port
+    options = [f"-Dfencepost.log={','.join(levels)}"] if levels else []
+    return *options, *(() if port is None else (debugger_option(port), "-Dfencepost.debugged=true"))
 
 
 def heap_mb_for(setup: VirtualSetup) -> int:

@@ -4,8 +4,8 @@ Both runs have the same seed, faults and operations, so they are equal until the
 """
 
 import json
-from collections.abc import Sequence
-from itertools import chain, zip_longest
+from collections.abc import Callable
+from itertools import chain
 from weakref import WeakKeyDictionary
 
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
@@ -17,21 +17,20 @@ from fencepost.harness.engines.kafka.exceptions import (
     new_error_lines,
     new_exceptions,
 )
+from fencepost.harness.engines.kafka.first_difference import Side, different_decision
 from fencepost.harness.engines.kafka.jvms import Agent
 from fencepost.harness.engines.kafka.unapplied_rules import unapplied_rules
-from fencepost.harness.jvm.trace import Difference, Output, first_difference
+from fencepost.harness.jvm.trace import first_difference
 from fencepost.harness.jvm.virtual_jvm import VirtualJvm
 from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.kafka_code.class_files import was_rebuilt
 from fencepost.harness.kafka_code.coverage.changes import changes_of
 from fencepost.harness.kafka_code.coverage.hits import Accounts, Hits
 from fencepost.harness.kafka_code.coverage.tools import agent_option, tools_class_path
-from fencepost.harness.kafka_code.findings import CodeFindings, DifferentDecision, JavaException
+from fencepost.harness.kafka_code.findings import CodeFindings, JavaException
 from fencepost.harness.kafka_code.measurement import coverage_header, measured_classes
 from fencepost.harness.kafka_code.parts import reported_packages
-from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.recorder import event_line
 from fencepost.histories.text.durations import seconds
 
 _accounts = WeakKeyDictionary[VirtualJvm, Accounts]()
@@ -78,10 +77,10 @@ class MeasuredBuild:
             return Header()
         return Header(kafka_code=self._code.to_data()).updated(coverage_header(self._code, (), self._hits, None))
 
-    def compare(self, events: Sequence[Event], baseline: "MeasuredBuild", usual_events: Sequence[Event]) -> Header:
+    def compare(self, baseline: "MeasuredBuild", sides: Callable[[], tuple[Side, Side]]) -> Header:
         """Note the first difference and the new exceptions in `findings`, and return the header's entries on them."""
         difference = first_difference(self._trace, baseline._trace)
-        first = difference and self._decision(difference, events, usual_events)
+        first = difference and different_decision(difference, *sides())
         thrown = map(self._described, new_exceptions(self._exceptions, baseline._exceptions, self._changes))
         errors = [
             f"at {seconds(self._since(one))}, node {one.node} logged {one.text:.300}"
@@ -93,29 +92,13 @@ class MeasuredBuild:
         header.may_differ_by_stall = difference is not None and difference.may_be_stall
         return header
 
-    def _decision(self, difference: Difference, own: Sequence[Event], usual: Sequence[Event]) -> DifferentDecision:
-        """Describe the first different message or write, with the first different event after it."""
-        outputs = difference.outputs
-        earliest = min(filter(None, outputs))
-        events = next((pair for pair in zip_longest(own, usual) if pair[0] != pair[1]), (None, None))
-
-        def lines(side: int) -> list[str]:
-            output, event = outputs[side], events[side]
-            later = f" at {seconds(self._since(output))}" if output and output.time_us > earliest.time_us else ""
-            return [*([output.words + later] if output else []), *([f"then {event_line(event):.300}"] if event else [])]
-
-        what = "a message" if earliest.kind == "SENT" else "a write"
-        what += ", while the servers started" if earliest.time_us < self._origin_us else ""
-        what += ", possibly only because one build takes more locks" if difference.may_be_stall else ""
-        return DifferentDecision(self._since(earliest), earliest.host, what, lines(0), lines(1), role="node")
-
     def _described(self, logged: Logged) -> JavaException:
         frames = [f"{place.class_name.rpartition('/')[2]}.{place.method}:{place.line}" for place in logged.places]
         when = self._since(logged), logged.node
         return JavaException(*when, "", logged.message, frames, "logged an exception", is_new=True, role="node")
 
-    def _since(self, output: Output | Logged | ErrorLine) -> int:
-        return max(0, output.time_us - self._origin_us)
+    def _since(self, logged: Logged | ErrorLine) -> int:
+        return max(0, logged.time_us - self._origin_us)
 
 
 def _hits_in(jvm: VirtualJvm) -> Hits:

@@ -13,7 +13,9 @@ from fencepost.harness.engines.kafka.classes import class_path_for, hash_of_code
 from fencepost.harness.engines.kafka.clients import VirtualClients
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
 from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
-from fencepost.harness.engines.kafka.jvms import NO_AGENT, borrowed_jvm, heap_mb_for
+from fencepost.harness.engines.kafka.first_difference import Side
+from fencepost.harness.engines.kafka.jvms import NO_AGENT, borrowed_jvm, heap_mb_for, options_for
+from fencepost.harness.engines.kafka.message_list import begin_message_list, listed_messages
 from fencepost.harness.engines.kafka.operations import workload_header
 from fencepost.harness.engines.kafka.patch import MeasuredBuild
 from fencepost.harness.engines.kafka.setup import VirtualSetup
@@ -21,6 +23,8 @@ from fencepost.harness.jvm.virtual_jvm import FileSystem
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.real.run.execution import execute, logs_of, recorded_history, start_servers
 from fencepost.harness.results.analysis.causes.trace import Trace
+from fencepost.harness.results.analysis.history_index import HistoryIndex
+from fencepost.harness.results.analysis.wire_messages import WireMessage
 from fencepost.harness.results.runs.result import RunResult, check_events, finish
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -44,6 +48,8 @@ class KafkaRun(EngineRun):
     is_fresh: it gets a new JVM, and keeps the messages for `trace_for`.
     has_evidence: False leaves the servers' messages and files unobserved, to measure what that costs.
     build: measures the classes of `--kafka-code`.
+    logs: after the run, as in `RunResult`.
+    messages: likewise, if it has a patch or its inspection asks for them.
     """
 
     def __init__(
@@ -62,21 +68,28 @@ class KafkaRun(EngineRun):
         self._setup, self._class_path = VirtualSetup(spec), class_path_for(spec)
         self._watch, self._is_fresh, self._has_evidence = watch, is_fresh, has_evidence
         self._events: list[Event] | None = None
-        self._logs: dict[str, str] = {}
+        self.logs: dict[str, str] = {}
+        self.messages: list[WireMessage] = []
+        self._origin_us = 0
         self._evidence: EvidenceCollector | None = None
 
     def advance(self, until_us: int | None = None) -> None:
         if self._events is not None:
             return
         agent = self.build.agent if self.build else NO_AGENT
+        inspecting = options_for(self._setup.kafka.inspection)
         agent = agent._replace(edition=agent.edition + repr(self._setup.shared_by_jvm))
-        with borrowed_jvm(self._class_path, self._is_fresh, agent, heap_mb_for(self._setup)) as jvm:
+        agent = agent._replace(options=agent.options + inspecting)
+        with borrowed_jvm(self._class_path, self._is_fresh or bool(inspecting), agent, heap_mb_for(self._setup)) as jvm:
             jvm.begin(self.spec.seed, _file_system_of(self.spec))
             cluster = VirtualCluster(self._setup, jvm, self._class_path, self._has_evidence)
             if cluster.evidence is not None and self._is_fresh:
                 self._evidence, cluster.evidence.keeps_messages = cluster.evidence, True
             if self.build is not None:
                 self.build.begin(jvm)
+            is_compared = self.spec.has_patch and not self._is_fresh
+            if lists_messages := is_compared or self._setup.kafka.inspection.lists_messages:
+                begin_message_list(cluster)
             cluster.points.faults = self.spec.schedule
             clients = VirtualClients(cluster)
             self._watch.begin("starting the servers")
@@ -86,10 +99,12 @@ class KafkaRun(EngineRun):
                 execute(cluster, clients, self.spec, self._setup.recovery_us, self._watch, interrupted)
             if interrupted.is_set():
                 raise KeyboardInterrupt
+            self.messages = listed_messages(cluster) if lists_messages else []
+            self._origin_us = cluster.clock.origin_us or 0
             own = self._header_of(cluster).updated(self.header)
             cluster.gaps += self.spec.further.doubts(is_real=True)
             header, self._events = recorded_history(cluster, self.spec)
-            self.header, self._logs = with_claims(header.updated(own)), logs_of(cluster)
+            self.header, self.logs = with_claims(header.updated(own)), logs_of(cluster)
 
     def _header_of(self, cluster: VirtualCluster) -> Header:
         setup = self._setup
@@ -121,7 +136,10 @@ class KafkaRun(EngineRun):
 
     def compare_with(self, baseline: EngineRun) -> None:
         if isinstance(baseline, KafkaRun) and baseline.is_finished and self.build and baseline.build:
-            self.header.update(self.build.compare(self.events, baseline.build, baseline.events))
+            self.header.update(self.build.compare(baseline.build, lambda: (self._side(), baseline._side())))
+
+    def _side(self) -> Side:
+        return Side(HistoryIndex(self.header, self.events), self.messages, self._origin_us)
 
     def trace_for(self, violation: ReportedViolation) -> Trace | None:
         """Return the messages of a fresh run up to a violation."""
@@ -134,7 +152,7 @@ class KafkaRun(EngineRun):
             self.spec,
             end_us=round(self.events[-1].time_us, -5),
             away=downtime_of(self.header, self.events),
-            logs=self._logs,
+            logs=self.logs,
             fingerprint=hash_of_code(self._class_path, self._setup.kafka.is_local_build),
         )
         return finish(make, self.header, self.events, results=self.results)

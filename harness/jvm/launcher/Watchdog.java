@@ -12,6 +12,8 @@ final class Watchdog extends Thread {
     private static final int LONGEST_LOOP_S = Integer.getInteger("fencepost.longestLoopS", 15);
     /** The limit of a step that uses no CPU, because it is blocked in native code. */
     private static final int LONGEST_STEP_S = 300;
+    /** A debugger may hold a step for any time, and may make it slow. */
+    private static final boolean IS_DEBUGGED = Boolean.getBoolean("fencepost.debugged");
     private static final long SECOND_NS = 1_000_000_000;
 
     /** Whether the carrier is carrying out a command. */
@@ -50,9 +52,9 @@ final class Watchdog extends Thread {
                 abandonStep.run();
             } else if (isTerminated) {
                 Simulation.stopRunaway("a signal has stopped the JVM");
-            } else if (loopNs >= LONGEST_LOOP_S * SECOND_NS) {
+            } else if (!IS_DEBUGGED && loopNs >= LONGEST_LOOP_S * SECOND_NS) {
                 Simulation.stopRunaway(Simulation.describeStep() + " has used " + LONGEST_LOOP_S + " s of CPU time without blocking");
-            } else if (stepNs >= LONGEST_STEP_S * SECOND_NS) {
+            } else if (!IS_DEBUGGED && stepNs >= LONGEST_STEP_S * SECOND_NS) {
                 Simulation.stopRunaway(Simulation.describeStep() + " has been blocked in native code for " + LONGEST_STEP_S + " s");
             }
         }

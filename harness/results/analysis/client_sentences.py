@@ -193,3 +193,14 @@ def _result(event: ev.AppRequest) -> str:
 def _offsets(event: ev.AppCommit | ev.AppFetchOffsets) -> str:
     texts = [f"offset {offset} of {partition}" for partition, offset in event.offsets.items() if offset >= 0]
     return _abbreviated(texts or ["no offset"])
+
+
+def poll_sentence(event: ev.Poll) -> str:
+    """Describe a completed poll by the offsets that it has returned."""
+    parts = [
+        f"{count(len(records), 'record')} of {partition} from offset {records[0][0]}"
+        for partition, records in event.records.items()
+        if records
+    ]
+    group = "" if event.group is None else f" in group {event.group}"
+    return f"process {event.process} polled {joined(parts) or 'no record'}{group}"

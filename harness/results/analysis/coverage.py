@@ -103,7 +103,7 @@ def coverage_words(
     faults = [name for name in reached["faults"] if name in known_faults]
     lines = [
         f"{len(faults)} of {len(known_faults)} kinds of fault, "
-        f"{count(reached['controller_fail_overs'], 'controller failover')}, "
+        f"{count(reached['controller_fail_overs'], 'new controller epoch')}, "
         f"{count(reached['leader_changes'], 'leader change')}, {count(reached['isr_changes'], 'ISR change')}",
         f"{len(known_branches) - len(untaken)} of {len(known_branches)} protocol events, "
         f"{len(known_errors) - len(unmet)} of {len(known_errors)} error codes",

@@ -110,6 +110,14 @@ class HistoryIndex(Timeline):
         clients = self.header.clients
         return clients[event.process % len(clients)] if clients and event.process is not None else event.node
 
+    def high_watermark(self, partition: str, node: int, index: int) -> int | None:
+        """Return a replica's high watermark after an event. A real broker shows only a leader's, by sending it."""
+        kinds = ev.HighWatermark, ev.LeaderStart, ev.FollowerStart, ev.LogOpened
+        last = self.last(index + 1, *kinds, node=node, key=partition)
+        if self.header.is_tapped and not (isinstance(last, ev.HighWatermark) and last.role == "leader"):
+            return None
+        return self.logs(partition).at(index).of(node).high_watermark
+
     def deletion(self, topic_id: str | None, before: int) -> Event | None:
         """Return the event that committed the deletion of a topic."""
         return self.metadata.at(before - 1).deletions.get(topic_id)

@@ -12,7 +12,7 @@ from fencepost.harness.results.analysis.history_index import HistoryIndex, field
 from fencepost.harness.runtime.text.fault_words import disk_loss_words
 from fencepost.harness.runtime.text.words import NodeNames, joined
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event
+from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.offset_ranges import offsets_words
 from fencepost.histories.partition_names import key_of
@@ -229,6 +229,8 @@ def event_sentence(event: Event, history_index: HistoryIndex) -> str:
         match event:
             case ev.TransactionalOperation():
                 return client_sentences.transaction_sentence(event)
+            case ev.Poll() if event.type == OK:
+                return client_sentences.poll_sentence(event)
             case ev.AppRequest():
                 return client_sentences.application_sentence(event)
             case ev.DriverLine():
@@ -299,8 +301,19 @@ def plain_message(message: str) -> str:
     """
     message = re.sub(r"\['[\w.@-]+'(?:, '[\w.@-]+')*\]", lambda names: re.sub(r"[][']", "", names[0]), message)
     message = re.sub(r"([\w.%-]+)=g\d+\[[^\]]*\]", r"the metadata of group \1", message)
+    message = readable_records(message)
     topics = set(re.findall(r"([\w.-]+)@([0-9a-f]{16})", message))
     return without_topic_ids(message) if len(dict(topics)) == len(topics) else message
+
+
+def readable_records(text: str) -> str:
+    """Put the history's names of the coordinators' records, which are KEY=VALUE, into words."""
+    text = re.sub(r"(?:record )?(?<![^\s\[])=None\b", "a record without key and value", text)
+    text = re.sub(
+        r"(?:record )?(?<![^\s\[])([\w.%/@-]+)=None(?=[,\]]| at offset| was| and|\Z)", r"the tombstone of \1", text
+    )
+    commit = r"(?:record )?(?<![^\s\[])([\w.%-]+)/([\w.@-]+-\d+)=(\d+)(?:\([^()]*\))?"
+    return re.sub(commit, r"the commit of offset \3 of \2 by \1", text)
 
 
 def without_topic_ids(text: str) -> str:
@@ -323,11 +336,12 @@ def fenced_requests(header: Header, events: Sequence[Event]) -> list[str]:
 def records_words(records: Sequence[tuple[str, ev.RecordFields]]) -> str:
     """Describe the records of one write. The partitions of a new topic are left out."""
     created = [record["topic_id"] for kind, record in records if kind == "TopicRecord"]
-    texts = [
+    described = (
         _record(kind, record)
         for kind, record in records
         if kind != "PartitionRecord" or record["topic_id"] not in created or len(records) <= 2
-    ]
+    )
+    texts = list(dict.fromkeys(described))
     more = len(texts) - _MAX_ITEMS
     return joined([*texts[:_MAX_ITEMS], *([count(more, "more record")] if more > 0 else [])])
 
@@ -340,11 +354,12 @@ def _record(kind: str, record: dict[str, Any]) -> str:
         changes = [] if leader == NO_LEADER_CHANGE else ["no leader" if leader < 0 else f"leader {leader}"]
         if record.get("leader_epoch") or record.get("partition_epoch"):
             changes.append(f"leader epoch {record.get('leader_epoch')}")
+        # An election empties the eligible leader replicas, and only a reassignment has leaving ones.
+        implied = ("removing_replicas", *(["eligible_leader_replicas"] if leader >= 0 else []))
         changes += [
             f"{words} {list(record[name])}"
             for name, words in _PARTITION_LISTS.items()
-            if record.get(name)
-            or (name != "removing_replicas" and kind != "PartitionRecord" and record.get(name) is not None)
+            if record.get(name) or (name not in implied and kind != "PartitionRecord" and record.get(name) is not None)
         ]
         return f"{', '.join(changes) or 'a new epoch'} for {partition}"
     if kind == "BrokerRegistrationChangeRecord":
@@ -377,6 +392,8 @@ def _field(name: str, value: Any, names: NodeNames) -> str:
         return str([item[0] if isinstance(item, list | tuple) else item for item in value])
     if name == "records" and isinstance(value, str):
         return value
+    if name == "records" and isinstance(value, list | tuple):
+        return brief([readable_records(record) if isinstance(record, str) else record for record in value])
     return str(list(value)) if name == "isr" and isinstance(value, list | tuple) else brief(value)
 
 
@@ -415,7 +432,7 @@ def _health(event: ev.ClusterHealth) -> str:
 def _operation(event: Event) -> str:
     what = event.f.replace("-", " ") + (f" {event.key}" if event.key is not None else "")
     who = f"process {event.process}"
-    given = {name.replace("_", " "): fact for name, fact in fields_of(event).items() if fact is not None}
+    given = {name.replace("_", " "): fact for name, fact in fields_of(event).items() if fact not in (None, "")}
     about = ", ".join(f"{name} {brief(fact)}" for name, fact in given.items())
     if event.type == INVOKE:
         return f"{who} invoked {what}" + (f" ({about})" if about else "")

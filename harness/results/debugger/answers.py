@@ -6,7 +6,7 @@ fault or with another setting. The answers are computed elsewhere; this module s
 """
 
 import itertools
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from fencepost.harness.results.analysis.causes.trace import Message
@@ -15,14 +15,14 @@ from fencepost.harness.results.analysis.history_index import fields_of
 from fencepost.harness.results.analysis.sentences import brief, event_sentence, plain_message
 from fencepost.harness.results.debugger.handlers import handlers_of
 from fencepost.harness.results.debugger.positions import Position, Positions, has_words
-from fencepost.harness.results.debugger.recorded_run import RecordedRun
+from fencepost.harness.results.debugger.recorded_run import RecordedRun, log_lines_of
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.debugger.views import print_messages
 from fencepost.harness.results.debugger.what_if import WhatIfResult
 from fencepost.harness.results.terminal.event_lines import numbered_lines, plain
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_explanation
-from fencepost.harness.results.violations.explanation import Step
+from fencepost.harness.results.violations.explanation import LogLine, Step
 from fencepost.harness.results.violations.order import rules
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.text.printer import Printer
@@ -35,6 +35,8 @@ from fencepost.histories.text.durations import seconds
 
 #: The maximum number of messages and of differences that are printed.
 _MESSAGES, _DIFFERENCES = 12, 30
+#: The maximum number of log lines between two events.
+_LINES_BETWEEN = 6
 _COMMITTED_FIELDS = ("leader", "leader_epoch", "isr", "replicas")
 #: Fields that are derived from others or are not useful to a reader.
 _LEFT_OUT = ("maximal_isr", "topic_id", "cache")
@@ -65,7 +67,10 @@ class Answers:
             if isinstance(at, Event) and at.type == FAULT:
                 return  # the end of the run only marks the deadline
         if not isinstance(self._run, StoredRun):
-            self._printer.line("  the history has no messages; the servers' logs are in the run's folder logs", hang=2)
+            more = (
+                "`logs` and `messages` show what" if self._run.header.virtual_time else "the run's folder logs has what"
+            )
+            self._printer.line(f"  {more} happened before this", hang=2)
             return
         if violation is not None:
             self._printer.line(("  step by step, latest first", "bold"))
@@ -93,11 +98,28 @@ class Answers:
             )
 
     def events(self, position: Position, each_side: int) -> None:
-        """Print the events around a position. The last one up to it is marked."""
+        """Print the events around a position. The last one up to it is marked. Log lines come between them."""
         first = max(0, position.events - 1 - each_side)
         events = self._run.events[first : position.events + each_side]
-        for index, line in enumerate(numbered_lines(events, self._history_index.names), first):
-            self._printer.line(f"{'>' if index == position.events - 1 else ' '} {line}", hang=24)
+        # A log line's time is rounded to milliseconds. It follows the events of that millisecond.
+        times_us = [round(event.time_us, -3) for event in events]
+        for place, line in enumerate(numbered_lines(events, self._history_index.names)):
+            self._printer.line(f"{'>' if first + place == position.events - 1 else ' '} {line}", hang=24)
+            until_us = times_us[place + 1] if place + 1 < len(events) else times_us[place] + 1
+            logged = [one for one in log_lines_of(self._run) if times_us[place] <= one.time_us < until_us]
+            for one in logged[:_LINES_BETWEEN]:
+                self.log_line(one)
+            if len(logged) > _LINES_BETWEEN:
+                self._printer.line((f"{'':>11}and {len(logged) - _LINES_BETWEEN:,} more; `logs` lists them", "dim"))
+
+    def log_line(self, line: LogLine, is_marked: bool = False) -> None:
+        """Print an entry of a log, with its stack trace."""
+        first, *others = line.text.split("\n")
+        who = self._history_index.names(line.node)
+        start = f"{'>' if is_marked else ' '} {'log':>7}  {seconds(line.time_us):>9}  {who}: "
+        self._printer.line((start, "dim"), first, hang=24)
+        for other in others:
+            self._printer.line(f"{'':>24}{other.strip()}", hang=26)
 
     def messages(self, position: Position, words: Sequence[str]) -> None:
         """Print the last messages that arrived before a position, and those in flight."""
@@ -118,12 +140,12 @@ class Answers:
 
     def diff(self, before: ClusterState, after: ClusterState, words: Sequence[str]) -> None:
         """Print the differences between two states that match all the words."""
-        differences = [
-            difference
-            for difference in _differences(before, after, self._history_index.names)
-            if has_words(" ".join(difference), words)
-        ]
-        span = f"{seconds(before.time_us)} -> {seconds(after.time_us)}"
+        self.differences(before.time_us, after.time_us, _differences(before, after, self._history_index.names), words)
+
+    def differences(self, from_us: int, to_us: int, found: Iterable[tuple[str, str]], words: Sequence[str]) -> None:
+        """Print those that match all the words. Each is (owner, "old -> new")."""
+        differences = [difference for difference in found if has_words(" ".join(difference), words)]
+        span = f"{seconds(from_us)} -> {seconds(to_us)}"
         self._printer.line((span, "bold"), "" if differences else "  no difference")
         for owner, change in differences[:_DIFFERENCES]:
             self._printer.line((f"  {owner}  ", "bold"), change, hang=6)
@@ -208,10 +230,10 @@ def _differences(before: ClusterState, after: ClusterState, names: NodeNames) ->
         if changed:
             yield name, ", ".join(changed)
     for node in sorted({*before.nodes, *after.nodes}):
-        yield from _node_differences(names(node), before.nodes.get(node, {}), after.nodes.get(node, {}))
+        yield from node_differences(names(node), before.nodes.get(node, {}), after.nodes.get(node, {}))
 
 
-def _node_differences(name: str, was: dict[str, Any], now: dict[str, Any]) -> Iterator[tuple[str, str]]:
+def node_differences(name: str, was: dict[str, Any], now: dict[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield one line for the process, each of its components, and each partition, group and transaction."""
     components = [field for field, value in (was | now).items() if isinstance(value, dict)]
     yield from _change(name, _without(was, components), _without(now, components))

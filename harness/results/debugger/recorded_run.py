@@ -1,10 +1,13 @@
 """A stored run as its history shows it. That is all that the debugger has of a run on real servers."""
 
 from collections.abc import Sequence
+from functools import lru_cache
 from pathlib import Path
 
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.results.runs.loading import load_run
+from fencepost.harness.results.runs.server_logs import stored_lines
+from fencepost.harness.results.violations.explanation import LogLine
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.spec_validation import check_faults
 from fencepost.histories.errors import InputError
@@ -50,3 +53,9 @@ class RecordedRun:
             return self.reported[0].time_us
         time_us = when if isinstance(when, int) else read_duration(when)
         return max(0, min(time_us, self.end_us))
+
+
+@lru_cache(maxsize=1)
+def log_lines_of(run: RecordedRun) -> Sequence[LogLine]:
+    """Return the lines of whole Kafka's servers and clients, the earliest first. Raises InputError."""
+    return stored_lines(run.run_directory, run.header, run._loaded.history.digest)

@@ -10,18 +10,17 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import NamedTuple
 
-from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger.answers import Answers
 from fencepost.harness.results.debugger.kafka_tools import TOOLS, group_ids, run_tool
 from fencepost.harness.results.debugger.metadata import MetadataViews
 from fencepost.harness.results.debugger.positions import KINDS, MESSAGE, Position, Positions
+from fencepost.harness.results.debugger.recorded_commands import RecordedCommands, Reruns
 from fencepost.harness.results.debugger.recorded_run import RecordedRun
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.debugger.transactions import coordinated, print_transactions
 from fencepost.harness.results.debugger.views import print_cluster, print_node, print_partition
-from fencepost.harness.results.debugger.what_if import with_setting, without_fault
-from fencepost.harness.results.terminal.replay_output import print_nodes
+from fencepost.harness.results.debugger.what_if import Change, with_setting, without_fault
 from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
@@ -42,7 +41,7 @@ _EVENTS = 5
 #: The width of the usage column in `help`.
 _USAGE = 34
 #: The commands that need no replay of the model, and so work for a run on real servers.
-_OF_HISTORY = ("next", "back", "goto", "why", "show", "step", "events", "faults", "help", "quit")
+_OF_HISTORY = ("next", "back", "goto", "why", "step", "events", "diff", "faults")
 _MOMENTS = ("violation", "start", "end")
 
 
@@ -63,10 +62,15 @@ class Session:
     """Executes the debugger's commands on one stored run, and prints their output.
 
     watching: creates a context that shows the progress of a long operation.
+    reruns: for a run of whole Kafka.
     """
 
     def __init__(
-        self, run: RecordedRun, printer: Printer, watching: Callable[[], AbstractContextManager[ProgressListener]]
+        self,
+        run: RecordedRun,
+        printer: Printer,
+        watching: Callable[[], AbstractContextManager[ProgressListener]],
+        reruns: Reruns | None = None,
     ) -> None:
         self.run = run
         self.is_over = False
@@ -125,9 +129,34 @@ class Session:
             "help": Command("", "show this list", self._help),
             "quit": Command("", "leave the debugger", self._quit),
         }
+        self._recorded = None
         if not isinstance(run, StoredRun):
-            self.commands = {name: self.commands[name] for name in _OF_HISTORY}
-            self.commands["show"] = Command("", "show what the history tells of each server", self._show_known)
+            self._recorded = RecordedCommands(run, printer, self._positions, watching, reruns)
+            self.commands = self._of_real_servers(self._recorded, has_reruns=reruns is not None)
+
+    def _of_real_servers(self, recorded: RecordedCommands, has_reruns: bool) -> dict[str, Command]:
+        def here(usage: str, about: str, answer: Callable[[Position, Sequence[str]], None]) -> Command:
+            return Command(usage, about, lambda words: answer(self.position, words))
+
+        own = {
+            "show": here(
+                "[NODE|PARTITION|GROUP|ID]", "show what the history tells of it; - is not known", recorded.show
+            ),
+            "step": self.commands["step"]._replace(about="go to a step that `why` lists, or the next"),
+            "metadata": here("[WORD]...", "list the committed metadata", recorded.metadata),
+            "log": here("[WORD]...", "list the end of the committed metadata log, or search it", recorded.log),
+        }
+        if has_reruns:
+            own |= {
+                "logs": here("[NODE] [WORD]...", "list the nearest log lines with these words", recorded.logs),
+                "messages": here("[WORD]...", "list the last messages, from a replay", recorded.messages),
+                "what-if": here(
+                    "without N|NAME=VALUE", "run again without a fault, or with a setting", recorded.what_if
+                ),
+            }
+        # The order decides which command an abbreviation means, so it is that of the model's commands.
+        names = [name for name in self.commands if name in (*_OF_HISTORY, *own)]
+        return {name: own.get(name) or self.commands[name] for name in (*names, *own, "help", "quit")}
 
     def begin(self) -> None:
         """Print a summary of the run, and go to the violation that is explained, if any."""
@@ -185,8 +214,9 @@ class Session:
         if not words:
             return self.commands
         name = self._command_name(words[0])
-        if not isinstance(self.run, StoredRun):
-            return {"next": [*KINDS], "back": [*KINDS], "goto": [*_MOMENTS]}.get(name or "", [])
+        if self._recorded is not None:
+            of_command = {"next": [*KINDS], "back": [*KINDS], "goto": [*_MOMENTS], "what-if": ["without"]}
+            return of_command.get(name or "") or self._recorded.things(self.position)
         ids = dict.fromkeys(transaction.transactional_id for transaction in coordinated(self._now()))
         things = [*self._nodes(), *self._now().partitions, *ids, *group_ids(self._now())]
         if name in ("next", "back"):
@@ -283,10 +313,6 @@ class Session:
         assert isinstance(self.run, StoredRun), "see _OF_HISTORY"
         return self.run
 
-    def _show_known(self, words: Sequence[str]) -> None:
-        header = self.run.header
-        print_nodes(self._printer, header, state_at(header, self.run.events[: self.position.events]))
-
     def _now(self) -> ClusterState:
         if self._state is None:
             self._state = self._simulated.at(self.position.time_us)
@@ -335,10 +361,6 @@ class Session:
 
     def _show_node(self, node: int) -> None:
         print_node(self._printer, self._now(), self._names, self._positions, node)
-        is_controller = node == self._now().controller or node in self.run.header.controllers
-        if is_controller and self._now().cluster.is_running(node):
-            self._views().print_metadata(node)
-            self._views().print_log(node)
 
     def _views(self, terms: Sequence[str] = ()) -> MetadataViews:
         return MetadataViews(self._printer, self._now(), self._names, terms)
@@ -397,36 +419,30 @@ class Session:
     def _diff(self, words: Sequence[str]) -> None:
         if not words:
             raise InputError("diff: give a time, such as diff 12.5s, diff 12.5s 13s, diff 12.5s violation orders-0")
-        if words[0].lower() in (*self._nodes(), "controller"):
+        if self._recorded is None and words[0].lower() in (*self._nodes(), "controller"):
             self._compare(words)
             return
         first, *rest = words
-        before = self._simulated.at(self._moment(first).time_us)
+        before = self._moment(first)
         has_second_time = bool(rest) and (rest[0] in _MOMENTS or rest[0][:1] in "#0123456789")
-        after = self._simulated.at(self._moment(rest.pop(0)).time_us) if has_second_time else self._now()
-        self._answers.diff(before, after, rest)
+        after = self._moment(rest.pop(0)) if has_second_time else self.position
+        if self._recorded is not None:
+            self._recorded.diff(before, after, rest)
+        else:
+            self._answers.diff(self._simulated.at(before.time_us), self._simulated.at(after.time_us), rest)
 
     def _run_tool(self, tool: str, words: Sequence[str]) -> None:
         for line in run_tool(self._now(), tool, words):
             self._printer.line(line, hang=4)
 
     def _what_if(self, words: Sequence[str]) -> None:
-        text, time_us = " ".join(words), self.position.time_us
-        name, equals, value = text.partition("=")
-        faults = self._simulated.spec.schedule
-        names_fault = len(words) == 2 and words[0] == "without" and words[1].isdecimal()
+        change, time_us = Change.of(words, self.run.schedule), self.position.time_us
         with self._watching() as watch:
-            if equals:
-                outcome = with_setting(self._simulated, time_us, name.strip(), value.strip(), watch)
-            elif names_fault and (number := int(words[1])) < len(faults):
-                outcome = without_fault(self._simulated, time_us, number, watch)
-                text = f"without fault {number} ({faults[number].kind})"
+            if change.fault is None:
+                outcome = with_setting(self._simulated, time_us, change.name, change.value, watch)
             else:
-                raise InputError(
-                    "what-if: give `without` and a fault's number (`faults` lists them), or a setting, "
-                    "such as min.insync.replicas=1"
-                )
-        self._answers.outcome(text, time_us, outcome)
+                outcome = without_fault(self._simulated, time_us, change.fault, watch)
+        self._answers.outcome(change.words, time_us, outcome)
 
     # --- other commands -----------------------------------------------------------------------------------------------
 

@@ -13,7 +13,7 @@ from prompt_toolkit.history import FileHistory, History, InMemoryHistory
 
 from fencepost.harness.results.debugger.session import Session
 from fencepost.harness.runtime.text.plain import say
-from fencepost.histories.errors import EXIT_BAD_ARGUMENTS, EXIT_VALID, InputError
+from fencepost.histories.errors import EXIT_BAD_ARGUMENTS, EXIT_VALID, FencepostError
 
 #: The prefixes of the commands that an empty line repeats: `next` and `back`.
 _REPEATED = ("n", "b")
@@ -33,7 +33,7 @@ def run_piped(session: Session, lines: Iterable[str]) -> int:
     for number, line in enumerate(lines, 1):
         try:
             session.execute(line)
-        except InputError as error:
+        except FencepostError as error:
             say(f"fencepost: line {number}: {error}", err=True)
             code = EXIT_BAD_ARGUMENTS
         if session.is_over:
@@ -62,7 +62,7 @@ def run_interactive(session: Session) -> None:
         session.refit()
         try:
             session.execute(line)
-        except InputError as error:
+        except FencepostError as error:
             say(str(error))
         except KeyboardInterrupt:
             say("interrupted")

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import fields, replace
 from functools import partial
 from itertools import zip_longest
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.requested import with_claims
@@ -21,13 +21,36 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.execution.crash import drive
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.procedure_setup import node_config
-from fencepost.harness.simulation.spec.spec import config_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.user_rule import require_code
 from fencepost.model.configuration.known import modelled_fields
+from fencepost.nemesis.core.faults import Fault
+
+
+class Change(NamedTuple):
+    """What the user asks about: the index of a fault to leave out, or else a setting's name and value."""
+
+    words: str
+    fault: int | None = None
+    name: str = ""
+    value: str = ""
+
+    @classmethod
+    def of(cls, words: Sequence[str], faults: Sequence[Fault]) -> Self:
+        """Read the command's arguments. Raises InputError."""
+        name, equals, value = (text := " ".join(words)).partition("=")
+        if equals:
+            return cls(text, None, name.strip(), value.strip())
+        if len(words) == 2 and words[0] == "without" and words[1].isdecimal() and int(words[1]) < len(faults):
+            return cls(f"without fault {int(words[1])} ({faults[int(words[1])].kind})", int(words[1]))
+        raise InputError(
+            "what-if: give `without` and a fault's number (`faults` lists them), or a setting, "
+            "such as min.insync.replicas=1"
+        )
 
 
 class WhatIfResult(NamedTuple):
@@ -50,14 +73,19 @@ def without_fault(run: StoredRun, time_us: int, index: int, watch: ProgressListe
     return _run_to_end(run, copy, watch)
 
 
-def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: ProgressListener) -> WhatIfResult:
-    """Continue with another value of a Kafka property. Raises InputError for an unknown name or an invalid value."""
+def spec_with_setting(spec: RunSpec, name: str, value: str) -> RunSpec:
+    """Return the spec with another value of a Kafka property. Raises InputError for an unknown name."""
     if name not in modelled_fields():
         raise InputError(
             f"{name}: the model has no such property; "
             f"{did_you_mean(name, modelled_fields(), listed_by='docs/reference/configuration.md')}"
         )
-    spec = replace(run.spec, properties={**run.spec.properties, name: value})
+    return replace(spec, properties={**spec.properties, name: value})
+
+
+def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: ProgressListener) -> WhatIfResult:
+    """Continue with another value of a Kafka property. Raises InputError for an unknown name or an invalid value."""
+    spec = spec_with_setting(run.spec, name, value)
     config, copy = config_of(spec), _copy(run, time_us)
     changes: list[tuple[Any, Any]] = [
         (copy.cluster.config, config.kafka),
@@ -96,10 +124,10 @@ def _run_to_end(run: StoredRun, copy: Execution, watch: ProgressListener) -> Wha
     header = with_claims(copy.header.updated(compared) if run.header.plugins or run.spec.kafka_code else copy.header)
     results = check_events(header, events, watch, run.spec.user_rules)
     changed = finish(partial(RunResult, copy.spec), header, events, gaps, results=results)
-    return WhatIfResult(changed, _first_difference(run.events, events))
+    return WhatIfResult(changed, first_different_events(run.events, events))
 
 
-def _first_difference(stored: Sequence[Event], now: Sequence[Event]) -> tuple[Event | None, Event | None]:
+def first_different_events(stored: Sequence[Event], now: Sequence[Event]) -> tuple[Event | None, Event | None]:
     """Return the first events that differ, ignoring fault events."""
     pairs = zip_longest(*([event for event in events if event.type != FAULT] for events in (stored, now)))
     # An event is a tuple that begins with its index. That is not compared, because a missing fault shifts it.

@@ -140,7 +140,9 @@ def _changes(steps: list[list[Any]]) -> list[list[Any]]:
 
 def _watermarks(history_index: HistoryIndex, key: str) -> list[list[int]]:
     """Return the curve of the leader's high watermark."""
-    marks: list[ev.LeaderStart | ev.HighWatermark] = list(history_index.all(ev.LeaderStart, key=key))
+    # The start of a real leader has only the least that its high watermark can be.
+    starts = () if history_index.header.is_tapped else history_index.all(ev.LeaderStart, key=key)
+    marks: list[ev.LeaderStart | ev.HighWatermark] = list(starts)
     marks += [mark for mark in history_index.all(ev.HighWatermark, key=key) if mark.role == LEADER]
     return _thinned(_changes([[mark.time_us, mark.high_watermark] for mark in sorted(marks)]), history_index.end_us)
 

@@ -36,6 +36,9 @@ _SCRIPTS = (
     "panels.js",
     "violation.js",
     "explanation.js",
+    "summary.js",
+    "journal.js",
+    "address.js",
     "report.js",
 )
 
@@ -46,7 +49,7 @@ def page(
     body: str = "report.html",
     scripts: Sequence[str] = _SCRIPTS,
     may_fetch: bool = False,
-    styles: Sequence[str] = ("panels.css",),
+    styles: Sequence[str] = ("panels.css", "claims.css"),
     frames: Sequence[str] = (),
 ) -> str:
     """Return the HTML of a page.

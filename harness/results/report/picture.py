@@ -106,7 +106,7 @@ def explained_violations(
         layer_of(violation.rule, violation.checker) is Layer.PROGRAM for violation in violations
     )
     shown: list[dict[str, Any]] = []
-    for violation in explained_first(violations)[:_MAX_VIOLATIONS]:
+    for violation in _shown_violations(violations):
         steps = violation.explanation.steps if violation.because is None else causes.steps(violation)
         if violation.story:
             steps = [line.as_step()._replace(kind="contrary" if line.failed else line.kind) for line in violation.story]
@@ -135,6 +135,7 @@ def explained_violations(
                 "sources": violation.source_lines,
                 "is_cluster_healthy": is_cluster_healthy,
                 "difference": violation.explanation.difference and violation.explanation.difference.to_data(),
+                "log_lines": [quote._asdict() for quote in violation.explanation.log_lines],
                 "logged": violation.logged or [],
                 "means": None if rule is None else rule.statement.replace("`", ""),
                 # A violation without steps gets panels only if it is the first.
@@ -144,6 +145,13 @@ def explained_violations(
             }
         )
     return shown
+
+
+def _shown_violations(violations: Sequence[ReportedViolation]) -> list[ReportedViolation]:
+    """Return the first violations, and the first of each further rule, because other pages link to that."""
+    ordered = explained_first(violations)
+    first = {violation.rule: violation for violation in reversed(ordered)}
+    return [one for place, one in enumerate(ordered) if place < _MAX_VIOLATIONS or first[one.rule] is one]
 
 
 def _with_positions(violation: dict[str, Any], positions: dict[int, int]) -> dict[str, Any]:

@@ -24,7 +24,8 @@ from fencepost.harness.results.runs.loading import load_run, stored_report
 from fencepost.harness.results.runs.recheck import recheck
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.store import stored_runs
-from fencepost.harness.simulation.plugins.plugin import changed_words, plugin_options
+from fencepost.harness.results.terminal.output import replay_line
+from fencepost.harness.simulation.plugins.plugin import changed_words
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.store import HISTORY, REPLAY, RESULTS, read_json, run_file
 from fencepost.histories.streamed_json import to_json_data
@@ -73,7 +74,7 @@ class _Handler(BaseHTTPRequestHandler):
             elif campaign is not None:
                 self._answer(_campaign_page(campaign, self.server.runs()), "text/html")
             elif run is not None and parts[2] == "report":
-                self._answer(report_page(stored_run(run)), "text/html")
+                self._answer(report_page(stored_run(run), home="/"), "text/html")
             elif run is not None and parts[2] == "check":
                 self._answer(json.dumps(_rechecked(run), default=to_json_data), "application/json")
             else:
@@ -130,17 +131,20 @@ def _campaign_page(path: Path, runs: Mapping[str, Path]) -> str:
 
 def _run_row(name: str, run: Path) -> dict[str, Any]:
     """Return a run's row in the table. If the run cannot be read, the row has the error."""
-    row = {"name": name, "stored": _time(run / REPLAY), "replay": f"fencepost replay {run}"}
+    row = {"name": name, "stored": _time(run / REPLAY), "replay": replay_line(str(run))}
     try:
         report = stored_report(run)
         verdict = _verdict(run, tuple(path.stat().st_ctime_ns for path in (run / RESULTS, run_file(run, HISTORY))))
     except FencepostError as error:
-        return {**row, "verdict": "unreadable", "rules": str(error), "faults": "", "mode": "", "seed": ""}
+        return {**row, "verdict": "unreadable", "rules": str(error), "faults": "", "engine": "", "mode": "", "seed": ""}
+    cluster = report.run.cluster if report.run else None
     return {
         **row,
         "verdict": verdict,
-        "rules": _rules(report) + changed_words(report.plugins, report.kafka_code),
-        "replay": f"fencepost replay {run}{plugin_options(report.plugins, report.kafka_code)}",
+        "rules": _rules(report),
+        "changed": changed_words(report.plugins, report.kafka_code).strip(),
+        "replay": replay_line(str(run), plugins=report.plugins, code=report.kafka_code),
+        "engine": f"{cluster.engine}, {cluster.release or 'any release'}" if cluster else "",
         "mode": report.mode or "",
         "seed": "" if report.seed is None else report.seed,
         "faults": ", ".join(report.run.coverage.faults) if report.run else "",

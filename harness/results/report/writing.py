@@ -1,11 +1,12 @@
 """Reads a stored run and writes its report, `report.html`, into its directory.
 
-If a failure was shrunk, both directories get a page that shows the shrunk run first and the original on demand.
+If a failure was shrunk, the page in each directory opens on its own run, and shows the other on demand.
 
 A picture is the JSON data that the page draws for one run.
 """
 
 import contextlib
+import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,17 +14,21 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.verdict import INVALID
 from fencepost.harness.kafka_code.choice import kafka_code_in
-from fencepost.harness.results.analysis.history_index import TRAFFIC
+from fencepost.harness.results.analysis.history_index import TRAFFIC, HistoryIndex
+from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
 from fencepost.harness.results.report.run_linearization import SEARCHED_RULES, run_linearization_page
+from fencepost.harness.results.report.run_summary import run_summary
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest
 from fencepost.harness.results.runs.loading import load_run
 from fencepost.harness.results.runs.on_real_brokers import real_command
 from fencepost.harness.results.runs.output_lines import read_lines
 from fencepost.harness.results.runs.replay import stored_execution
 from fencepost.harness.results.runs.report import RunReport
+from fencepost.harness.results.runs.server_logs import stored_lines
 from fencepost.harness.results.runs.state_difference import add_state_differences
+from fencepost.harness.results.violations.explanation import LogLine
 from fencepost.harness.results.violations.order import explained_first, lowest_first
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.runtime.text.words import joined
@@ -110,8 +115,11 @@ def report_failure(result: "RunResult", report: RunReport) -> str | None:
     return None
 
 
-def report_page(run: CheckedRun) -> str:
-    """Return the page for a run. It includes the shrunk or original run if that is in the same store."""
+def report_page(run: CheckedRun, home: str | None = None) -> str:
+    """Return the page for a run. It includes the shrunk or original run if that is in the same store.
+
+    home: the address of the list of all runs, if a server shows the page.
+    """
     other = _counterpart(run)
     shrunk, original = (run, other) if run.directory.name.endswith(SHRUNK) else (other, run)
     pictures, drawings = [], []
@@ -128,16 +136,15 @@ def report_page(run: CheckedRun) -> str:
                     "packed": text,
                     "facts": _facts(version, original),
                     "notes": [*_notes(version), *left_out],
+                    "summary": run_summary(version.report),
                 }
             )
     rules = dict.fromkeys(violation.rule for violation in explained_first(run.report.violations))
     title = f"{joined(rules)} in {run.directory.name}" if rules else run.directory.name
     changed = changed_words(plugins_in(run.header), kafka_code_in(run.header))
-    return page(
-        f"{title}{changed} - Fencepost",
-        {"title": title, "changed": changed, "verdict": str(run.report.verdict), "pictures": pictures},
-        frames=drawings,
-    )
+    data = {"title": title, "changed": changed, "verdict": str(run.report.verdict), "pictures": pictures}
+    own = 0 if run is shrunk else len(pictures) - 1
+    return page(f"{title}{changed} - Fencepost", {**data, "own": own, "home": home}, frames=drawings)
 
 
 def _linearization(run: CheckedRun) -> str:
@@ -166,13 +173,33 @@ def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
     with malformed_events_reported(run):
         violations = explained_violations(run.header, run.events, run.report.violations)
     lines = read_lines(run.directory)
+    log_lines, notes = _fitting_log_lines(run, room // 3)
     for events in _shorter_and_shorter(run):
-        text = packed({**run_picture(run, events, violations), "output": lines})
+        with malformed_events_reported(run):
+            journal = {"log_lines": log_lines, "sentences": _sentences(run, events)} if log_lines else {}
+        text = packed({**run_picture(run, events, violations), "output": lines, **journal})
         if len(text) <= room:
             break
     missing = len(run.events) - len(events)
     left_out = f"The history is long, so {count(missing, 'event')} of {len(run.events):,} are left out here"
-    return text, [f"{left_out}: routine events, and those farthest from the violation."] if missing else []
+    return text, notes + ([f"{left_out}: routine events, and those farthest from the violation."] if missing else [])
+
+
+def _fitting_log_lines(run: CheckedRun, room: int) -> tuple[list[LogLine], list[str]]:
+    """Return the log lines nearest to the first violation's steps that fit into `room` bytes, and a note on others."""
+    lines = kept = stored_lines(run.directory, run.header, run.report.digest)
+    steps = [step for violation in explained_first(run.report.violations)[:1] for step in violation.explanation.steps]
+    times_us = [step.time_us for step in steps] or [0]
+    while kept and (size := len(packed(kept))) > room:
+        nearest = sorted(kept, key=lambda line: min(abs(line.time_us - time_us) for time_us in times_us))
+        kept = sorted(nearest[: len(kept) * room * 9 // (size * 10)], key=lambda line: line.time_us)
+    left_out = f"{count(len(lines) - len(kept), 'log line')} of {len(lines):,} are left out here"
+    return kept, [f"{left_out}; `fencepost debug` searches all."] if len(kept) < len(lines) else []
+
+
+def _sentences(run: CheckedRun, events: Sequence[Event]) -> list[str]:
+    history_index = HistoryIndex(run.header, run.events)
+    return [event_sentence(event, history_index) for event in events]
 
 
 def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
@@ -226,7 +253,7 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
             *([f"with the known bug {joined(bugs)}"] if bugs else []),
             f"{duration(end_us)}, {count(len(run.events), 'event')}",
             f"fencepost {'replay' if run.header.virtual_time or not run.header.target else 'check'} "
-            + _shown(run.directory)
+            + shlex.quote(_shown(run.directory))
             + plugin_options(plugins_in(run.header), kafka_code_in(run.header)),
             *filter(None, [real_command(run.directory, _shown(run.directory)) if report.violations else None]),
         ]
@@ -234,9 +261,9 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
 
 
 def _cluster_words(cluster: ClusterUnderTest | ServersUnderTest | None) -> list[str]:
-    """Return the release, the nodes and the generated settings. Old results and those of real servers lack them."""
+    """Return the release, the nodes and the generated settings. Old results lack them."""
     if not isinstance(cluster, ClusterUnderTest):
-        return []
+        return [] if cluster is None else [cluster.engine + (f", release {cluster.release}" if cluster.release else "")]
     settings = [words for words in cluster.drawn if "=" in words]
     return [
         f"Kafka {cluster.release}, {cluster.nodes}",
@@ -254,4 +281,9 @@ def _shown(directory: Path) -> str:
 
 def _notes(run: CheckedRun) -> list[str]:
     crash = run.report.crash
-    return [*run.notes, *([f"The model crashed at {seconds(crash.time_us)}: {crash.error}"] if crash else [])]
+    cut = ["Shrinking ran out of time, so `fencepost shrink` may make this run smaller."]
+    return [
+        *run.notes,
+        *(cut if run.report.is_partly_shrunk else []),
+        *([f"The model crashed at {seconds(crash.time_us)}: {crash.error}"] if crash else []),
+    ]

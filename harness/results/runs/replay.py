@@ -68,6 +68,7 @@ class Replay:
     breaking: the stored events of the first violation.
     again: the new run, if it was checked too. That is so if the user's program or an edited plugin ran.
     gaps: why even an identical history is no pass, such as an added rule that failed or checked nothing.
+    logs: the folder in which `--log` has kept the new run's logs.
     """
 
     spec: RunSpec | None
@@ -85,6 +86,7 @@ class Replay:
     breaking: list[Event]
     again: RunResult | None = None
     gaps: Sequence[Gap] = ()
+    logs: Path | None = None
 
     @property
     def run_verdict(self) -> Verdict:

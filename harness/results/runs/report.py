@@ -86,6 +86,7 @@ class RunReport:
     stopped_at: the number of events after which the run was stopped at a violation.
     test: the id of the test that made the run.
     shrunk_from: the digest of the run that this one was shrunk from.
+    is_partly_shrunk: that ended before no smaller run was left to try.
     retest_signature: identifies the command that tests a fix of the user's program.
     retest: that command itself, as Fencepost 0.9 and earlier stored it.
     stored_at: None in the stored copy of a simulated run, and before a command has tried to store it.
@@ -117,6 +118,7 @@ class RunReport:
     application: ApplicationFacts | None = None
     test: str | None = None
     shrunk_from: str | None = None
+    is_partly_shrunk: bool = False
     retest: str | None = None
     retest_signature: str | None = None
     stored_at: StoredAt | None = None

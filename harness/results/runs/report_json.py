@@ -42,7 +42,7 @@ _KEYS = frozenset(
         *("verdict", "digest", "mode", "seed", "bugs", "events", "violations", "excused", "unchecked", "checkers"),
         *("claims", "evidence", "gaps", "plugins", "coverage", "away", "skipped", "fenced", "not_modelled"),
         *("virtual_us", "kernel_events", "judged", "written_by", "baseline", "stopped_at", "crash", "application"),
-        *("test", "shrunk_from", "retest", "retest_signature", "kafka_code", "kafka_findings"),
+        *("test", "shrunk_from", "partly_shrunk", "retest", "retest_signature", "kafka_code", "kafka_findings"),
         *StoredAt._fields,
     )
 )
@@ -62,6 +62,7 @@ def report_to_data(report: RunReport) -> dict[str, Any]:
         "application": report.application and application_to_data(report.application),
         "test": report.test,
         "shrunk_from": report.shrunk_from,
+        "partly_shrunk": report.is_partly_shrunk or None,
         "retest": report.retest,
         "retest_signature": report.retest_signature,
     }
@@ -155,6 +156,7 @@ def report_from_data(data: object, where: str) -> RunReport:
         crash=_part(_crash, data.get("crash")),
         test=_of_type(str, data.get("test")),
         shrunk_from=_of_type(str, data.get("shrunk_from")),
+        is_partly_shrunk=data.get("partly_shrunk") is True,
         retest=_of_type(str, data.get("retest")),
         retest_signature=_of_type(str, data.get("retest_signature")),
         further_json={key: value for key, value in data.items() if key not in _KEYS},

@@ -14,6 +14,7 @@ from fencepost.harness.kafka_code.choice import kafka_code_in
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.comparison import Comparison
 from fencepost.harness.results.analysis.causes import Causes
+from fencepost.harness.results.analysis.causes.quotes import quotes
 from fencepost.harness.results.analysis.sentences import fenced_requests
 from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.fingerprint import written_by
@@ -21,6 +22,7 @@ from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.report import CheckerSummary, RunFacts, RunReport, SkippedChecks
 from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import RunResult, cluster_of
+from fencepost.harness.results.runs.server_logs import merged_lines
 from fencepost.harness.results.runs.state_difference import StartRun, add_state_differences
 from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.results.violations.reported import (
@@ -86,6 +88,7 @@ def report_of(result: RunResult, not_modelled: "Sequence[str]" = ()) -> RunRepor
         result.conclusion, result.digest, result.header, result.events, result.results, result.explained, start
     )
     add_known_causes(report.violations, result)
+    _add_log_lines(report.violations, result)
     has_ended = result.crash is None and result.stopped_at is None
     facts = RunFacts(
         bugs=result.spec.bugs,
@@ -108,6 +111,15 @@ def report_of(result: RunResult, not_modelled: "Sequence[str]" = ()) -> RunRepor
         stopped_at=result.stopped_at,
         crash=result.crash,
     )
+
+
+def _add_log_lines(violations: Sequence[ReportedViolation], result: RunResult) -> None:
+    explained = [violation for violation in violations if violation.explanation.steps]
+    if explained and (lines := merged_lines(result.header, result.logs)):
+        causes = Causes(result.header, result.events)
+        for violation in explained:
+            quoted = quotes(lines, causes.scope(violation), violation.explanation.steps, causes.history_index.names)
+            violation.explanation = replace(violation.explanation, log_lines=quoted)
 
 
 def verdict_report(

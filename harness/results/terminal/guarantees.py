@@ -113,15 +113,19 @@ def linearizability(claims: Iterable[Claim], is_simulated: bool = False) -> tupl
     )
 
 
+def is_incomplete(claims: Iterable[Claim]) -> bool:
+    """Return whether the run has ended early, or its history is damaged."""
+    return any(claim.gaps for claim in claims if claim.kind == ClaimKind.COMPLETE_RUN)
+
+
 def invariant_lines(claims: Sequence[Claim]) -> list[str]:
     """For a simulated run that is not VALID, say which invariants were violated, held, not tried or not checked."""
     invariants = [claim for claim in leading(claims) if claim.kind in INVARIANTS]
     if len(invariants) < len(INVARIANTS):
         return []  # Real servers and applications have other claims.
-    is_incomplete = any(claim.gaps for claim in claims if claim.kind == ClaimKind.COMPLETE_RUN)
     titles: dict[str, list[str]] = {}
     for claim in invariants:
-        outcome = Outcome.NOT_CHECKED if is_incomplete and not claim.violations else claim.outcome
+        outcome = Outcome.NOT_CHECKED if is_incomplete(claims) and not claim.violations else claim.outcome
         title = claim.title
         if outcome == Outcome.HELD and claim.stale_requests:
             title += f" ({joined(_epochs(claim, were_tried=True))} epochs)"

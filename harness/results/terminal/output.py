@@ -33,6 +33,7 @@ from fencepost.harness.results.terminal.notes import notes_of
 from fencepost.harness.results.terminal.own_failure import add_own_failure, has_crashed
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.terminal.summary import Summary, summary_of
+from fencepost.harness.results.terminal.unknown_reasons import causes_and_consequences
 from fencepost.harness.results.terminal.violations import add_explanation, add_flaws, add_message, rules_words
 from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.results.violations.reported import ReportedLoss
@@ -116,6 +117,7 @@ def print_run(
         return
     with screen.verbose_if(verdict == "invalid"):
         screen.extend(setup or Screen())
+    with screen.verbose_if(verdict != "valid"):
         _add_run(screen, result, with_nodes=cluster is None or not cluster.is_own)
     if cluster is not None:
         with screen.verbose_if(verdict == "invalid" and not cluster.is_own):
@@ -218,11 +220,12 @@ def _add_run_details(
     screen.listed("migration", sorted(coverage.migrations))
     for label, lines in figures.items():
         screen.listed(label, lines)
-    add_downtime(screen, facts.downtime, facts.cluster.times_divided_by if facts.cluster else 1)
+    with screen.verbose_if(report.verdict == "unknown"):
+        add_downtime(screen, facts.downtime, facts.cluster.times_divided_by if facts.cluster else 1)
     screen.listed("faults", [", ".join(sorted(coverage.faults))] if coverage.faults else [], Shown.VERBOSE)
     covered = [f"{count(report.events, 'event')} in {duration(result.end_us)}"]
     if result.header.mode != ENSEMBLE:
-        covered.append(count(coverage.fail_overs, "controller failover"))
+        covered.append(count(coverage.fail_overs, "new controller epoch"))
         covered.append(count(coverage.isr_changes, "ISR change"))
     screen.listed("coverage", [", ".join([*covered, count(len(coverage.errors), "error code")])], Shown.VERBOSE)
     screen.listed("fenced", shortened(list(facts.fenced), "request", screen.verbose))
@@ -366,15 +369,15 @@ def add_verdict(
         screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"])
     _add_evidence(screen, report)
     if verdict != "valid":
-        with screen.verbose_if(verdict == "invalid"):
-            screen.listed("invariants", guarantees.invariant_lines(claims))
+        screen.listed("invariants", guarantees.invariant_lines(claims), Shown.VERBOSE)
     if is_brief(screen, verdict, claims):
         screen.listed("by design", summary.by_design())
         stranded = LEADER_ELECTED.name, MAJORITY_LOST.name
         screen.listed("quorum", [one.message for one in report.losses_by_design if (one.rule, one.reason) == stranded])
     else:
         add_tolerated(screen, verdict, report.losses_by_design, claims)
-        add_unchecked(screen, verdict, claims)
+        with screen.verbose_if(verdict == "unknown"):
+            add_unchecked(screen, verdict, claims)
     add_comparison(screen, report.baseline, bool(violations))
 
 
@@ -396,7 +399,11 @@ def add_unchecked(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> 
 
 def _add_evidence(screen: Screen, report: RunReport) -> None:
     """Add why a run is unknown and what its workload did not test; with --verbose, what was left out."""
-    screen.listed("unknown", report.reasons)
+    causes, consequences = causes_and_consequences(report)
+    screen.listed("unknown", causes)
+    if consequences and not screen.verbose:
+        consequences = [f"and {count(len(consequences), 'consequence')} (--verbose shows all)"]
+    screen.listed("unknown", consequences)
     add_caveats(screen, report.verdict, "note", notes_of(report))
     left_out = ", ".join(f"{what}: {number}" for what, number in report.left_out.items())
     screen.listed("left out", [left_out] if left_out else [], Shown.VERBOSE)

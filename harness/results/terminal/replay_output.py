@@ -54,6 +54,7 @@ def replay_data(result: "Replay") -> dict[str, Any]:
         "stored": result.stored,
         "replayed": result.replayed,
         "notes": list(result.notes),
+        **({} if result.logs is None else {"logs": str(result.logs)}),
     }
 
 
@@ -67,6 +68,8 @@ def print_replay(result: "Replay", verbose: bool = False) -> None:
         _add_run_verdict(screen, result)
     if result.program == "recorded":
         _add_recorded(screen, result)
+    if result.logs is not None:
+        screen.path("logs", result.logs)
     screen.show()
 
 
@@ -151,14 +154,14 @@ def print_moment(moment: "Moment") -> None:
         page.line(
             "the model has changed and the replay differs; this state comes from the stored history:", style="yellow"
         )
-    print_nodes(page, moment.header, moment.state)
+    _print_nodes(page, moment.header, moment.state)
     page.line()
     page.line("last events")
     for line in numbered_lines(moment.last_events, names):
         page.line(f"  {line}", hang=24)
 
 
-def print_nodes(page: Printer, header: Header, cluster: dict[str, Any]) -> None:
+def _print_nodes(page: Printer, header: Header, cluster: dict[str, Any]) -> None:
     """Print the state of each node, and a table of the replicas."""
     names = NodeNames(header)
     rows: list[tuple[str, ...]] = []

@@ -45,6 +45,8 @@ def add_explanation(screen: Screen, violation: ReportedViolation) -> None:
     add_difference(screen, explanation.difference)
     screen.listed("because", violation.because or ())
     _add_steps(screen, violation)
+    quoted = [f"{quote.who} at {seconds(quote.time_us)}: {quote.text}" for quote in explanation.log_lines]
+    screen.listed("logged", quoted, hang=2)
     if before := explanation.before:
         screen.listed("state", [f"before step {before.step}, {line}" for line in before.state[:1]], hang=2)
         screen.listed("state", before.state[1:], Shown.VERBOSE, hang=2)

@@ -52,6 +52,27 @@ class Step(NamedTuple):
         return cls(**known)
 
 
+class LogLine(NamedTuple):
+    """An entry in the log of a server or a client of whole Kafka.
+
+    time_us: in whole milliseconds; negative while the cluster starts.
+    text: the level, the message and the logger. A stack trace follows on further lines.
+    """
+
+    time_us: int
+    node: int
+    text: str
+
+
+class Quote(NamedTuple):
+    """A log line near a step. step: that step's number, from 1. who: the name of the node."""
+
+    step: int
+    time_us: int
+    who: str
+    text: str
+
+
 class Situation(NamedTuple):
     """The cluster's state just before the wrong decision. The most important line of each list is its first.
 
@@ -133,6 +154,7 @@ class Explanation(Mapping[str, Any]):
     untried: the number of experiments for which the budget was too small.
     difference: None unless the rule has compared the digests of two states.
     blame: None unless a plugin's changes were examined.
+    log_lines: with whole Kafka, the few that are about the violation.
     """
 
     steps: Sequence[Step] = ()
@@ -143,6 +165,7 @@ class Explanation(Mapping[str, Any]):
     divergence: Divergence | None = None
     difference: StateDifference | None = None
     blame: ChangeBlame | None = None
+    log_lines: Sequence[Quote] = ()
 
     def to_data(self) -> dict[str, Any]:
         """Return the fields that the explanation adds to a violation in `results.json`."""
@@ -160,6 +183,8 @@ class Explanation(Mapping[str, Any]):
             data["difference"] = self.difference.to_data()
         if self.blame is not None:
             data["change_blame"] = self.blame._asdict()
+        if self.log_lines:
+            data["log_lines"] = [quote._asdict() for quote in self.log_lines]
         return data
 
     @classmethod
@@ -175,6 +200,7 @@ class Explanation(Mapping[str, Any]):
             divergence=Divergence(**data["parting"]) if data.get("parting") else None,
             difference=StateDifference(**data["difference"]) if data.get("difference") else None,
             blame=ChangeBlame(**data["change_blame"]) if data.get("change_blame") else None,
+            log_lines=[Quote(**quote) for quote in data.get("log_lines", ())],
         )
 
     def __getitem__(self, name: str) -> Any:

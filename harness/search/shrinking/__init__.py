@@ -30,6 +30,7 @@ from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in
 from fencepost.harness.simulation.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError, StoreError
+from fencepost.histories.store import add_to_results
 from fencepost.histories.user_rule import require_code
 from fencepost.nemesis.generators.selection import selected_kinds
 
@@ -126,8 +127,10 @@ def shrink_spec(
         name_flaws(whole, shrinker.rule)
         explain(whole, shrinker.rule)
     try:
-        store_run(whole, store, name=name + SHRUNK, shrunk_from=digest)
-        unstored = report_failure(whole, replace(report_of(whole), shrunk_from=digest))
+        directory = store_run(whole, store, name=name + SHRUNK, shrunk_from=digest)
+        if not finished:
+            add_to_results(directory, {"partly_shrunk": True})
+        unstored = report_failure(whole, replace(report_of(whole), shrunk_from=digest, is_partly_shrunk=not finished))
     except StoreError as error:
         unstored = str(error)
     return Shrunk(

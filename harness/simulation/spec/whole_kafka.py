@@ -101,6 +101,19 @@ class Followed:
         return followed
 
 
+class Inspection(NamedTuple):
+    """How a replay looks closer at a run. It changes no decision of Kafka.
+
+    log_levels: each is `LOGGER=LEVEL`. Of those that name a logger, the last applies.
+    debug_port: the JVM waits for a debugger on this port of the loopback address.
+    lists_messages: the run keeps all messages of Kafka's protocol, decoded.
+    """
+
+    log_levels: tuple[str, ...] = ()
+    debug_port: int | None = None
+    lists_messages: bool = False
+
+
 @dataclass(frozen=True, slots=True)
 class WholeKafka:
     """Unmodified servers and Java clients of one release, in one JVM.
@@ -112,6 +125,7 @@ class WholeKafka:
     theme_duration_us: a seed with a theme gets this fault period instead of the spec's. Not stored.
     has_generated_load: the operations are this engine's own. A blocked one then stops no other partition's writes.
     has_generated_faults: they may replace all first voters, so each node also knows the addresses of later ones.
+    inspection: not stored.
     """
 
     release: str
@@ -122,6 +136,7 @@ class WholeKafka:
     has_generated_load: bool = False
     has_generated_faults: bool = False
     followed: Followed | None = None
+    inspection: Inspection = field(default_factory=Inspection)
 
     @classmethod
     def named(cls, release: str, where: str) -> Self:

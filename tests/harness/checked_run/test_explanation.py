@@ -41,7 +41,7 @@ def _explained(bug_id: str) -> tuple[RunResult, dict[str, Any]]:
 
 
 def _names(violation: dict[str, Any], decision: Decision) -> bool:
-    assert len(violation["steps"]) <= 6
+    assert sum(step["kind"] != "fault" for step in violation["steps"]) <= 6
     return any(
         step["kind"] != "fault"
         and step["node"] == decision.node
@@ -126,6 +126,15 @@ def test_the_steps_of_a_torn_transaction_name_its_missing_marker() -> None:
     assert re.findall(r"got no marker in (\S+)", " ".join(remarks)) == ["payments-0"]
 
 
+def test_a_loss_is_explained_up_to_the_truncation(monkeypatch, capsys, tmp_path: Path) -> None:
+    monkeypatch.chdir(tmp_path)
+    loss = "--producer-property=acks=1", "--fault=partition leader orders-0 from servers at 3s for 3s", "--duration=7s"
+    violation = json.loads(in_process(monkeypatch, capsys)("run", *loss, "--json")[1])["violations"][0]
+    assert violation["steps"][-1]["events"][-1] == violation["details"]["harm"]
+    assert " truncated orders-0 from offset " in violation["steps"][-1]["words"]
+    assert not any(", then " in step["words"] for step in violation["steps"])
+
+
 def test_a_liveness_failure_says_what_is_retried_since_when() -> None:
     (line,) = [line for line in _explained("LATE-REGISTRATION")[1]["because"] if "retried" in line]
     assert "broker 1 sent BrokerHeartbeat" in line
@@ -167,8 +176,10 @@ def test_the_steps_leave_out_what_is_no_mistake_and_what_says_nothing_new() -> N
 def test_of_several_waiting_proposals_a_step_shows_its_own(monkeypatch, capsys, tmp_path: Path) -> None:
     monkeypatch.chdir(tmp_path)
     line = "--fault=power-loss brokers for 2s"
-    said = " ".join(in_process(monkeypatch, capsys)("run", "--kafka-version=4.4", line)[1].split())
-    proposal = re.search(r"proposed the ISR (\[.*?]) for \S+, then sent AlterPartition \(.*?new isr (\[.*?])", said)
+    said = " ".join(in_process(monkeypatch, capsys)("run", "--kafka-version=4.4", "--verbose", line)[1].split())
+    proposal = re.search(
+        r"proposed the ISR (\[.*?]) for \S+ at .*? just after, it sent AlterPartition \(.*?new isr (\[.*?])", said
+    )
     assert proposal, said
     assert proposal[1] == proposal[2]
 

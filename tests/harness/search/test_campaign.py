@@ -252,7 +252,7 @@ def test_the_text_of_a_campaign(config, capsys):
     assert "seed 7 also broke LogMatching" in text
     assert "seed 14 fencepost replay store/kraft-14" in text
     kinds = {*kinds_of("kraft"), *kinds_of_features("kraft")}
-    assert f"1 of {len(kinds)} kinds of fault, 19 controller failovers" in text
+    assert f"1 of {len(kinds)} kinds of fault, 19 new controller epochs" in text
 
 
 @pytest.mark.parametrize(("kind", "is_sent"), [(GapKind.CRASH, True), (GapKind.WORKER_DIED, False)])

@@ -82,6 +82,7 @@ def _add_simulation(overview: Overview, campaign: Campaign) -> None:
     spec = campaign.config.spec
     cluster = campaign.cluster
     overview.setup += [campaign_output.runs_words(campaign), *cluster.lines(with_generated=False)]
+    overview.setup.append(f"Engine: {cluster.about}")
     if cluster.model is not None:
         overview.setup.append(f"{'In these runs,' if spec.kafka_code else 'The model is'} {cluster.model.words()}")
     overview.setup += [f"{label.capitalize()}: {' '.join(lines)}" for label, lines in campaign.patch.rows()]
@@ -101,7 +102,14 @@ def _add_simulation(overview: Overview, campaign: Campaign) -> None:
 def _by_rule(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list[FailureGroup]:
     """Group the failures by their likeliest cause. A guarantee that broke as a consequence gets a group of its own."""
     causes = campaign_output.broken_rules(campaign, smallest)
-    groups = [_group(campaign, one.rule, one.total, one.outcomes, one.failure) for one in causes]
+    breaches = {breach.violation.rule: breach for breach in campaign.broken.worst_first()}
+    # A card counts each run that breaks its rule, also those that have broken another one first.
+    groups = [
+        _of_breach(campaign, breaches[one.rule], one.rule, one.failure)
+        if one.rule in breaches and breaches[one.rule].runs > one.total
+        else _group(campaign, one.rule, one.total, one.outcomes, one.failure)
+        for one in causes
+    ]
     if campaign.config.is_simulation:
         groups += [
             _of_breach(campaign, breach, breach.violation.rule)

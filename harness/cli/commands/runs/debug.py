@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 class DebugOptions(VerdictOptions, CodeOptions):
     run_dir: Path | None = None
+    kafka_home: Path | None = None
 
 
 @click.command(
@@ -30,7 +31,7 @@ class DebugOptions(VerdictOptions, CodeOptions):
 )
 @shared.RUN_DIR
 @shared.STORE_OF_RUN
-@shared.declared(shared.PLUGIN, *shared.KAFKA_CODE)
+@shared.declared(shared.PLUGIN, *shared.KAFKA_CODE, shared.KAFKA_HOME_OF_RUN)
 @reads(DebugOptions)
 def debug(options: DebugOptions) -> int:
     """Step forwards and back through a stored run (default: the latest).
@@ -38,19 +39,21 @@ def debug(options: DebugOptions) -> int:
     Commands are read from the terminal or from a pipe: `echo why | fencepost debug`. The command `help` lists them. The
     exit code is 0, whatever the verdict.
     """
-    from fencepost.harness.cli.commands.runs.given_code import given_code
+    from fencepost.harness.cli.commands.runs.given_code import given_code, given_home
 
     run_dir = chosen_run(options.run_dir, options.store)
-    return open_session(run_dir, options.plugins, given_code(run_dir, options))
+    return open_session(run_dir, options.plugins, given_code(run_dir, options), given_home(run_dir, options.kafka_home))
 
 
-def open_session(run_dir: Path, plugins: "tuple[Plugin, ...]" = (), kafka_code: "KafkaCode | None" = None) -> int:
+def open_session(
+    run_dir: Path, plugins: "tuple[Plugin, ...]" = (), kafka_code: "KafkaCode | None" = None, home: Path | None = None
+) -> int:
     """Open the debugger on a stored run. Return the exit code."""
     from fencepost.harness.results.debugger.recorded_run import RecordedRun
     from fencepost.harness.results.debugger.session import Session
     from fencepost.harness.results.debugger.stored_run import open_run
     from fencepost.harness.results.debugger.terminal import run_session
-    from fencepost.harness.results.runs.replay import is_of_real_servers
+    from fencepost.harness.results.runs.replay import is_of_real_servers, is_of_whole_kafka
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.text.printer import Printer
 
@@ -60,6 +63,11 @@ def open_session(run_dir: Path, plugins: "tuple[Plugin, ...]" = (), kafka_code: 
             if is_of_real_servers(run_dir)
             else open_run(run_dir, watch, plugins, kafka_code)
         )
-    session = Session(run, Printer(), ProgressDisplay)
+    reruns = None
+    if is_of_whole_kafka(run_dir):
+        from fencepost.harness.checked_run.reruns import WholeKafkaReruns
+
+        reruns = WholeKafkaReruns(run_dir, run.events, plugins, kafka_code, home)
+    session = Session(run, Printer(), ProgressDisplay, reruns)
     session.begin()
     return run_session(session)

@@ -1,5 +1,7 @@
-"""Applies --kafka-code, --kafka-home and --java-debugger to a stored run."""
+"""Applies --kafka-code, --kafka-home, --log and --java-debugger to a stored run."""
 
+import re
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -9,7 +11,10 @@ from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import is_of_whole_kafka, stored_spec
 from fencepost.harness.run_options.given import CodeOptions
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.simulation.spec.whole_kafka import Inspection
 from fencepost.histories.errors import InputError
+
+_LOG_LEVEL = re.compile(r"([\w.$]+)=(trace|debug|info|warn|error)", re.IGNORECASE | re.ASCII)
 
 
 def given_code(run_directory: Path, options: CodeOptions, debug_port: int | None = None) -> KafkaCode | None:
@@ -22,7 +27,6 @@ def given_code(run_directory: Path, options: CodeOptions, debug_port: int | None
         raise InputError(f"{run_directory}: the run of an application cannot have Kafka's code; take the option out")
     spec, version = stored_spec(run_directory), None
     if (kafka := spec.whole_kafka) is not None:
-        refuse(["java_debugger"], "cannot be used with a run of whole Kafka")
         refuse(
             ["kafka_home"], "cannot be used with --kafka-code; name the build without your patch in --kafka-baseline"
         )
@@ -35,9 +39,27 @@ def given_code(run_directory: Path, options: CodeOptions, debug_port: int | None
     if (code := spec.kafka_code) is None:
         raise InputError("--java-debugger: this run has no code of Kafka; add --kafka-code")
     code.require_paths()
-    if debug_port is not None:
-        remark(f"waiting for a Java debugger, such as `jdb -attach 127.0.0.1:{debug_port}`")
+    _announce_debugger(debug_port)
     return replace(code, debug_port=debug_port)
+
+
+def given_inspection(log_levels: Sequence[str], debug_port: int | None) -> Inspection:
+    """Return what --log and --java-debugger ask of whole Kafka. Raises InputError."""
+    levels = []
+    for entry in log_levels:
+        if not (found := _LOG_LEVEL.fullmatch(entry)):
+            raise InputError(
+                f"--log {entry:.80}: give a class, a package or root, and TRACE, DEBUG, INFO, WARN or ERROR, "
+                "such as --log kafka.cluster.Partition=DEBUG"
+            )
+        levels.append(f"{found[1]}={found[2].upper()}")
+    _announce_debugger(debug_port)
+    return Inspection(tuple(levels), debug_port)
+
+
+def _announce_debugger(port: int | None) -> None:
+    if port is not None:
+        remark(f"waiting for a Java debugger, such as `jdb -attach 127.0.0.1:{port}`")
 
 
 def given_home(run_directory: Path, home: Path | None) -> Path | None:

@@ -13,7 +13,9 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.plugin_claims import NO_CHANGED_CODE, NO_DIFFERENCE
 from fencepost.checkers.core.verdict import VALID
 from fencepost.harness.checked_run.explanation import explain
+from fencepost.harness.checked_run.replay import with_kept_logs
 from fencepost.harness.checked_run.run import run
+from fencepost.harness.checked_run.variants import inspected
 from fencepost.harness.kafka_code.choice import KafkaCode, other_build
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import CHANGED, replay, stored_spec
@@ -35,6 +37,7 @@ from fencepost.harness.simulation.plugins.plugin import (
     plugin_options,
     waived_rules,
 )
+from fencepost.harness.simulation.spec.whole_kafka import Inspection
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.user_rule import require_code
 
@@ -56,7 +59,8 @@ def replay_edited(
     code: KafkaCode | None,
     as_json: bool,
     verbose: bool,
-    home: Path | None = None,
+    home: Path | None,
+    inspection: Inspection,
 ) -> int:
     """Run and check the stored spec with these plugins, print what became of its failure, and return the exit code."""
     edits = edits_since(run_directory, plugins, code)
@@ -64,18 +68,20 @@ def replay_edited(
     require_code(spec.user_rules, str(run_directory))
     stored_rules = {violation.rule for violation in stored_report(run_directory).violations}
     with ProgressDisplay() as watch:
-        result = run(spec, watch=watch)
+        result = run(inspected(spec, inspection), watch=watch)
         # The reads change the history, so they are added only before a failure is called gone.
         if _outcome(stored_rules, result)[0] is False:
             with_reads, notes = with_missing_reads(spec, str(run_directory))
             if notes:
                 remark(*notes)
-                result = run(with_reads, watch=watch)
+                result = run(inspected(with_reads, inspection._replace(debug_port=None)), watch=watch)
         if code is not None:  # the explanation repeats the run, and must not stop at breakpoints again
             result.spec = replace(result.spec, kafka_code=replace(code, debug_port=None))
+        result.spec = inspected(result.spec, Inspection())
         name_flaws(result, watch=watch)
         explain(result, watch=watch)
         compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
+    compared = with_kept_logs(compared, run_directory, inspected(spec, inspection), result.logs)
     remains, outcome = _outcome(stored_rules, result)
     compared = replace(compared, gaps=_new_problems(stored_rules, result, remains))
     is_fixed = (
@@ -93,6 +99,9 @@ def replay_edited(
     output.add_verdict(screen, report_of(result), shown_by="--verbose shows them")
     history = "identical" if compared.difference is None else f"differs from event {compared.difference} on"
     screen.listed("history", [history])
+    screen.listed("note", compared.notes[len(edits) :], style="yellow")
+    if compared.logs is not None:
+        screen.path("logs", compared.logs)
     if remains is False:
         screen.listed("note", ["other timing alone can hide a failure, so run a campaign too"])
     if functions_in(plugins, "fault") or functions_in(plugins, "workload"):

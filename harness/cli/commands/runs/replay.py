@@ -13,7 +13,7 @@ from fencepost.harness.cli.options import (
     chosen_run,
     declared,
 )
-from fencepost.harness.cli.values import FLAG, Name
+from fencepost.harness.cli.values import FLAG, Name, Text
 from fencepost.harness.run_options.given import (
     CodeOptions,
     VerdictOptions,
@@ -31,6 +31,7 @@ class ReplayOptions(VerdictOptions, CodeOptions, ProgramOptions):
     interactive: bool
     pdb: bool
     java_debugger: int | None = None
+    log: tuple[str, ...] = ()
     kafka_home: Path | None = None
 
 
@@ -50,6 +51,12 @@ class ReplayOptions(VerdictOptions, CodeOptions, ProgramOptions):
 @Option(
     "--java-debugger", click.IntRange(1, 65535), "Let Kafka's code wait for a debugger on this port.", metavar="PORT"
 )
+@Option(
+    "--log",
+    Text("LOGGER=LEVEL"),
+    "For whole Kafka: set the level of a class, a package or `root`, and keep the replay's logs. Can be repeated.",
+    multiple=True,
+)
 @declared(*PROGRAM, shared.KAFKA_HOME_OF_RUN, shared.VERBOSE, shared.JSON)
 @reads(ReplayOptions)
 def replay(options: ReplayOptions) -> int:
@@ -59,7 +66,7 @@ def replay(options: ReplayOptions) -> int:
     change of Fencepost or of your code. With a patch of Kafka, 0 means that the run passes, and 1 that it still fails.
     Your program is rerun only if the run used --virtual-time.
     """
-    from fencepost.harness.cli.commands.runs.given_code import given_code, given_home
+    from fencepost.harness.cli.commands.runs.given_code import given_code, given_home, given_inspection
     from fencepost.harness.results.runs import replay as replays
 
     if options.pdb and (options.interactive or options.as_json):
@@ -74,15 +81,23 @@ def replay(options: ReplayOptions) -> int:
     if is_whole:
         shared.refuse(["pdb", "runs_application", "command"], "cannot be used with a run of whole Kafka")
         click.get_current_context().with_resource(interruptible())
-    kafka_code = given_code(run_dir, options, options.java_debugger)
+        if options.interactive or options.at is not None:
+            shared.refuse(
+                ["log", "java_debugger"], "cannot be used with --at or --interactive, which show the stored run"
+            )
+    else:
+        shared.refuse(["log"], "use it with a run of whole Kafka")
+    kafka_code = given_code(run_dir, options, None if is_whole else options.java_debugger)
+    inspection = given_inspection(options.log, options.java_debugger if is_whole else None)
     if options.interactive:
-        return open_session(run_dir, options.plugins, kafka_code)
+        return open_session(run_dir, options.plugins, kafka_code, home)
     if options.plugins or kafka_code:
         from fencepost.harness.cli.commands.runs.plugin_replay import edits_since, replay_edited
 
         shared.refuse(["pdb", "runs_application", "command"], "cannot be used with --plugin or --kafka-code")
         if (edits := edits_since(run_dir, options.plugins, kafka_code)) and options.at is None:
-            return replay_edited(run_dir, options.plugins, kafka_code, options.as_json, options.verbose, home)
+            shown = options.as_json, options.verbose
+            return replay_edited(run_dir, options.plugins, kafka_code, *shown, home, inspection)
         remark(*(f"{edit}; this is the state with the new code" for edit in edits))
     from fencepost.harness.results.terminal import output, replay_output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
@@ -111,9 +126,10 @@ def replay(options: ReplayOptions) -> int:
     with ProgressDisplay() as watch:
         if is_whole:
             from fencepost.harness.checked_run.replay import replay_in_fresh_jvm
+            from fencepost.harness.checked_run.variants import inspected
 
             spec = replays.stored_spec(run_dir).with_kafka_home(home).with_kafka_code(kafka_code)
-            result = replay_in_fresh_jvm(run_dir, spec, watch)
+            result = replay_in_fresh_jvm(run_dir, inspected(spec, inspection), watch)
         else:
             result = replays.replay(run_dir, watch, plugins=options.plugins, kafka_code=kafka_code)
     if options.as_json:

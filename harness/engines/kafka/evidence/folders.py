@@ -17,7 +17,9 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import is_partition
 
 #: The paths of the files whose content is needed.
-KAFKA_FILES = r".*-\d+/(\d+\.log(\.cleaned|\.swap)?|partition\.metadata\.tmp|quorum-state\.tmp)"
+KAFKA_FILES = r".*-\d+/(\d+\.log(\.cleaned|\.swap)?|(partition\.metadata|quorum-state|leader-epoch-checkpoint)\.tmp)"
+_EPOCHS_FILE = "leader-epoch-checkpoint.tmp"
+_LAST_EPOCH = re.compile(rb"(\d+) (\d+)\n\Z")
 _TOPIC_ID = re.compile(rb"topic_id: (\S+)")
 
 
@@ -31,9 +33,13 @@ class _SmallFile:
 
 @dataclass(slots=True)
 class _Folder:
-    """The folder of a log. `early` has the changes of its segments until its topic id is known."""
+    """The folder of a log. Until its topic id is known, `early` has the changes of its segments.
+
+    early_epoch: likewise, the last entry of its leader epoch file: an epoch and its start offset.
+    """
 
     replica: Replica | None = None
+    early_epoch: tuple[int, int] | None = None
     early: list[tuple[FileChange, str, int, bytes]] = field(default_factory=list)
 
 
@@ -89,6 +95,9 @@ class LogFolders:
                     folder.replica.opened()
                 folder.replica.files.take(*change)
             folder.early.clear()
+            if folder.early_epoch is not None:
+                folder.replica.take_epoch(*folder.early_epoch)
+                folder.early_epoch = None
 
     def _take_small(self, changed: FileChanged, path: str, key: str) -> None:
         place = changed.host, changed.path
@@ -102,6 +111,11 @@ class LogFolders:
             small.content, small.is_synced = small.content + changed.data, False
         elif changed.change is FileChange.SYNCED:
             small.is_synced = True
+        elif changed.change is FileChange.MOVED and changed.path.endswith(_EPOCHS_FILE):
+            if key != METADATA_LOG and (last := _LAST_EPOCH.search(small.content)):
+                folder = self._folders.setdefault((changed.host, path), _Folder())
+                folder.early_epoch = int(last[1]), int(last[2])
+                self._pass_on(folder)
         elif changed.change is FileChange.MOVED and key != METADATA_LOG:
             self._identify(changed.host, path, key, _topic_id(small.content))
 

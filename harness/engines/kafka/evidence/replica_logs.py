@@ -121,6 +121,15 @@ class Replica:
         value = {"isr": list(state.isr), "replicas": list(state.replicas), "epoch_start_offset": self._end_offset}
         self.role = self.record(ev.LeaderStart, {**self._position(), **value}, **epochs)
 
+    def take_epoch(self, epoch: int, start_offset: int) -> None:
+        """Take the last entry of its leader epoch file. A new leader writes it at once (Partition.makeLeader).
+
+        A follower and a recovery write only epochs that have records, and so have had a leader.
+        """
+        is_new = start_offset == self._end_offset and epoch not in self.partition.led_epochs
+        if is_new and (state := self._state_in(epoch, is_resumed=False)) is not None and state.leader == self.node:
+            self.act(epoch, self.node)
+
     def _state_in(self, epoch: int, is_resumed: bool) -> PartitionMetadata | None:
         """Return the committed state with which the epoch began, or its last one if a leader resumes it."""
         states = [

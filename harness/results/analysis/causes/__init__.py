@@ -4,6 +4,7 @@
 
 - `steps`: what led to the violation? `origins` goes back from the offending state, and `waits` follows work that
   never ended. Their steps are *traced*. `ranking` fills the rest of at most six steps, by a heuristic.
+  A fault that an experiment has shown to be needed is a step in any case.
 - `before`: what was the state of the scope just before the wrong decision, and what was in progress?
 - `divergence`: where does the failing run first differ from a similar run that passes, such as one with a fault less?
 - `chain`: exactly which simulation step triggered an event, and which step triggered that one?
@@ -101,11 +102,22 @@ class Causes:
             ranked = rank(Candidates(self.history_index, scope, self._exchanges), passing, needed or {})
             # The experiments list the faults too, so these take fewer of the steps.
             chosen = choose(ranked, max_faults=2 if needed else 3)
-            return self._with_decision(
-                Wording(self.history_index, scope, self._exchanges).steps(chosen), scope, overrides
-            )
+            steps = Wording(self.history_index, scope, self._exchanges).steps(chosen)
+            return self.with_faults(self._with_decision(steps, scope, overrides), needed or {})
         except MALFORMED:
             return []  # the violation must still be reported
+
+    def with_faults(self, steps: Sequence[Step], needed: Mapping[int, bool]) -> list[Step]:
+        """Add each fault before the last step that the experiments have shown to be needed."""
+        told, added = {index for step in steps for index in step.events}, list(steps)
+        first = {fault.fault: fault for fault in reversed(self.history_index.faults)}
+        shown = {fault.fault for fault in self.history_index.faults if fault.index in told}
+        for number, fault in first.items():
+            if number is not None and needed.get(number) and number not in shown:
+                before = sum(step.position < fault.index for step in added)
+                if before < len(added):
+                    added.insert(before, self._step_of(fault, "fault"))
+        return added
 
     def _with_decision(self, steps: list[Step], scope: Scope, overrides: Collection[str]) -> list[Step]:
         """Add the last decision in which one of these overrides differed from Kafka, preferably about the scope."""

@@ -88,7 +88,12 @@ class Candidate:
 
 def weight_of(event: Event) -> float:
     """Return how likely an event is to explain a violation, by its kind and its error; 0 for a routine event."""
-    if event.type == INVOKE or (isinstance(event, ev.NodeStarted) and not event.time_us):
+    # Fencepost's own poll of a broker changes nothing, even if it fails.
+    if (
+        event.type == INVOKE
+        or isinstance(event, ev.BrokerPolled)
+        or (isinstance(event, ev.NodeStarted) and not event.time_us)
+    ):
         return 0.0
     if event.type != OBSERVE:
         if event.f.startswith(_ADMINISTRATION):

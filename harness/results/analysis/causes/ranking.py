@@ -77,13 +77,22 @@ def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[
     _prefer_causes_of_best(candidates)
     if passing:
         _prefer_differences(candidates, events, passing)
-    return candidates.ranked()
+    return candidates.ranked() if scope.harm is None else _up_to(candidates, scope.harm)
+
+
+def _up_to(candidates: Candidates, harm: Event) -> list[Candidate]:
+    """Return the event that did the harm, and then the candidates before it."""
+    last = candidates.of_event(harm)
+    last.is_traced, last.score = True, max(candidate.score for candidate in candidates) + _LINKED
+    return [one for one in candidates.ranked() if one.position <= harm.index and one.time_us <= harm.time_us]
 
 
 def _add_changes(candidates: Candidates, events: Sequence[Event]) -> None:
     """Score the last state changes that are related to the violation's partitions, groups or nodes."""
     scope = candidates.scope
     related = [event for event in events if weight_of(event) and scope.closeness(event) >= Closeness.REMOTE]
+    # Real servers have started before time 0, which explains nothing about a partition or a group.
+    related = [event for event in related if event.time_us or not scope.keys]
     changes = list(_without_repeated_leaders(related))[-_EXAMINED:]
     repeated = set(repetitions(changes))
     setup_end_us = _setup_end_us(candidates)
@@ -111,12 +120,12 @@ def _setup_end_us(candidates: Candidates) -> int:
 
 
 def _without_repeated_leaders(events: Sequence[Event]) -> Iterator[Event]:
-    """Keep only the first report of each leadership, because every real broker reports it."""
-    reported: set[tuple[str, str]] = set()
+    """Keep only the first sign of each leadership, because every real broker reports it."""
+    reported: set[tuple[str, int, int]] = set()
     for event in events:
-        if isinstance(event, ev.LeaderSeen):
-            leadership = event.key, str(event.epochs)
-            if leadership in reported:
+        if isinstance(event, ev.LeaderSeen | ev.LeaderStart):
+            leadership = event.key, event.node, event.leader_epoch
+            if leadership in reported and isinstance(event, ev.LeaderSeen):
                 continue
             reported.add(leadership)
         yield event

@@ -116,6 +116,7 @@ class Scope:
     evidence: the events that the checker has cited.
     has_coordinator: one of its keys is a group or a transactional id.
     last_us, end: the time of the last event that can be a cause, and the index after it.
+    harm: the event that did the harm, if the checker has named one. Nothing after it is a cause.
     onset_us: since when the state has been wrong.
     keys: its partitions, groups and transactional ids.
     producers: the producer ids of those transactional ids.
@@ -144,6 +145,7 @@ class Scope:
             self.evidence = [event for event in self.evidence if event.node == self.wrong_node] or self.evidence
         # What the checker has attached for explanations. Its `row` names an entry of a node's state that is wrong.
         details = violation.details
+        self.harm = next((event for event in history_index.events if event.index == details.harm), None)
         self.onset_us = self.time_us if details.since_us is None else _as_printed(details.since_us)
         self.times_us = [
             _as_printed(time_us) for time_us in details.times_us or self._usual_times_us(history_index, details)

@@ -99,7 +99,8 @@ class _Moment:
             parts.append(f"ISR {list(replica.isr)}")
         log = self._history_index.logs(key).at(self._before - 1).of(node)
         if log.topic_id is not None:
-            parts.append(f"log end {log.end}, high watermark {log.high_watermark}")
+            mark = self._history_index.high_watermark(key, node, self._before - 1)
+            parts += [f"log end {log.end}", *([] if mark is None else [f"high watermark {mark}"])]
         return f"{key} on {self._history_index.names(node)}: {', '.join(parts)}"
 
     def _owners_in_zookeeper(self, group: str) -> Iterator[str]:

@@ -1,10 +1,10 @@
 """Chooses at most six steps that lead to a violation, and puts them into sentences.
 
-A *step* is what one node did in one moment, so it may have several candidates, each as a clause.
+A *step* is one event or message. What its node did in the same moment becomes a remark below it.
 
 `choose` takes a traced candidate, or else the best. It adds those of the same moment to its step, lowers the scores
 of candidates that would repeat it, and goes on. `Wording` then writes each step:
-"broker 1 received ..., then became the leader ... at 6.100 s".
+"broker 1 became the leader ... at 6.100 s".
 """
 
 import re
@@ -58,6 +58,8 @@ _SAME_MESSAGE, _SAME_ON_OTHER_NODE, _SAME_ON_SAME_NODE, _SAME_REMARK, _FURTHER_R
 _CLOSENESS_MARGIN = 0.15
 #: If something is overdue, a silence that is longer than this is worth a remark.
 _SILENCE_US = 1_000_000
+
+_Record = tuple[str, ev.RecordFields]
 
 
 def _is_fault(candidate: Candidate) -> bool:
@@ -257,10 +259,8 @@ class Wording:
                 if candidate.score > _IMPORTANT_SHARE * best.score or not jumps_over_a_step(candidate)
             ]
         )
-        first, *others = dict.fromkeys(map(self._clause, clauses))
-        # Name the node, such as "broker 1 ", only in the first clause.
-        who = re.match(r"\D*\d+ |", first)[0]  # type: ignore[index]  # the pattern always matches
-        words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
+        main = max(clauses, key=self._importance)
+        words = self._clause(main)
         remarks = _strongest_remarks(clauses, candidates)
         is_contrary = any(remark.weight >= CONTRARY - 1 for remark in remarks)
         shows_own_epochs = any(_shows_own_epochs(clause.event) for clause in clauses)
@@ -276,6 +276,7 @@ class Wording:
                 start = "it acted on" if has_trigger else "it was handling"
                 lines.insert(0, f"{start} {words_of(handled, self._scope.topics)} from {sender}")
                 main_remark = main_remark or (without_topic_ids(lines[0]) if best.is_traced else None)
+        lines += self._beside(main, clauses)
         trace = self._exchanges and self._exchanges.trace  # the debugger can show only the messages of a complete one
         step = Step(
             time_us=best.time_us,
@@ -286,12 +287,39 @@ class Wording:
             main_remark=main_remark,
             has_trigger=has_trigger,
             is_traced=best.is_traced,
-            events=[clause.position for clause in clauses if clause.event is not None],
+            events=[one.position for one in sorted(clauses, key=lambda one: one is main) if one.event is not None],
             position=max(clause.position - (1 if clause.event is None else 0) for clause in clauses),
             message=_journey(message),
             message_number=trace.messages.index(message) if trace and trace.is_complete and message else None,
         )
         return step, remarks
+
+    def _importance(self, clause: Candidate) -> tuple[bool, bool, bool, float]:
+        """Return the sort key by which a step is about the harm, the violation's event, or the likeliest event."""
+        last = self._scope.harm or next(reversed(self._scope.evidence), None)
+        is_event = clause.event is not None
+        return is_event and clause.event is last, is_event, clause.is_traced, clause.score
+
+    def _beside(self, main: Candidate, clauses: Sequence[Candidate]) -> list[str]:
+        """Return the remarks on what else a step's node did in that moment."""
+        words, place = self._clause(main), clauses.index(main)
+        who = re.match(r"\D*\d+ |", words)[0]  # type: ignore[index]  # the pattern always matches
+        lines = {}
+        for position, other in enumerate(map(self._clause, clauses)):
+            told = f"it {other.removeprefix(who)}" if who and other.startswith(who) else other
+            lines[other] = f"{'just before' if position < place else 'just after'}, {told}"
+        of_brokers = self._records(main.event)[1] if main.event else []
+        same_write = [f"the same write had {records_words(of_brokers)}"] if of_brokers else []
+        return [line for other, line in lines.items() if other != words] + same_write
+
+    def _records(self, event: Event) -> tuple[list[_Record], list[_Record]]:
+        """Return the records of a metadata write that describe it, and the others that concern the scope's brokers."""
+        scope, records = self._scope, list(records_of(event))
+        own = [record for record in records if scope.has_record(record[1])]
+        of_brokers = [record for record in records if scope.has_broker(record[1].get("broker_id"))]
+        if not scope.keys:
+            return records, []
+        return (own, of_brokers) if own else (of_brokers or records, [])
 
     def _handled(self, clauses: Sequence[Candidate], is_contrary: bool) -> Message | None:
         """Return the message that the node was handling in a step, or None if it is not worth showing.
@@ -344,11 +372,7 @@ class Wording:
 
     def sentence(self, event: Event) -> str:
         """Describe an event. Of a metadata write, describe only the records that concern the violation."""
-        scope, records = self._scope, records_of(event)
-        about = [
-            record for record in records if scope.has_record(record[1]) or scope.has_broker(record[1].get("broker_id"))
-        ]
-        records = about if about and scope.keys else records
+        records, _ = self._records(event)
         if records and isinstance(event, ev.MetadataApplied):
             return f"{self._history_index.names(event.node)} committed {records_words(records)}"
         if records:

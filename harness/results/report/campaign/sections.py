@@ -3,8 +3,9 @@
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
+from urllib.parse import urlencode
 
-from fencepost.checkers.core.claims import OF_COMMITTED_DATA, Checks, Claim, ClaimKind, Status
+from fencepost.checkers.core.claims import Checks, Claim
 from fencepost.checkers.policy.causes import REASONS, reason_words
 from fencepost.checkers.suite.registry import RULES, find_rule
 from fencepost.harness.results.analysis.fault_roles import ROLES
@@ -14,24 +15,12 @@ from fencepost.harness.results.report.campaign.baseline import baseline_section
 from fencepost.harness.results.report.campaign.fencing_checks import describe_check
 from fencepost.harness.results.report.campaign.seed_grid import ReportLink, seed_grid
 from fencepost.harness.results.report.campaign.summary import CampaignSummary, FailureGroup, Overview
+from fencepost.harness.results.report.guarantee_cards import guarantee_cards, untried_lines
 from fencepost.harness.results.report.page import page
 from fencepost.harness.results.terminal import guarantees, totals
-from fencepost.harness.results.terminal.summary import Guarantee, Summary
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.text.plurals import count
 
-#: The four invariants, each with its claims and its statement.
-_INVARIANTS = {
-    "single controller": ((ClaimKind.SINGLE_CONTROLLER,), "At most one controller acts in each epoch."),
-    "epoch fencing": ((ClaimKind.EPOCH_FENCING,), "A request with a stale epoch is refused."),
-    "no lost commit or record": (
-        OF_COMMITTED_DATA,
-        "An acknowledged offset commit survives a failover. So does a record that was acknowledged with acks=all.",
-    ),
-    "metadata consistency": ((ClaimKind.METADATA_CONSISTENCY,), "All nodes get the same state from the same metadata."),
-}
-#: A card with several claims has the first of these statuses that one of them has.
-_STATUSES = ("violated", "unknown", "not checked", "lost by design", "not tried", "held")
 #: So many seeds are listed for each cause. The grid has the others.
 _MOST_SEEDS = 24
 
@@ -54,7 +43,7 @@ def campaign_page(summary: CampaignSummary, link: ReportLink, home: str | None =
         "baseline": baseline_section(overview.baseline),
         "sweep": overview.sweep and overview.sweep.for_page(link),
         "unknown": list(map(str, overview.unknown)) or [gap.message for claim in claims for gap in claim.gaps],
-        **_guarantees(claims),
+        **guarantee_cards(claims),
         "faults": _fault_table(overview.faults),
         "failovers": _failovers(overview),
         "losses": _losses(claims),
@@ -62,7 +51,7 @@ def campaign_page(summary: CampaignSummary, link: ReportLink, home: str | None =
         "rules": [_rule(rule, checks, overview) for rule, checks in _violated_first(claims)],
     }
     scripts = ("words.js", "violation.js", "campaign_charts.js", "campaign_baseline.js", "campaign.js")
-    styles = ("campaign.css", "campaign_baseline.css")
+    styles = ("claims.css", "campaign.css", "campaign_baseline.css")
     return page(f"{summary.path.stem} - Fencepost", data, "store.html", scripts, styles=styles)
 
 
@@ -78,16 +67,24 @@ def _statement(rule: str, overview: Overview, checker: str | None = None) -> str
 
 
 def _failure(group: FailureGroup, overview: Overview, link: ReportLink) -> dict[str, Any]:
+    # A run may break several rules, and its report opens on the lowest.
+    rule = {} if group.violation is None else {"rule": group.violation.rule}
+    exact = {} if group.violation is None else {**rule, "at": group.violation.time_us}
     return {
         "title": group.title,
         "total": int(group.total),
-        "seeds": [{"name": seed.name, "report": link(seed.run)} for seed in group.seeds[:_MOST_SEEDS]],
-        "report": link(group.run),
+        "seeds": [{"name": seed.name, "report": _opening(link(seed.run), rule)} for seed in group.seeds[:_MOST_SEEDS]],
+        "report": _opening(link(group.run), exact),
         "replay": group.replay,
         "shrunk": group.shrunk,
         "faults": list(map(str, group.faults)),
         "violation": group.violation and _violation(group.violation, overview),
     }
+
+
+def _opening(report: str | None, wanted: Mapping[str, object]) -> str | None:
+    """Return the address of one violation in a report, as `report.js` reads it."""
+    return f"{report}#{urlencode(wanted)}" if report and wanted else report
 
 
 def _violation(violation: ReportedViolation, overview: Overview) -> dict[str, Any]:
@@ -98,46 +95,11 @@ def _violation(violation: ReportedViolation, overview: Overview) -> dict[str, An
         "message": plain_message(violation.message),
         "causes": [*flaw_lines([violation]), *change_lines([violation]), *java_lines([violation])],
         "steps": [step.to_data() for step in violation.shown_steps],
+        "log_lines": [quote._asdict() for quote in explanation.log_lines],
         "keys": violation.keys or [],
         "sources": violation.source_lines,
         "before": explanation.before._asdict() if explanation.before and not violation.story else None,
         "difference": explanation.difference and explanation.difference.to_data(),
-    }
-
-
-def _guarantees(claims: Sequence[Claim]) -> dict[str, Any]:
-    """Return the claims in three lists: those about the user's program, the four invariants, and the others."""
-    summary = Summary(claims)
-    remaining = {one.claim.id: one for one in summary.guarantees() if one.claim is not None}
-    invariants = []
-    for title, (kinds, statement) in _INVARIANTS.items():
-        absent = [Guarantee(None, kind.words, "not checked", "this campaign has no result for it") for kind in kinds]
-        parts = [remaining.pop(Claim(kind).id, none) for kind, none in zip(kinds, absent, strict=True)]
-        invariants.append({**_card(title, parts), "statement": statement})
-    of_program = [one for one in remaining.values() if one.claim and guarantees.is_of_program(one.claim)]
-    others = [summary.linearizability, *(one for one in remaining.values() if one not in of_program)]
-    return {
-        "program": [_card(one.title, [one]) for one in of_program],
-        "invariants": invariants,
-        "others": [_card(one.title, [one]) for one in others],
-    }
-
-
-def _card(title: str, parts: Sequence[Guarantee]) -> dict[str, Any]:
-    """Return a card with the terminal's line for each of these guarantees."""
-    status = min((one.status for one in parts), key=_STATUSES.index)
-    lines = [one.line(verbose=True) for one in parts]
-    if len(parts) > 1:
-        lines = [f"{one.title}: {line}" for one, line in zip(parts, lines, strict=True)]
-    claims = [one.claim for one in parts if one.claim is not None]
-    rules = {rule for claim in claims for rule, checks in claim.rules.items() if checks.compared}
-    return {
-        "title": title,
-        "status": status,
-        "evidence": [line.removeprefix(f"{status}: ") for line in lines],
-        "checked": f"Checked by {count(len(rules), 'rule')}"
-        if rules and status not in ("not tried", "not checked")
-        else "",
     }
 
 
@@ -184,11 +146,7 @@ def _losses(claims: Sequence[Claim]) -> dict[str, Any] | None:
 
 def _untried(overview: Overview, claims: Sequence[Claim]) -> dict[str, Any]:
     """Return the guarantees that nothing has tested, and the lists of what never came up."""
-    has_faults = guarantees.faults_in(claims) > 0
-    settled = [claim for claim in guarantees.leading(claims) if claim.status in (Status.HELD, Status.WAIVED)]
-    lines = [f"{claim.title}: {why}" for claim in settled if (why := guarantees.why_untried(claim, has_faults))]
-    skipped = [*Summary(claims).unread, *overview.not_checked, *guarantees.notable_skips(claims)]
-    lines += [f"not checked: {phrase}" for phrase in skipped]
+    lines = untried_lines(claims, overview.not_checked)
     untested = overview.untested or {}
     lists = {
         "Kinds of fault that were never injected": list(untested.get("faults", ())),

@@ -53,8 +53,9 @@ def log_panel(
 
     That is {title, columns: [text], cards: [{`heading`, note, rows: [{name, role, cells, high_watermark}]}]}.
 
-    A cell is None or {epoch, text, state: committed/uncommitted/diverging/missing, aborted}. A row's high_watermark is
-    the number of columns below it. Empty logs give a table of roles, and a history without logs gives None.
+    A cell is None or {epoch, text, state: committed/uncommitted/unsure/diverging/missing, aborted}. A row's
+    high_watermark is the number of columns below it, or None if it is not known.
+    Empty logs give a table of roles, and a history without logs gives None.
     """
     brokers = sorted(history_index.logs(partition).at(moments[-1].index).replicas)
     if not brokers:
@@ -186,6 +187,7 @@ def _row(
     state = history_index.metadata.at(index).partitions.get(partition)
     log, committed = logs.of(broker), logs.committed
     leader = committed if state is None else logs.of(state.leader)
+    mark = history_index.high_watermark(partition, broker, index)
     cells: list[dict[str, Any] | None] = []
     for low, high in columns:
         entry = log.at(low)
@@ -199,16 +201,18 @@ def _row(
         right = (committed.at(low) or leader.at(low)) if log.topic_id == committed.topic_id else None
         if right is not None and (right.record, right.epoch) != (entry.record, entry.epoch):
             status = "diverging"
+        elif mark is None:
+            status = "unsure"
         else:
-            status = "committed" if low < log.high_watermark else "uncommitted"
+            status = "committed" if low < mark else "uncommitted"
         producer, marker = kinds.get((entry.record, entry.epoch), (None, None))
         is_named = high == low + 1 and not partition.startswith("__")  # a coordinator's records have no short names
         records = entry.record if is_named else count(high - low, "record")
         is_aborted = marker is None and producer is not None and _ending(kinds, log, low, producer) == "ABORT"
         cells.append({"state": status, "epoch": entry.epoch, "aborted": is_aborted, "text": marker or records})
     role = _role(history_index, partition, broker, index)
-    below = [high for _, high in columns if high <= log.high_watermark]
-    return {"name": history_index.names(broker), "role": role.words, "cells": cells, "high_watermark": len(below)}
+    below = None if mark is None else sum(high <= mark for _, high in columns)
+    return {"name": history_index.names(broker), "role": role.words, "cells": cells, "high_watermark": below}
 
 
 def _ending(kinds: _Kinds, log: Log, offset: int, producer: int) -> str | None:

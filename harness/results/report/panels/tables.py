@@ -218,9 +218,13 @@ def _belief(history_index: HistoryIndex, node: int, before: int) -> Cell:
         role = "active" if quorum else f"controller in epoch {state.claim.controller_epoch}"
         role, style = (f"{role}, but replaced", "wrong") if history_index.successor(node, before) else (role, "leads")
         parts.append(role)
-    elif quorum is None and (obedience := _obedience(history_index, node, before)) is not None:
-        role, style = obedience
-        parts.append(role)
+    if quorum is None and node in history_index.header.brokers:
+        words, of_obedience = _obedience(history_index, node, before) or ("", "")
+        # A controller is a broker too, and may obey another one.
+        if state.claim is None or of_obedience == "wrong":
+            known = "no controller" if state.controller_epoch is None else f"controller epoch {state.controller_epoch}"
+            parts.append(words or f"knows {known}")
+            style = of_obedience
     log = _metadata_log(history_index, node, before) if quorum else ""
     return "; ".join(parts) + log, style
 

@@ -2,7 +2,6 @@
 /* A campaign's page. `campaign/sections.py` says what its data holds. */
 
 const campaign = JSON.parse(document.getElementById("data").textContent);
-const STATUS_MARKS = {held: "✓", violated: "✕", unknown: "?"};
 /** So many causes are explained at once. The others are folded. */
 const OPEN_FAILURES = 3;
 /** A longer list of shrunk faults is folded. */
@@ -38,6 +37,7 @@ function explanation(violation) {
     ...differenceTable(violation.difference, "h4"),
     violation.steps.length ? element("h4", {}, "What came before") : null,
     element("ol", {class: "steps"}, ...violation.steps.map((step, index) => stepItem(step, index))),
+    ...quotedLines(violation.log_lines, "h4"),
     ...situationWords(violation.before, "h4"),
   ];
 }
@@ -70,20 +70,6 @@ function failureCard(failure, index) {
     ),
     element("div", {class: "sides"}, element("div", {}, ...explanation(failure.violation)), side),
   );
-}
-
-function claimCards(claims) {
-  const card = claim =>
-    element(
-      "div",
-      {class: "claim", "data-status": claim.status},
-      element("h3", {}, capital(claim.title)),
-      element("strong", {}, `${STATUS_MARKS[claim.status] || "○"} ${claim.status}`),
-      claim.statement ? note(claim.statement) : null,
-      ...claim.evidence.map(line => element("p", {}, capital(line))),
-      claim.checked ? note(claim.checked) : null,
-    );
-  return element("div", {class: "claims"}, ...claims.map(card));
 }
 
 function lossList(losses) {
@@ -181,7 +167,7 @@ fill(
     "div",
     {class: "halves"},
     section("faults", "Faults, by kind and role", campaign.faults.summary, ...faultTable(campaign.faults)),
-    section("failovers", "Time until a new controller", null, ...failoverChart(campaign.failovers)),
+    section("failovers", "Time without an active controller", null, ...failoverChart(campaign.failovers)),
   ),
   element(
     "div",

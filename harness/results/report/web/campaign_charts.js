@@ -8,10 +8,6 @@ const FIRST_ROWS = 12;
 /** A grid with more squares has small ones. */
 const LARGE_SQUARES = 150;
 
-function note(text) {
-  return element("p", {class: "facts"}, text);
-}
-
 function seedSquare({state, title = null, report = null}) {
   const attributes = {class: "seed", "data-state": state, title, "aria-label": title, href: report};
   return element(report ? "a" : "span", attributes, SEED_MARKS[state] || "");
@@ -60,10 +56,10 @@ function failoverChart({rows, is_scaled}) {
       ...[seconds(row.median_us, 1e4), seconds(row.worst_us, 1e4), number(row.count)].map(text => element("td", {}, text)),
     ),
   );
-  const heads = ["", "", "median", "worst", "times"].map(text => element("th", {scope: "col"}, text));
+  const heads = ["", "", "median", "worst", "gaps"].map(text => element("th", {scope: "col"}, text));
   const scale = is_scaled ? "scaled to your cluster's timeouts" : "with the timeouts of these runs, which may be shorter than yours";
   return [
-    note(`From the loss of the active controller until one was active again or the run ended, ${scale}.`),
+    note(`From the loss of the active controller until one was active again or the run ended, ${scale}. The same node may return, so not every gap is a failover.`),
     element("table", {class: "times"}, element("tr", {}, ...heads), ...body),
     showAllButton(body, FIRST_ROWS),
   ];

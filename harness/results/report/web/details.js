@@ -60,10 +60,16 @@ function valueOf(name, value, isChange) {
     if (isRecord(item)) return [item.at(-2), item.at(-1), item.at(-2)];
     // A list such as [partition, old value, new value] is one row under its name, not a table of numbered parts.
     if (Array.isArray(item) && typeof item[0] === "string")
-      return [item[0], item.slice(1).map(plain).join(name === "changed" ? " → " : "; "), item[0]];
+      return [item[0], name === "changed" ? changeWords(item) : item.slice(1).map(plain).join("; "), item[0]];
     return [`${index + 1}`, item];
   };
   return fieldTable(value.map(field));
+}
+
+/** Describe [subject, state before, state after]. A partition's state is [leader, leader epoch], else it is [controller]. */
+function changeWords([, ...states]) {
+  const words = state => (state?.length > 1 ? `leader ${state[0]} in epoch ${state[1]}` : String(state?.[0] ?? "none"));
+  return states.map(words).join(" → ");
 }
 
 function nodeName(picture, node) {
@@ -84,16 +90,21 @@ function writeEvent(picture, event) {
       ...(isNested(value) && !Array.isArray(value) ? [] : [["value", value]]),
     ].filter(([, fact]) => fact !== null);
   const fields = isNested(value) && !Array.isArray(value) ? Object.entries(value) : [];
-  const renew = pressed => {
-    pressed.currentTarget.href = link();
-  };
   fill(
     places.details,
     element("h2", {}, event[F]),
     picture.means[event[F]] ? element("p", {}, picture.means[event[F]]) : null,
     fieldTable([...given, ...Object.entries(event[EPOCHS] || {}), ...fields, ["event", event[INDEX]]]),
-    element("p", {}, element("a", {href: link(), onclick: renew}, "Link to this event")),
+    ownLink("Link to this event"),
   );
+}
+
+/** A link to the current view. The address already has it, so a click changes nothing. */
+function ownLink(words) {
+  const renew = event => {
+    event.currentTarget.href = link();
+  };
+  return element("p", {}, element("a", {href: link(), onclick: renew, oncontextmenu: renew}, words));
 }
 
 /** Show a step that is a message, and has no event. */
@@ -105,5 +116,6 @@ function writeMessage(picture, step) {
     ["to", nodeName(picture, receiver)],
     ["read", seconds(read, 1)],
   ];
-  fill(places.details, element("h2", {}, "message"), element("p", {}, step.words), step.message && fieldTable(fields));
+  const table = step.message ? fieldTable(fields) : null;
+  fill(places.details, element("h2", {}, "message"), element("p", {}, step.words), table, ownLink("Link to this step"));
 }

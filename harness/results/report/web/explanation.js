@@ -4,8 +4,9 @@
 /** Write the top of the page. */
 function writeWords(picture) {
   const broken = picture.violations[violation],
-    {facts, notes} = report.pictures[shown];
-  const title = (broken ? `${broken.rule} at ${seconds(broken.time_us)}` : report.title) + (report.changed ?? "");
+    {facts, notes, summary} = report.pictures[shown];
+  const size = summary?.size ? `: ${summary.size}` : "";
+  const title = (broken ? `${broken.rule} at ${seconds(broken.time_us)}` : report.title + size) + (report.changed ?? "");
   const head = [
     element(
       "div",
@@ -13,10 +14,10 @@ function writeWords(picture) {
       element("h1", {}, element("span", {class: report.verdict}, report.verdict.toUpperCase()), ` ${title}`),
       element("span", {class: "choices"}, ...choices(picture)),
     ),
-    element("p", {class: "facts"}, facts),
+    element("p", {class: "facts"}, ...(report.home ? [element("a", {href: report.home}, "All runs"), " · "] : []), facts),
     ...notes.map(note => element("p", {}, note)),
   ];
-  if (!broken) return fill(places.words, ...head);
+  if (!broken) return fill(places.words, ...head, ...summarySections(summary, false));
   const [what, why] = broken.headings || [
     "Violation",
     broken.has_story ? "What happened to the first record" : broken.experiments?.length ? "What led to it" : "What came before",
@@ -37,6 +38,7 @@ function writeWords(picture) {
     ...differenceTable(broken.difference),
     broken.steps.length ? element("h2", {}, why) : null,
     element("ol", {class: "steps"}, ...broken.steps.map((step, index) => stepItem(step, index, chooseStep))),
+    ...quotedLines(broken.log_lines, "h2", chooseQuote),
     ...situationWords(broken.before),
     ...(broken.faults?.length ? [element("h2", {}, "Faults at that time"), bullets(broken.faults)] : []),
     ...(broken.logged?.length
@@ -45,7 +47,7 @@ function writeWords(picture) {
     ...orderWords(broken.orders || []),
   );
   const side = broken.headings || broken.has_story ? null : experimentWords(broken);
-  return fill(places.words, ...head, element("div", {class: side ? "columns" : ""}, chain, side));
+  return fill(places.words, ...head, element("div", {class: side ? "columns" : ""}, chain, side), ...summarySections(summary, true));
 }
 
 /** The results of the experiments, and where the run diverges from the nearest one that passes. */

@@ -27,6 +27,7 @@ function tablePanel({title, columns, rows}) {
 const RECORD_STATES = {
   committed: "below its high watermark",
   uncommitted: "above its high watermark",
+  unsure: "its high watermark is not known",
   diverging: "differs from the committed or the leader's record",
   missing: "committed, but missing from a replica that can be elected",
 };

@@ -1,34 +1,60 @@
 "use strict";
 /* The store page: tables of runs and campaigns, which can be sorted and filtered.
-   Its data: {store, runs: [{name, verdict, rules, faults, mode, seed, stored, replay}, ...], campaigns: [...]}. */
+   Its data: {store, runs: [{name, verdict, rules, faults, engine, mode, seed, stored, replay}, ...], campaigns: [...]}. */
 
 const store = JSON.parse(document.getElementById("data").textContent);
 
-/** The actions for a run: open its report, check it again, copy its replay command. */
+/** A row names at most this many rules or faults, until the reader asks for all. */
+const FIRST_NAMES = 3;
+
+function addressOf(row) {
+  return `/runs/${encodeURIComponent(row.name)}`;
+}
+
+/** A list of names with commas between them. link: returns the address of one. */
+function names(text, link = () => null) {
+  const items = text.split(", ").map(name => element(link(name) ? "a" : "span", {href: link(name)}, name));
+  const listed = some => some.flatMap((item, place) => (place ? [", ", item] : [item]));
+  const others = items.slice(FIRST_NAMES);
+  const fold = others.length ? folded(`${others.length} more`, ...listed(others)) : null;
+  return text ? element("div", {}, ...listed(items.slice(0, FIRST_NAMES)), fold) : "";
+}
+
+function rulesCell(row) {
+  if (row.verdict === "unreadable") return row.rules;
+  const rules = names(row.rules, rule => `${addressOf(row)}/report#${new URLSearchParams({rule})}`);
+  return row.changed ? element("div", {}, rules, row.changed) : rules;
+}
+
+/** The actions for a run: check it again, copy its replay command. */
 function actions(row) {
-  const address = `/runs/${encodeURIComponent(row.name)}`;
-  const check = element("button", {type: "button"}, "Check again");
-  check.addEventListener("click", async () => {
-    check.disabled = true;
+  const check = button("Check again", async () => {
     check.textContent = "checking...";
-    const answer = await fetch(`${address}/check`);
-    const now = answer.ok ? await answer.json() : {verdict: "unreadable", rules: ""};
-    check.textContent = `now ${now.verdict} ${now.rules}`;
-    check.disabled = false;
+    try {
+      const answer = await fetch(`${addressOf(row)}/check`);
+      const now = answer.ok ? await answer.json() : {verdict: "unreadable", rules: ""};
+      check.textContent = `now ${now.verdict} ${now.rules}`;
+    } catch {
+      check.textContent = "The server has stopped; try again";
+    }
   });
-  const copy = element("button", {type: "button", title: row.replay}, "Copy replay command");
-  copy.addEventListener("click", async () => {
-    await navigator.clipboard.writeText(row.replay);
-    copy.textContent = "Copied";
-  });
-  return element("span", {class: "actions"}, element("a", {href: `${address}/report`}, "Report"), check, copy);
+  const copy = button(
+    "Copy replay command",
+    async () => {
+      await navigator.clipboard.writeText(row.replay);
+      copy.textContent = "Copied";
+    },
+    {title: row.replay},
+  );
+  return element("span", {class: "actions", "aria-live": "polite"}, check, copy);
 }
 
 const runs = table(store.runs, "run", [
-  ["name", null],
+  ["name", row => element("a", {href: `${addressOf(row)}/report`}, row.name)],
   ["verdict", verdictCell],
-  ["rules", null],
-  ["faults", null],
+  ["rules", rulesCell],
+  ["faults", row => names(row.faults)],
+  ["engine", null],
   ["mode", null],
   ["seed", null],
   ["stored", null],

@@ -1,41 +1,67 @@
 "use strict";
-/* The tables of the store page, which can be sorted, and the field that filters them. */
+/* The tables of the store page, which can be sorted, and the field that filters them. The address holds both choices. */
+
+/** The words of a filter that mean a verdict. As parts of a text, "valid" would also match "invalid". */
+const VERDICTS = new Map([...["valid", "invalid", "unknown"].map(word => [word, word]), ["passed", "valid"], ["failed", "invalid"]]);
+
+function chosen() {
+  return new URLSearchParams(location.hash.slice(1));
+}
+
+/** Put a choice into the address, and show the tables with it. */
+function choose(name, value) {
+  const choices = chosen();
+  if (value) choices.set(name, value);
+  else choices.delete(name);
+  history.replaceState(null, "", `#${choices}`);
+  window.dispatchEvent(new Event("hashchange"));
+}
 
 /** The verdict, in its colour. */
 function verdictCell(row) {
   return element("strong", {class: row.verdict}, row.verdict);
 }
 
+function matches(row, word) {
+  return VERDICTS.has(word) ? row.verdict === VERDICTS.get(word) : Object.values(row).join(" ").toLowerCase().includes(word);
+}
+
 /** A sortable table, with the number of visible rows above it.
     columns: [heading, a function that makes a row's cell, or null for the row's field of that name]. */
 function table(rows, thing, columns) {
   const body = element("tbody"),
-    title = element("h2");
-  let by = null,
-    way = 1;
+    title = element("h2"),
+    order = `${thing}s`; // its value is a column's name, after "-" if the order is descending
   const cell = (row, [name, make]) => element("td", {"data-label": name || null}, make ? make(row) : row[name]);
-  const show = () => {
-    const words = search.value.toLowerCase().split(/\s+/);
-    const kept = rows.filter(row => words.every(word => Object.values(row).join(" ").toLowerCase().includes(word)));
-    if (by) kept.sort((one, other) => way * String(one[by]).localeCompare(String(other[by]), "en", {numeric: true}));
-    title.textContent = (kept.length < rows.length ? `${kept.length} of ` : "") + counted(rows.length, thing);
-    body.replaceChildren(
-      ...kept.map(row =>
-        element("tr", {}, ...columns.map(column => cell(row, column))),
-      ),
-    );
-  };
   const heads = columns.map(([name]) => {
-    const sort = () => {
-      way = by === name ? -way : 1;
-      by = name;
-      show();
-    };
-    return element("th", {}, name ? element("button", {type: "button", class: "step", onclick: sort}, name) : "");
+    const sort = () => choose(order, chosen().get(order) === name ? `-${name}` : name);
+    return element("th", {}, name ? button(name, sort, {class: "step"}) : "");
   });
-  search.addEventListener("input", show);
+  const show = () => {
+    const [, minus, by] = (chosen().get(order) ?? "").match(/^(-?)(.*)$/s);
+    const words = searchWords(chosen().get("filter") ?? "");
+    const kept = rows.filter(row => words.every(word => matches(row, word)));
+    const compare = (one, other) => String(one[by]).localeCompare(String(other[by]), "en", {numeric: true});
+    if (by) kept.sort((one, other) => (minus ? -1 : 1) * compare(one, other));
+    heads.forEach((head, place) => {
+      head.ariaSort = by && columns[place][0] === by ? (minus ? "descending" : "ascending") : null;
+    });
+    title.textContent = (kept.length < rows.length ? `${kept.length} of ` : "") + counted(rows.length, thing);
+    fill(body, ...kept.map(row => element("tr", {}, ...columns.map(column => cell(row, column)))));
+  };
+  window.addEventListener("hashchange", show);
   show();
-  return [title, element("table", {class: "stacks"}, element("thead", {}, element("tr", {}, ...heads)), body)];
+  return [title, element("table", {class: "listing"}, element("thead", {}, element("tr", {}, ...heads)), body)];
 }
 
-const search = element("input", {type: "search", placeholder: "Filter", "aria-label": "Filter"});
+const search = element("input", {
+  type: "search",
+  placeholder: "Filter",
+  "aria-label": "Filter",
+  autocomplete: "off",
+  value: chosen().get("filter"),
+  oninput: () => choose("filter", search.value),
+});
+window.addEventListener("hashchange", () => {
+  search.value = chosen().get("filter") ?? "";
+});

@@ -10,8 +10,8 @@ const LABELS = window.innerWidth < 700 ? 104 : 166,
 
 class Timeline {
   /** picture: the unpacked data. chosen(position) is called on a click, hovered(text) when the mouse moves, and
-      arranged(timeline) when the rows change. */
-  constructor(canvas, picture, {chosen, hovered, arranged}) {
+      arranged(timeline) when the rows change, and moved() when the view does. */
+  constructor(canvas, picture, {chosen, hovered, arranged, moved}) {
     Object.assign(this, {canvas, picture, chosen, hovered, arranged});
     this.context = canvas.getContext("2d");
     this.events = picture.events;
@@ -32,6 +32,7 @@ class Timeline {
       .on("zoom", ({transform}) => {
         this.transform = transform;
         this.ask();
+        moved();
       });
     this.transform = d3.zoomIdentity;
     this.selection = d3.select(canvas).call(this.zoom).on("dblclick.zoom", null);
@@ -219,15 +220,16 @@ class Timeline {
   /** Mark an event, and bring it into view. */
   select(position, moves = true) {
     this.selected = position;
-    if (position !== null && moves) {
-      const time = this.events[position][TIME],
-        {from, to} = this.view();
-      if (time < from || time > to) this.show(time - (to - from) / 2, time + (to - from) / 2);
-      const {top} = this.canvas.getBoundingClientRect(),
-        y = top + (this.rowOf(position)?.top ?? AXIS);
-      if (y < 40 || y > window.innerHeight - 40) window.scrollBy({top: y - window.innerHeight / 2});
-    }
+    if (position !== null && moves) this.reveal(this.events[position][TIME], this.rowOf(position));
     this.ask();
+  }
+
+  /** Bring a time and a row into view. In a narrow window, the details cover the lower part. */
+  reveal(time, row) {
+    const {from, to} = this.view();
+    if (time < from || time > to) this.show(time - (to - from) / 2, time + (to - from) / 2);
+    const y = this.canvas.getBoundingClientRect().top + (row?.top ?? AXIS);
+    if (y < 40 || y > window.innerHeight / 2) window.scrollBy({top: y - window.innerHeight / 3});
   }
 
   view() {

@@ -4,19 +4,23 @@
 /** The choice between the shrunk and the original run, and between the violations. */
 function choices(picture) {
   const runs = report.pictures.map((each, number) =>
-    button(each.name, () => open(number), {"aria-pressed": String(number === shown)}),
+    button(each.name, () => visit({picture: number}), {id: `picture-${number}`, "aria-pressed": String(number === shown)}),
   );
+  const subject = ({key, node}) => {
+    const parts = [key, node === null ? null : nodeName(picture, node)].filter(part => part);
+    return parts.length ? ` (${parts.join(", ")})` : "";
+  };
   const options = picture.violations.map((each, place) =>
     element(
       "option",
       {value: place, selected: place === violation},
-      `${place + 1} of ${picture.violations.length}: ${each.rule} at ${seconds(each.time_us)}`,
+      `${place + 1} of ${picture.violations.length}: ${each.rule} at ${seconds(each.time_us)}${subject(each)}`,
     ),
   );
-  const change = event => open(shown, {violation: Number(event.target.value)});
+  const change = event => visit({picture: shown, violation: event.target.value});
   return [
     ...(runs.length > 1 ? runs : []),
-    options.length > 1 ? element("select", {"aria-label": "Violation", onchange: change}, ...options) : null,
+    options.length > 1 ? element("select", {id: "violation", "aria-label": "Violation", onchange: change}, ...options) : null,
   ];
 }
 
@@ -27,10 +31,12 @@ function writeTools(picture) {
       : element(
           "select",
           {
+            id: name,
             "aria-label": label,
             onchange: event => {
               timeline.filter[name] = event.target.value;
               timeline.arrange();
+              remember();
             },
           },
           element("option", {value: ""}, label),
@@ -44,6 +50,7 @@ function writeTools(picture) {
     "aria-label": "Search events",
     oninput: event => {
       found.textContent = find(event.target.value);
+      remember();
     },
     onkeydown: event => {
       if (event.key === "Enter") next(timeline.found, event.shiftKey ? -1 : 1);
@@ -55,9 +62,11 @@ function writeTools(picture) {
       {},
       element("input", {
         type: "checkbox",
+        id: label.replace(" ", "-"),
         onchange: event => {
           timeline[name] = event.target.checked;
           timeline.arrange();
+          remember();
         },
       }),
       label,
@@ -92,10 +101,7 @@ function writeTools(picture) {
 
 /** Mark the events that contain all the words, and return a text with their number. */
 function find(text) {
-  const words = text
-      .toLowerCase()
-      .split(/\s+/)
-      .filter(word => word),
+  const words = searchWords(text),
     {events} = timeline;
   timeline.texts ||= events.map(event => JSON.stringify(event).toLowerCase());
   timeline.found =
@@ -123,15 +129,19 @@ const keys = {
   0: () => timeline.show(0, timeline.end),
   v: () => timeline.showViolation(),
   m: () => timeline.showMoment(),
-  n: () => next(steps(), 1),
-  p: () => next(steps(), -1),
+  n: () => nextStep(1),
+  p: () => nextStep(-1),
   "/": () => document.getElementById("search").focus(),
 };
 
-/** The events that explain the violation; without one, the faults. */
-function steps() {
-  const {violation: broken, picture} = timeline;
-  return broken
-    ? [...new Set([...broken.steps.flatMap(step => step.events), ...broken.events])].sort((one, other) => one - other)
-    : picture.faults.map(fault => fault[3]);
+/** Go to the next or the previous step. The violation's own event follows the last. Without steps, go through the faults. */
+function nextStep(way) {
+  const {violation: broken, picture, selected} = timeline;
+  if (!broken?.steps.length) return next(broken ? broken.events : picture.faults.map(fault => fault[3]), way);
+  const {steps} = broken,
+    last = broken.events.at(-1),
+    stops = steps.length + (last === undefined || steps.at(-1).events.includes(last) ? 0 : 1);
+  const own = chosenStep ?? steps.findLastIndex(step => step.events.includes(selected));
+  const place = ((own < 0 ? (way > 0 ? -1 : steps.length) : own) + way + stops) % stops;
+  return place < steps.length ? chooseStep(steps[place]) : choose(last);
 }

@@ -3,6 +3,25 @@
 
 /** So many differing entries show at first, so that the steps stay on the first screen. */
 const FIRST_ENTRIES = 3;
+const STATUS_MARKS = {held: "✓", violated: "✕", unknown: "?"};
+
+function note(text) {
+  return element("p", {class: "facts"}, text);
+}
+
+function claimCards(claims) {
+  const card = claim =>
+    element(
+      "div",
+      {class: "claim", "data-status": claim.status},
+      element("h3", {}, capital(claim.title)),
+      element("strong", {}, `${STATUS_MARKS[claim.status] || "○"} ${claim.status}`),
+      claim.statement ? note(claim.statement) : null,
+      ...claim.evidence.map(line => element("p", {}, capital(line))),
+      claim.checked ? note(claim.checked) : null,
+    );
+  return element("div", {class: "claims"}, ...claims.map(card));
+}
 
 function capital(text) {
   return unbroken(text.charAt(0).toUpperCase() + text.slice(1));
@@ -41,6 +60,17 @@ function stepItem(step, index, onChoose = null) {
       remarks ? element("p", {class: "remarks"}, remarks) : null,
     ),
   );
+}
+
+/** The log lines that an explanation quotes. onChoose: called with one when the reader clicks it. */
+function quotedLines(quotes, heading = "h2", onChoose = null) {
+  if (!quotes?.length) return [];
+  const item = quote => {
+    const words = element("code", {}, `${quote.who}: ${quote.text}`);
+    const content = onChoose ? button(words, () => onChoose(quote), {class: "step"}) : words;
+    return element("li", {}, badge(quote.step), element("time", {}, seconds(quote.time_us)), element("div", {}, content));
+  };
+  return [element(heading, {}, "Logged near these steps"), element("ol", {class: "steps quotes"}, ...quotes.map(item))];
 }
 
 function bullets(lines) {

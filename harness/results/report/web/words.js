@@ -75,6 +75,11 @@ function spaced(name) {
   return name.replaceAll("_", " ");
 }
 
+/** The words of a search, which must all occur. */
+function searchWords(text) {
+  return text.toLowerCase().split(/\s+/).filter(word => word);
+}
+
 function number(value) {
   return value.toLocaleString("en");
 }

@@ -1,13 +1,19 @@
 """Patches of Kafka 4.3.0 on whole Kafka in virtual time."""
 
 import json
+import re
+import socket
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
+from documents import DOCS, assert_as_shown, examples
 from kafka_patches import build
 
+from docs.transcripts import follow
 from fencepost.checkers.core.plugin_claims import plugin_claims
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.engines.kafka.exceptions import logged_exceptions, new_exceptions
@@ -132,3 +138,30 @@ def test_a_failure_before_any_difference_belongs_to_the_baseline(fencepost: Comm
     told = " ".join(out.split())
     assert (code, "all accepted" in told, "the baseline breaks it too" in told) == (2, True, True), out + error
     assert "differed from its baseline in 0 of 1 run" in told
+
+
+@pytest.mark.conformance
+@needs_java
+def test_the_guide_leads_from_a_failure_to_a_breakpoint(fencepost: Command, tmp_path: Path) -> None:
+    page, section = DOCS / "protocol" / "test-a-patch.md", "From a failure of whole Kafka to its line"
+    mistake = "LeaderEpochFileCache", 316, r"higherEntry.getValue\(\).startOffset\(\)", "logEndOffset"
+    build(mistake, package="storage/internals/epoch", module="storage")
+    assert_as_shown(follow(page, tmp_path, section=section))
+    stop, resume, question = re.search(r"^```text\n(stop at .*?)```", page.read_text(), re.M | re.S)[1].splitlines()
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = str(free.getsockname()[1])
+    waiting = [*next(line for line in examples(page) if line[1:4] == ["--kafka-code", "classes", "--java-debugger"])]
+    pipes, answer = {"stdout": subprocess.PIPE, "text": True}, ""
+    with subprocess.Popen([sys.executable, "-m", "fencepost", *waiting[:-1], port], **pipes) as replay:
+        while not answer and replay.poll() is None:  # jdb ends at once until the JVM listens
+            with subprocess.Popen(["jdb", "-attach", f"127.0.0.1:{port}"], stdin=subprocess.PIPE, **pipes) as jdb:
+                for line in jdb.stdout:
+                    if "No frames" in line:
+                        print(stop, resume, sep="\n", file=jdb.stdin, flush=True)
+                    elif "Breakpoint hit" in line:
+                        print(question, file=jdb.stdin, flush=True)
+                    elif "logEndOffset = " in line:
+                        answer = line
+                        print("exit", file=jdb.stdin, flush=True)
+        assert re.search(r"logEndOffset = \d+", answer)
+        assert replay.stdout.read().startswith("identical")

@@ -1,6 +1,7 @@
 """Whole Kafka in virtual time, from the command line. CI runs one seed of each mode twice, and the rest is sampled."""
 
 import json
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -17,12 +18,15 @@ from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.engines.kafka.engine import KafkaEngine
 from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.harness.results.report.writing import run_picture, stored_run
+from fencepost.harness.results.runs.server_logs import stored_lines
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.history import read_history
 
 pytestmark = pytest.mark.needs("jdk25")
 REAL = ("real", "kafka", "--virtual-time", "--json")
+SKIPPED = "likely deleted already and hence can be skipped"
 #: A transaction commits while the only replica of one of its partitions restarts. The next one aborts.
 LEADERLESS_MARKER = {
     "duration": "11s",
@@ -134,9 +138,48 @@ def test_a_written_schedule_shows_kafka_20734_and_can_be_debugged(fencepost: Com
     # With a tenth of Kafka's timeouts, the quorum must not keep electing.
     assert len({event.leader_epoch for event in events if isinstance(event, ev.RaftState) and event.time_us}) <= 1
     debugger = [sys.executable, "-m", "fencepost", "debug"]
-    shown = subprocess.run(debugger, input="back fault\nshow\n", capture_output=True, text=True, check=True).stdout
-    assert all(words in shown for words in ("this violates TxnAtomicity", "was shut down from 3.300 s", "state leader"))
-    assert_replays(fencepost)
+    asked = "back fault\nshow\nlogs skipped audit-0\n"
+    shown = subprocess.run(debugger, input=asked, capture_output=True, text=True, check=True).stdout
+    assert all(words in shown for words in ("this violates TxnAtomicity", "was shut down from 3.300 s", SKIPPED))
+    assert any(SKIPPED in line["text"] for line in report["violations"][0]["log_lines"])
+    outcomes = [experiment["outcome"] for experiment in report["violations"][0]["experiments"]]
+    assert outcomes == ["fails", "passes"]
+    assert_report_agrees_with_logs(Path(report["run_directory"]))
+    code, out, error = fencepost("replay", "--json", "--log", "kafka.coordinator.transaction=debug")
+    assert (code, json.loads(out)["digest"]) == (0, report["digest"]), error
+    assert any(" DEBUG " in log.read_text() for log in Path(json.loads(out)["logs"]).glob("*.log"))
+
+
+def assert_report_agrees_with_logs(run_directory: Path) -> None:
+    """Each leadership that a broker has logged is in the timeline, from that time on, and the timeline has no other."""
+    stored = stored_run(run_directory)
+    drawn = {
+        (lane["key"], node, epoch): from_us
+        for lane in run_picture(stored)["partitions"]
+        for from_us, _, role, epoch, node in sorted(lane["roles"], reverse=True)
+        if role == "leads"
+    }
+    logged = {
+        (found[1], line.node, int(found[2])): max(0, line.time_us)
+        for line in reversed(stored_lines(run_directory, stored.header, None))
+        if (found := re.search(r"Leader (\S+) with topic id \S+ starts at leader epoch (\d+)", line.text))
+    }
+    assert drawn.keys() == logged.keys()
+    assert any(epoch for _, _, epoch in drawn)
+    # A leader logs this after it has synced its epoch file.
+    assert {name: drawn[name] - logged[name] for name in drawn if abs(drawn[name] - logged[name]) > 50_000} == {}
+
+
+@pytest.mark.conformance
+def test_the_debugger_lists_messages_and_runs_without_a_fault(fencepost: Command) -> None:
+    Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
+    run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
+    asked = "messages WriteTxnMarkersRequest audit\nwhat-if without 1\nwhat-if min.insync.replicas=1\n"
+    debugger = [sys.executable, "-m", "fencepost", "debug"]
+    shown = " ".join(subprocess.run(debugger, input=asked, capture_output=True, text=True, check=True).stdout.split())
+    assert "WriteTxnMarkersRequest(markers=[" in shown
+    assert "without fault 1 (shutdown) original INVALID TxnAtomicity changed VALID" in shown
+    assert "min.insync.replicas=1 original INVALID TxnAtomicity changed INVALID TxnAtomicity" in shown
 
 
 @pytest.mark.conformance

@@ -36,7 +36,7 @@ def test_coverage_in_words():
         "observations": {"x": 2},
     }
     assert coverage_words(reached, ("pause", "kill"), ("A", "B"), ("x", "y")) == [
-        "1 of 2 kinds of fault, 1 controller failover, 2 leader changes, 1,904 ISR changes",
+        "1 of 2 kinds of fault, 1 new controller epoch, 2 leader changes, 1,904 ISR changes",
         "1 of 2 protocol events, 1 of 2 error codes",
         "faults never injected: kill",
         "protocol events never seen: y",

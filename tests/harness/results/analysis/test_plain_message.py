@@ -11,3 +11,12 @@ def test_ids_and_lists_of_names_are_left_out():
 
 def test_two_topics_of_one_name_keep_their_ids():
     assert plain_message(message := f"broker 1 serves {OLD}-0 as {NEW}-0") == message
+
+
+def test_the_records_of_coordinators_are_put_into_words():
+    assert plain_message("record =None was acknowledged") == "a record without key and value was acknowledged"
+    assert plain_message("it lacks app-0=None at offset 3") == "it lacks the tombstone of app-0 at offset 3"
+    assert plain_message("lacks billing/orders-0=8(m-1 g3 at 9) at offset 3") == (
+        "lacks the commit of offset 8 of orders-0 by billing at offset 3"
+    )
+    assert plain_message("it has leader=None in its cache") == "it has leader=None in its cache"

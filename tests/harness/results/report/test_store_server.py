@@ -116,7 +116,7 @@ def test_a_campaign_links_only_to_the_runs_of_its_store(server: StoreServer) -> 
     seeds = [{"seed": 1, "verdict": "invalid", "run_directory": f"store/{name}"} for name in ("kraft-1", "linked")]
     (server.store / "campaign-kraft-1-to-2.json").write_text(json.dumps({"verdict": "invalid", "seeds": seeds}))
     _, page = _get(server, "/campaigns/campaign-kraft-1-to-2")
-    assert set(re.findall(r'"/runs/[^"]*"', page)) == {'"/runs/kraft-1/report"'}
+    assert set(re.findall(r'"(/runs/[^"#]*)', page)) == {"/runs/kraft-1/report"}
 
 
 def test_a_campaign_without_claims_has_a_page_but_a_damaged_one_has_none(server: StoreServer) -> None:

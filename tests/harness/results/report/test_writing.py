@@ -133,7 +133,7 @@ def test_results_without_steps_get_those_of_the_history_and_a_panel() -> None:
     assert any(" accepted LeaderAndIsr from broker 2" in step["words"] for step in violation["steps"])
     (panel,) = violation["panels"]
     assert {name: cells[-1] for name, cells in panel["rows"]} == {
-        "broker 1": ("controller in epoch 2", "leads"),
+        "broker 1": ("controller in epoch 2; obeys broker 2 in epoch 1", "wrong"),
         "broker 2": ("controller in epoch 1, but replaced", "wrong"),
     }
 

@@ -20,6 +20,7 @@ public final class EvidenceTap implements WireTap {
     private final Set<String> apis;
     private final MessageJson json;
     private final AwaitedMessages awaited = new AwaitedMessages();
+    private final MessageList messages = new MessageList();
     private long exchanges;
     private int connections;
 
@@ -36,7 +37,7 @@ public final class EvidenceTap implements WireTap {
     public Conversation connected(int client, int server, int port) {
         int connection = ++connections;
         if (kafkaPorts.contains(port)) {
-            List<Exchanges.Listener> listeners = List.of(this::report, awaited.at(port));
+            List<Exchanges.Listener> listeners = List.of(this::report, awaited.at(port), messages);
             return new Exchanges(frame -> new Exchange(++exchanges, connection, client, server, frame), listeners).conversation();
         }
         return port == zookeeperPort && client < FIRST_OWN_HOST ? toZooKeeper(connection, client, server) : null;
@@ -44,7 +45,11 @@ public final class EvidenceTap implements WireTap {
 
     @Override
     public void take(String text) {
-        awaited.take(text);
+        if (text.startsWith(MessageList.ORDER)) {
+            messages.take(text.substring(MessageList.ORDER.length()));
+        } else {
+            awaited.take(text);
+        }
     }
 
     private void report(Exchange exchange, Moment moment) {

@@ -1,0 +1,37 @@
+"""Finds the event in which a record left the last log that had it. Only explanations use that."""
+
+from fencepost.checkers.state.timeline import Timeline
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.partition_names import key_of
+
+
+def last_removal(timeline: Timeline, partition: str, record: str) -> Event | None:
+    """Return None if a replica still has the record, or if the history shows no append of it."""
+    kinds = ev.LogAppend, ev.LogTruncate, ev.LogStart, ev.LogReset, ev.LogCompacted, ev.ReplicaStopped
+    on_disk = [loss for loss in timeline.all(ev.DiskLost) if key_of(loss.key) == partition]
+    offsets: dict[int, int] = {}  # by the brokers that have it
+    last = None
+    for event in sorted([*timeline.all(*kinds, key=partition), *on_disk], key=lambda event: event.index):
+        if isinstance(event, ev.LogAppend):
+            if record in event.records:
+                offsets[event.node] = event.base_offset + event.records.index(record)
+        elif event.node in offsets and _removes(event, offsets[event.node]):
+            del offsets[event.node]
+            last = event
+    return None if offsets else last
+
+
+def _removes(event: Event, offset: int) -> bool:
+    match event:
+        case ev.LogTruncate():
+            return event.end_offset <= offset
+        case ev.LogStart():
+            return offset < event.log_start_offset
+        case ev.LogCompacted():
+            return offset in event.removed
+        case ev.ReplicaStopped():
+            return event.deleted
+        case ev.DiskLost():
+            return (event.wiped and not event.damaged) or event.value.get("from_offset", offset + 1) <= offset
+    return isinstance(event, ev.LogReset)

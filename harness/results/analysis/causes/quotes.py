@@ -1,0 +1,59 @@
+"""Chooses the few lines of the servers' and clients' logs that an explanation quotes. No verdict depends on them.
+
+A line qualifies if it is near a step, and names one of the violation's partitions, groups or transactional ids. Of
+those, the best name both a partition and a group or an id, are rare in this run, or warn.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Sequence
+
+from fencepost.harness.results.analysis.causes.scope import Scope
+from fencepost.harness.results.violations.explanation import LogLine, Quote, Step
+from fencepost.harness.runtime.text.words import NodeNames
+
+_NEAR_US = 50_000
+_MOST_LINES, _MOST_OF_STEP = 4, 2
+#: Longer lines are cut. They print whole objects, which also makes them less likely to be chosen.
+_MOST_LETTERS = 300
+#: The names of partitions, ids and numbers, in which the lines of one statement differ.
+_VARYING = re.compile(r"\S*\d\S*")
+
+
+def quotes(lines: Sequence[LogLine], scope: Scope, steps: Sequence[Step], names: NodeNames) -> list[Quote]:
+    """Return the quotes in time order."""
+    kinds = scope.partitions, [key for key in scope.keys if key not in scope.partitions]
+    patterns = [re.compile(rf"(?<![\w.-])({'|'.join(map(re.escape, keys))})(?![\w-])") for keys in kinds if keys]
+    frequency = Counter(_statement(line) for line in lines)
+    scored: list[tuple[float, int, int]] = []
+    for position, line in enumerate(lines if steps else ()):
+        distance_us, number = min((abs(step.time_us - line.time_us), number) for number, step in enumerate(steps, 1))
+        if distance_us > _NEAR_US:
+            continue
+        text = _in_one_line(line)
+        if named := sum(bool(pattern.search(text)) for pattern in patterns):
+            score = named + 2 / frequency[_statement(line)] - distance_us / _NEAR_US / 2
+            score += text.startswith(("WARN", "ERROR")) - (len(text) > _MOST_LETTERS)
+            scored.append((-score, position, number))
+    chosen: dict[str, tuple[int, int]] = {}
+    for _, position, number in sorted(scored):
+        if len(chosen) < _MOST_LINES and sum(other == number for _, other in chosen.values()) < _MOST_OF_STEP:
+            chosen.setdefault(_statement(lines[position]), (position, number))
+    return [_quote(lines[position], number, names) for position, number in sorted(chosen.values())]
+
+
+def _statement(line: LogLine) -> str:
+    """Return what the lines of one logging statement have in common."""
+    return _VARYING.sub("", line.text[: _MOST_LETTERS // 2])[: _MOST_LETTERS // 5]
+
+
+def _in_one_line(line: LogLine) -> str:
+    """Return an entry without its stack trace."""
+    return " ".join(line.text.partition("\n\tat ")[0].split())
+
+
+def _quote(line: LogLine, step: int, names: NodeNames) -> Quote:
+    text = _in_one_line(line)
+    return Quote(
+        step, line.time_us, names(line.node), text if len(text) <= _MOST_LETTERS else f"{text:.{_MOST_LETTERS}}..."
+    )
