@@ -124,6 +124,11 @@ class ProgramCluster(ObservedCluster):
                 time_us=0, f=ev.DiskFailed.F, node=failed.host, key=failed.path, value=value, error=None, epochs=None
             )
 
+    def lose_log_directory(self, node_id: int) -> None:
+        self.kill(node_id)
+        self._lose_unsynced(node_id)
+        super().lose_log_directory(node_id)
+
     def change_address(self, node_id: int) -> bool:
         self.clock.jvm.change_address(node_id)
         return True

@@ -192,6 +192,7 @@ final class SimulatedFile {
         durableLength = Math.max(durableLength, end);
         edits.replaceAll(edit -> edit.within(end, Long.MAX_VALUE));
         edits.removeIf(edit -> edit.begin == edit.end);
+        disk.report(Change.SYNCED, path, firstUnsynced(), null);
     }
 
     void loseUnsynced() throws IOException {
