@@ -55,8 +55,8 @@ PAGES: dict[str, Callable[[], str]] = {
 
 
 def _pages(directory: Path) -> dict[Path, Callable[[], str]]:
-    """The pages to write. The table of flaws belongs to a page outside of the directory."""
-    return {**{directory / name: render for name, render in PAGES.items()}, flaws.PAGE: flaws.render}
+    """The pages to write. The README has the first rows of the table of flaws."""
+    return {**{directory / name: render for name, render in PAGES.items()}, flaws.README: flaws.render}
 
 
 def stale_pages(directory: Path) -> list[Path]:

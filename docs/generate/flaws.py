@@ -1,23 +1,42 @@
-"""Generates the table of `findings/flaws-found-in-kafka.md`. The rest of that page is written by hand."""
+"""The one table of Kafka's flaws, the worst first, and its first rows in the README."""
 
 import re
+from collections.abc import Sequence
 from pathlib import Path
 
 from docs.generate.markdown import table
 from fencepost.model.bugs.catalogue import all_entries
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.released import flaws_of
+from fencepost.model.configuration.releases import TABLE
 
 PAGE = Path(__file__).parents[1] / "findings" / "flaws-found-in-kafka.md"
+README = Path(__file__).parents[2] / "README.md"
 _TABLE = re.compile(r"(?<=<!-- `make docs` writes this table. -->\n\n)(?:\|.*\n)+")
 _COMMANDS = "Commands for the other flaws"
 _MODES = {"any": "", "kraft": "KRaft", "zk": "ZooKeeper mode", "migration": "a migration"}
+_COLUMNS = ("Flaw", "Harm", "Needs", "Releases", "Evidence", "Workaround")
 
 
 def render() -> str:
-    """Return the page with a current table. The flaws that have a bug report come first."""
-    flaws = sorted(confirmed(), key=lambda bug: not any(link.endswith(".md") for link in descriptions(bug)))
-    rows = table(("Flaw", "Harm", "Needs", "Seen on real servers"), map(_row, flaws))
-    return _TABLE.sub(lambda _: rows + "\n", PAGE.read_text(encoding="utf-8"))
+    """Return the README with the table's first rows and columns."""
+    rows = [_row(bug, "docs/findings/")[:4] for bug in current()[:5]]
+    return _TABLE.sub(lambda _: table(_COLUMNS[:4], rows) + "\n", README.read_text(encoding="utf-8"))
+
+
+def whole_table() -> str:
+    """Return the table for a page of the reference."""
+    return table(_COLUMNS, [_row(bug, "../findings/") for bug in current()])
+
+
+def current() -> list[KnownBug]:
+    """Return the flaws of the model's releases by their harm. Unfixed ones come first, and those seen most often."""
+    releases = ((release.name, mode) for release in TABLE.values() for mode in release.modes)
+    flaws = {flaw.bug for name, mode in releases for flaw in flaws_of(name, mode) if flaw.bug.is_flaw}
+    return sorted(
+        flaws,
+        key=lambda bug: ([*Stake].index(bug.stake), bool(bug.releases.fixed), -len(bug.releases.seen), bug.bug_id),
+    )
 
 
 def confirmed() -> list[KnownBug]:
@@ -45,7 +64,21 @@ def descriptions(bug: KnownBug) -> list[str]:
     return [f"#{heading.lower().replace(' ', '-')}" for heading in headings] + reports
 
 
-def _row(bug: KnownBug) -> tuple[str, ...]:
-    name = next((f"[{bug.bug_id}]({link})" for link in descriptions(bug)), bug.bug_id)
-    needs = ", ".join(filter(None, (_MODES[bug.mode], bug.condition)))
-    return name, bug.harm_words, needs, bug.releases.checked_words()
+def _row(bug: KnownBug, folder: str) -> Sequence[str]:
+    """folder: that of the bug reports, as the table's page links to it."""
+    links = (folder + PAGE.name * link.startswith("#") + link for link in descriptions(bug))
+    name = next((f"[{bug.bug_id}]({link})" for link in links), bug.bug_id)
+    releases, evidence = bug.releases.range_words(), bug.releases.evidence_words()
+    if bug.on_zookeeper is not None:
+        releases += f"; on ZooKeeper {other}" if (other := bug.on_zookeeper.range_words()) != releases else ""
+        evidence += f"; on ZooKeeper {bug.on_zookeeper.evidence_words()}"
+    evidence += "; in both models" if bug.releases.is_always_on else "" if bug.patches else "; not simulated"
+    evidence += "†" * bool(bug.needs)
+    return (
+        name,
+        bug.harm_words,
+        ", ".join(filter(None, (_MODES[bug.mode], bug.condition))),
+        releases,
+        evidence,
+        bug.workaround,
+    )

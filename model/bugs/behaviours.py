@@ -8,7 +8,7 @@ Raft elections between 3.9.0 and 4.4.0, and from the new group coordinator.
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.groups import ReordersRoleChanges
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.configuration.features import WITH_DYNAMIC_QUORUM
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
@@ -135,6 +135,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(fixed=("3.9.1", "4.0.0"), is_always_on=True),
         condition=Condition.DYNAMIC_QUORUM,
         harm="a node that wrongly takes itself for a voter never finds the leader",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "KAFKA-19489",

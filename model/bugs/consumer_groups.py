@@ -17,7 +17,7 @@ from fencepost.model.broker.groups.consumer_records import (
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.client.consumer import Consumer, PollFetches
 from fencepost.model.client.groups.heartbeat_member import HeartbeatMember
 from fencepost.model.client.groups.leader_assignment import LeaderAssignment, OwnedPartitions
@@ -298,6 +298,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.7", fixed=("4.0.0",)),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a coordinator cannot load a compacted consumer group",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "KAFKA-19233",
@@ -334,6 +335,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.0.2", "4.1.1", "4.2.0")),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="partitions have no consumer after a static member downgrades its group",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "KAFKA-19720",
@@ -384,6 +386,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", seen=("4.4.0",), read=("4.2.0",)),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a late heartbeat gives a partition to two members of a group",
+        stake=Stake.DELIVERY,
     ),
     KnownBug(
         "LATE-GROUP-COMMIT",
@@ -397,6 +400,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.2", seen=("4.4.0",), caveat="hand-made requests", read=("4.2.0",)),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a late commit overwrites the offset of a partition's new owner",
+        stake=Stake.DELIVERY,
     ),
     KnownBug(
         "UPGRADE-KEEPS-ASSIGNMENT",
@@ -416,6 +420,7 @@ BUGS: tuple[KnownBug, ...] = (
         ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a partition has no consumer after a static member upgrades its group",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "UPGRADE-BEFORE-PROTOCOL",
@@ -452,6 +457,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="partitions have no consumer after a member's pattern has changed to one without topics",
         workaround="unsubscribe before the change, or create a matching topic first",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "STATIC-KEEPS-REGEX",
@@ -466,6 +472,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="partitions have no consumer after a static member has changed from a pattern to topic names",
         workaround="give that member a new group.instance.id",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "JOIN-WITHOUT-SESSION",
@@ -487,6 +494,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="partitions have no consumer after a classic member's join has timed out",
         workaround="move the leader of the group's partition of __consumer_offsets",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "LOAD-CHANGES-SESSION",
@@ -529,6 +537,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="partitions have no consumer after a group's downgrade and a failover",
         workaround="restart a member",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "STATIC-LEAVE-REVOKING",
@@ -592,6 +601,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.0.2", "4.1.2", "4.2.0")),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a coordinator can fail to load its groups",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "KAFKA-20601",

@@ -3,7 +3,7 @@
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.heartbeat_manager import HeartbeatState
 from fencepost.model.controller.late_requests import LateRequests
@@ -151,6 +151,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="2.8", seen=("4.1.0", "4.4.0"), read=("4.0",)),
         harm="a late deletion deletes a new topic of the same name",
         workaround="delete topics by id",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "LATE-ALTER-PARTITION",
@@ -165,6 +166,7 @@ BUGS: tuple[KnownBug, ...] = (
         on_zookeeper=Affected(first="3.3"),
         condition=Condition.REPLICAS,
         harm="a late ISR change and one crash lose acknowledged records",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "LATE-HEARTBEAT",
@@ -191,6 +193,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="2.8", fixed=("4.0.0",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker can stay in the ISR after a power loss, and be elected",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "KIP-903",
@@ -205,6 +208,7 @@ BUGS: tuple[KnownBug, ...] = (
         on_zookeeper=Affected(first="0.8", read=("3.9",), is_reported=True, is_always_on=True),
         condition=Condition.REPLICAS,
         harm="a broker that lost data can rejoin the ISR and be elected",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "KIP-841",
@@ -295,6 +299,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICAS,
         harm="a running reassignment that is changed to drop a new replica never ends",
         workaround="cancel a reassignment before you change it",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "REASSIGNMENT-AFTER-ELECTION",
@@ -309,6 +314,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICAS,
         harm="a partition that is moved off a lost broker by an unclean election stays in reassignment",
         workaround="request the same reassignment again",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "FAILED-DIRECTORY-ELECTED",
@@ -323,6 +329,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.7", seen=("4.4.0",), read=("4.0",)),
         harm="a partition stays offline if a log directory fails while its broker is fenced",
         workaround="restart that broker",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "KAFKA-17793",

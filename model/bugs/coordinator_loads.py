@@ -8,7 +8,7 @@ from fencepost.model.broker.share.state_log import StateShard
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.broker.transactions.state import TransactionShard
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.bugs.transactions import AnswersFromMemory
 from fencepost.model.configuration.known import TRANSACTION_VERSION
 
@@ -77,6 +77,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICATED_OFFSETS,
         harm="a coordinator that is elected twice in one load has no offsets, so consumers repeat or skip records",
         workaround=_SLOWLY,
+        stake=Stake.DELIVERY,
     ),
     KnownBug(
         "SHARE-ELECTED-TWICE",
@@ -90,6 +91,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.SHARE_GROUPS,
         harm="a share coordinator that is elected twice during a load returns an old state, or none",
         workaround=_SLOWLY,
+        stake=Stake.DELIVERY,
     ),
     KnownBug(
         "TXN-PARTIAL-LOAD",
@@ -107,6 +109,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.OLD_TRANSACTIONS,
         harm="a coordinator that is deposed during a load tears open transactions",
         workaround=f"use transaction protocol 2, or {_SLOWLY}",
+        stake=Stake.ATOMICITY,
     ),
     KnownBug(
         "KAFKA-18137",
@@ -122,6 +125,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICATED_TRANSACTIONS,
         harm="a coordinator that is deposed at any time during a load tears open transactions",
         workaround=_SLOWLY,
+        stake=Stake.ATOMICITY,
     ),
     KnownBug(
         "TXN-SECOND-LOAD",

@@ -5,7 +5,7 @@ from typing import Any
 from fencepost.histories.group_partitions import java_hash
 from fencepost.model.broker.applied_settings import AppliedSettings
 from fencepost.model.bugs.affected import Affected
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.metadata.delta import MetadataChanges, MetadataDelta
 from fencepost.model.metadata.image import MetadataImage
@@ -115,6 +115,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.1", seen=("4.4.0",), read=("4.1.0", "4.3.0")),
         harm="a removed retention setting returns at a restart, and deletes acknowledged records",
         workaround="set a broker's last dynamic setting to the default instead of removing it",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "SCRAM-USERS-LOST",
@@ -128,6 +129,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.5", seen=("4.4.0",), read=("3.5.0", "3.9.1", "4.0.0", "4.1.0", "4.3.0")),
         harm="after a restart, no SCRAM user can log in, and a snapshot makes that permanent",
         workaround="remove a user only while another of its mechanism is in every node's snapshot",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "MOVED-IN-SNAPSHOT",
@@ -146,5 +148,6 @@ BUGS: tuple[KnownBug, ...] = (
         ),
         harm="a broker that was long away serves stale offsets, and loses writes with acks=1",
         workaround="restart a broker that has loaded a snapshot while it ran",
+        stake=Stake.DELIVERY,
     ),
 )

@@ -7,7 +7,7 @@ from typing import Any
 
 from fencepost.model.broker.partition import Partition
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.eligible_index import EligibleIndex, PartitionKey, clearing_record
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
@@ -143,6 +143,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a partition without a leader stays offline if min.insync.replicas is changed",
         workaround="change it only while every partition has a leader",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "ELR-STALE-INDEX",
@@ -158,6 +159,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a crashed broker cannot return after min.insync.replicas was changed and a topic deleted",
         workaround="change it only while no partition is below it",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "ELR-PARTITION-ZERO",
@@ -174,6 +176,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ELIGIBLE_LEADERS,
         harm="acknowledged records can be lost in a topic whose partitions have different numbers of replicas",
         workaround="give every partition at least min.insync.replicas replicas",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "LAST-KNOWN-LEADER",
@@ -187,6 +190,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.1.1", "4.2.0")),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a partition can stay without a leader after a log directory has failed and its replicas have crashed",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "ELR-RAISED-MINIMUM",
@@ -201,6 +205,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ELIGIBLE_LEADERS,
         harm="acknowledged records can be lost if a leader is late to apply a higher min.insync.replicas",
         workaround="pause the producers while you raise it",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "ELR-REMOVED-REPLICA",
@@ -219,5 +224,6 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a partition that is moved while below min.insync.replicas can stay offline after a crash, and loses its "
         "records if it is moved back while offline",
         workaround="move only partitions that will have min.insync.replicas in sync, and never an offline one",
+        stake=Stake.RECORDS,
     ),
 )

@@ -8,7 +8,7 @@ from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, Offsets
 from fencepost.model.broker.groups.records import GroupValue, OffsetValue
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 from fencepost.model.protocol.group import OffsetFetchRequest
 
@@ -211,6 +211,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.3.1",)),
         condition=Condition.REPLICATED_OFFSETS,
         harm="a deposed coordinator acknowledges a commit that is lost",
+        stake=Stake.DELIVERY,
     ),
     KnownBug(
         "KAFKA-4682",
@@ -276,6 +277,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         releases=Affected(first="0.9", fixed=("4.0.0",), read=("3.9",)),
         harm="a coordinator returns old offsets after a failed load",
+        stake=Stake.DELIVERY,
     ),
     KnownBug(
         "KAFKA-19163",
@@ -290,5 +292,6 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.0.1", "4.1.0")),
         condition=Condition.TRANSACTIONS,
         harm="the first offsets that a transaction commits for a group without members can be lost",
+        stake=Stake.DELIVERY,
     ),
 )

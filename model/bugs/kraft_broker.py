@@ -3,7 +3,7 @@
 from fencepost.model.broker.lifecycle import BrokerLifecycle
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 
 
 class NeverRegistersAgain(BrokerLifecycle):
@@ -55,6 +55,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="2.8", seen=("3.9.1", "4.0.0", "4.1.0", "4.4.0")),
         harm="a late registration locks a broker out until it restarts",
         workaround="restart the broker",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "KAFKA-13127",
@@ -92,5 +93,6 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.LONG_COMBINED_SESSIONS,
         harm="combined nodes that restart one after the other can keep each other out",
         workaround="restart all nodes at once",
+        stake=Stake.SERVICE,
     ),
 )

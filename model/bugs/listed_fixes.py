@@ -8,7 +8,7 @@ from typing import Literal
 
 from fencepost.histories.modes import Mode
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 
 
 def _fix(
@@ -20,11 +20,14 @@ def _fix(
     first: str = "",
     product: Product = Product.KAFKA,
     note: str = "",
+    stake: Stake = Stake.OTHER,
 ) -> KnownBug:
     """Return the entry of a ticket. fixed: the first release with the fix on each branch, separated by spaces."""
     releases = Affected(first=first, fixed=tuple(fixed.split()), is_reported=not fixed, product=product, note=note)
     sentence = f"{harm[0].upper()}{harm[1:]}."
-    return KnownBug(ticket, mode, sentence, ticket, (), (), releases=releases, condition=condition, harm=harm)
+    return KnownBug(
+        ticket, mode, sentence, ticket, (), (), releases=releases, condition=condition, harm=harm, stake=stake
+    )
 
 
 _TXN, _NEW_GROUPS, _VOTERS = Condition.TRANSACTIONS, Condition.CONSUMER_PROTOCOL, Condition.DYNAMIC_QUORUM
@@ -40,7 +43,13 @@ _COORDINATOR = (
     ),
     _fix("KAFKA-19857", "4.0.2 4.1.2 4.2.0", "a coordinator fails to cancel its background tasks", first="4.0"),
     _fix("KAFKA-19760", "4.0.2 4.1.1 4.2.0", "with compression, a coordinator's large writes fail", first="4.0"),
-    _fix("KAFKA-20845", "4.4.0", "a large write can make a coordinator forget what it has written", first="4.0.2"),
+    _fix(
+        "KAFKA-20845",
+        "4.4.0",
+        "a large write can make a coordinator forget what it has written",
+        first="4.0.2",
+        stake=Stake.DELIVERY,
+    ),
     _fix("KAFKA-19716", "4.0.2 4.1.1 4.2.0", "a coordinator can run out of memory while it loads", first="4.0"),
     _fix("KAFKA-19064", "4.1.0", "one failed response stops a coordinator's other responses", first="4.0"),
     _fix("KAFKA-19449", "4.0.2 4.1.2 4.2.0", "a member waits for a partition that it holds itself", _NEW_GROUPS),
@@ -63,15 +72,35 @@ _OFFSETS_AND_TRANSACTIONS = (
         "a static member's failed rejoin races with other changes of its group",
         mode="any",
     ),
-    _fix("KAFKA-17877", "4.0.0", "a transaction can complete before all of its markers are written", _TXN, "any"),
-    _fix("KAFKA-17941", "3.9.2", "an empty batch makes a transaction coordinator load for ever", _TXN, "any"),
+    _fix(
+        "KAFKA-17877",
+        "4.0.0",
+        "a transaction can complete before all of its markers are written",
+        _TXN,
+        "any",
+        stake=Stake.ATOMICITY,
+    ),
+    _fix(
+        "KAFKA-17941",
+        "3.9.2",
+        "an empty batch makes a transaction coordinator load for ever",
+        _TXN,
+        "any",
+        stake=Stake.SERVICE,
+    ),
     _fix("KAFKA-19367", "4.0.1 4.1.0", "InitProducerId raises the epoch twice when it aborts", _TXN, first="4.0"),
     _fix("KAFKA-18202", "4.1.0", "a transaction's first batch may have any sequence number", _TXN, first="4.0"),
     _fix("KAFKA-20322", "4.2.1 4.3.0", "during an upgrade, older brokers cannot read markers", _TXN, first="4.2"),
     _fix("KAFKA-19990", "3.9.2 4.0.2 4.1.2 4.2.0", "a refused request for producer ids can stop a broker", mode="any"),
 )
 _METADATA = (
-    _fix("KAFKA-19383", "4.0.1 4.1.0", "a deleted topic can return in a broker's metadata", Condition.ELIGIBLE_LEADERS),
+    _fix(
+        "KAFKA-19383",
+        "4.0.1 4.1.0",
+        "a deleted topic can return in a broker's metadata",
+        Condition.ELIGIBLE_LEADERS,
+        stake=Stake.METADATA,
+    ),
     _fix("KAFKA-19497", "4.2.0", "a topic that is deleted at once is still published as created"),
     _fix("KAFKA-17713", "4.0.0", "a metadata snapshot can end in the middle of a batch"),
     _fix("KAFKA-18844", "3.9.1 4.0.0", "a broker's registration can be checked against old feature levels"),
@@ -85,10 +114,20 @@ _METADATA = (
         note=_OLD_TIMING,
     ),
     _fix("KAFKA-19350", "4.2.0", "an exception in a topic policy makes the controller fail over"),
-    _fix("KAFKA-20247", "4.2.1 4.3.0", "a controller whose registration times out never tries again"),
-    _fix("KAFKA-19192", "4.0.1 4.1.0", "an upgraded node does not start with an old bootstrap file", first="4.0"),
+    _fix(
+        "KAFKA-20247", "4.2.1 4.3.0", "a controller whose registration times out never tries again", stake=Stake.SERVICE
+    ),
+    _fix(
+        "KAFKA-19192",
+        "4.0.1 4.1.0",
+        "an upgraded node does not start with an old bootstrap file",
+        first="4.0",
+        stake=Stake.SERVICE,
+    ),
     _fix("KAFKA-19851", "4.2.1 4.3.0", "a stored setting that 4.0 has removed blocks changes of others", first="4.0"),
-    _fix("KAFKA-19480", "3.9.2", "an empty znode /migration blocks the migration", mode="migration"),
+    _fix(
+        "KAFKA-19480", "3.9.2", "an empty znode /migration blocks the migration", mode="migration", stake=Stake.SERVICE
+    ),
 )
 _QUORUM = (
     _fix("KAFKA-17973", "3.9.1 4.0.0", "a replica refuses a voter set that has changed by several voters", _VOTERS),
@@ -110,9 +149,20 @@ _LOGS = (
     _fix(
         "KAFKA-17375", "", "after segment.bytes is lowered, a follower refuses older batches", Condition.REPLICAS, "any"
     ),
-    _fix("KAFKA-19407", "4.0.1 4.1.0", "a damaged time index stops a partition's replication", Condition.REPLICAS),
+    _fix(
+        "KAFKA-19407",
+        "4.0.1 4.1.0",
+        "a damaged time index stops a partition's replication",
+        Condition.REPLICAS,
+        stake=Stake.SERVICE,
+    ),
     _fix("KAFKA-19221", "4.0.1 4.1.0", "an index that fails to close is not recovered at the next start"),
-    _fix("KAFKA-19571", "4.0.2 4.1.2 4.2.0", "a flush of a deleted segment takes its log directory offline"),
+    _fix(
+        "KAFKA-19571",
+        "4.0.2 4.1.2 4.2.0",
+        "a flush of a deleted segment takes its log directory offline",
+        stake=Stake.SERVICE,
+    ),
 )
 _OLDER = (
     _fix(

@@ -10,7 +10,7 @@ from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.segments import Segment
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
@@ -149,6 +149,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="0.11", read=("4.0",)),
         condition=Condition.REPLICAS,
         harm="replicas differ below the leader's log start",
+        stake=Stake.DELIVERY,
     ),
     KnownBug(
         "LATE-FIRST-FLUSH",

@@ -3,7 +3,7 @@
 from fencepost.model.broker.log_manager import LogManager
 from fencepost.model.broker.storage.log_directory import CleanShutdown, LogDirectory
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 
 
 class KeepsEntriesOfStrays(LogManager):
@@ -41,6 +41,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.7", seen=("4.4.0",), read=("4.3.0",)),
         harm="a re-created topic loses its first acknowledged records",
         workaround="re-create a topic only while all its brokers run, or use another name",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "DROPPED-DIRECTORY",
@@ -58,6 +59,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ELIGIBLE_LEADERS_ON_JBOD,
         harm="a broker that has lost a disk is elected, and the partition loses all its records",
         workaround="replace the disk, or delete the files .kafka_cleanshutdown before that restart",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "ERASED-CHECKPOINTS",
@@ -70,6 +72,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="2.8", seen=("4.4.0",), caveat="no command repeats it", read=("4.3.0",)),
         harm="deleted records return after a failed start",
         workaround="start the controllers first, or repeat DeleteRecords",
+        stake=Stake.DELIVERY,
     ),
     KnownBug(
         "GAP-AFTER-ROLL",
@@ -97,6 +100,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.UNSYNCED_REPLICAS,
         harm="after one power loss, a replica can lead with a gap, and consumers skip acknowledged records",
         workaround="after a power loss, let the broker copy its partitions again, or set flush.messages=1",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "UNREGISTERED-LEADER",
@@ -108,29 +112,15 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         also=("StrongIsr", "LeaderCandidateCompleteness", "LeaderCompleteness"),
         releases=Affected(
-            first="4.3",
-            seen=("4.4.0",),
+            first="3.9",
+            seen=("3.9.1", "4.2.0", "4.4.0"),
             read=("4.3.0",),
             caveat="only in virtual time",
             note="Earlier releases were not tried.",
         ),
         condition=Condition.UNSYNCED_REPLICAS,
-        harm="after a power loss and a quick restart, a replica of a coordinator's log differs from its leader's",
+        harm="after a power loss and a quick restart, a replica of a coordinator's log diverges, or has a gap",
         workaround="after a power loss, start a broker only once it is fenced",
-    ),
-    KnownBug(
-        "MID-BATCH-START",
-        "any",
-        "A deposed leader truncates only to the new leader's log start offset, if DeleteRecords has moved that past "
-        "the point where their logs diverge. If that offset is inside a batch, the follower cannot append the batch, "
-        "and marks the partition as failed.",
-        "LeaderEpochFileCache.endOffsetFor and Partition.appendRecordsToFollowerOrFutureReplica in 4.3.0; related "
-        "to KAFKA-6975, JIRA was not searched",
-        (),
-        (),
-        also=("IsrEventuallyConverges",),
-        releases=Affected(first="3.9", seen=("3.9.1", "4.4.0"), read=("4.3.0",)),
-        harm="a replica never rejoins the ISR",
-        workaround="delete the replica's directory",
+        stake=Stake.SERVICE,
     ),
 )

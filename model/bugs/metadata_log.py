@@ -4,7 +4,7 @@ from typing import Any
 
 from fencepost.model.broker.metadata_loader import MetadataLoader
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.kernel.patches import changes_state
 from fencepost.model.metadata.delta import MetadataDelta
@@ -139,6 +139,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.9", seen=("3.9.1", "4.0.0", "4.4.0"), note="Earlier releases were not tried."),
         harm="a re-created topic can get its predecessor's retention at a restart, and lose its records",
         workaround="remove a topic's settings before you delete it",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "KAFKA-15345",
@@ -253,5 +254,6 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="2.8", read=("4.0", "4.3")),
         harm="a kill and then a power loss of one controller can lose committed metadata",
         workaround="run sync before a controller starts",
+        stake=Stake.METADATA,
     ),
 )

@@ -3,7 +3,7 @@
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration
 from fencepost.model.migration.controller import MigratingController
@@ -124,6 +124,7 @@ BUGS: tuple[KnownBug, ...] = (
         (AllocatesIdsWhenDeposed,),
         releases=Affected(first="3.4", read=("3.9",)),
         harm="two producers get the same id, so records are dropped as duplicates",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "MIG-QUOTA-REMOVAL",
@@ -136,6 +137,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", seen=("3.9.1",)),
         harm="the removal of a client's last quota does not reach ZooKeeper",
         workaround="raise the quota instead",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "ROLL-BACK-EPOCH",
@@ -148,6 +150,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.9",), is_reported=True),
         harm="after a rollback, partitions get no leader",
         workaround="raise /controller_epoch above the quorum's epoch first",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "ROLL-BACK-PARTITION-EPOCH",
@@ -159,6 +162,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.9",)),
         harm="after a rollback, a broker ignores its new leadership",
         workaround="restart the broker",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "ROLL-BACK-UNWRITTEN",
@@ -170,6 +174,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.9",)),
         harm="after a rollback, a replica without acknowledged records is elected",
         workaround="stop the controllers only when ZkWriteBehindLag is 0",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "ROLL-BACK-STRAY",
@@ -181,6 +186,7 @@ BUGS: tuple[KnownBug, ...] = (
         (KeepsDeletedTopics,),
         releases=Affected(first="3.4"),
         harm="after a rollback, a broker refuses a new topic",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "MIG-STRAY-TOPIC",
@@ -193,6 +199,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.9",)),
         harm="a broker refuses a topic that was re-created while it was down",
         workaround="restart the active controller",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "MIG-EARLY-OBEDIENCE",
@@ -205,6 +212,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.9",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker leads without acknowledged records after a power loss",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "MIG-UNSEEN-RESTART",
@@ -217,6 +225,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.9",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker that has lost records counts as in sync",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "MIG-LEADER-GONE",
@@ -228,6 +237,7 @@ BUGS: tuple[KnownBug, ...] = (
         (KeepsGoneLeaders,),
         releases=Affected(first="3.4", read=("3.9",)),
         harm="a dead broker stays leader until it returns",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "MIG-LOST-ANSWER",
@@ -240,6 +250,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.9",)),
         harm="one lost response stops the dual writes",
         workaround="restart the active controller",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "MIG-LATE-ACL",
@@ -251,6 +262,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.9",)),
         harm="an acknowledged ACL is lost",
         workaround="change no ACL while the last broker restarts for the migration",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "MIG-SKIPPED-RESYNC",
@@ -262,6 +274,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.9",)),
         harm="ZooKeeper lacks a change until the next controller failover",
         workaround="restart the active controller",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "MIG-UNRECORDED-COPY",
@@ -272,5 +285,6 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         releases=Affected(first="3.4", read=("3.9",)),
         harm="the migration never reaches dual writes",
+        stake=Stake.SERVICE,
     ),
 )

@@ -1,7 +1,7 @@
 """Flaws that the Raft client of current Kafka releases has, and the repaired model does not."""
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.raft.base import FOLLOWER
 from fencepost.model.raft.core import Role
 from fencepost.model.raft.replica import RaftReplica
@@ -88,6 +88,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.DYNAMIC_QUORUM,
         harm="two controllers commit, and acknowledged metadata is lost",
         workaround="before the next voter change, restart each controller that has not logged the last one",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         ONLY_VOTER_UNSYNCED,
@@ -106,6 +107,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ONE_CONTROLLER,
         harm="a power loss of the only controller can lose acknowledged metadata",
         workaround="run three controllers",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "REMOVED-CANDIDATE",
@@ -127,6 +129,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.DYNAMIC_QUORUM,
         harm="a removed controller, and the broker of a combined node, exits at each start",
         workaround="delete the file quorum-state of the removed node, and of no voter",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "STALE-LEADER-ADDRESS",
@@ -151,6 +154,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ANY_DYNAMIC_QUORUM,
         harm="after the active controller has moved, a restarted broker that needs a snapshot cannot start",
         workaround="restart the active controller; restarting the broker does not help",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "REFUSED-SNAPSHOT",
@@ -168,6 +172,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.STATIC_QUORUM,
         harm="a broker never catches up if the controller restarts or deletes the snapshot during its download",
         workaround="restart the broker",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "STORED-LEADER-UNKNOWN",
@@ -187,6 +192,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ANY_DYNAMIC_QUORUM,
         harm="a new node that has lost power exits when it starts again",
         workaround="start it again; if it keeps exiting, restart the active controller first",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "REMOVED-VOTER-ANSWERS",

@@ -2,10 +2,22 @@
 
 import inspect
 from dataclasses import dataclass
+from enum import StrEnum
 from typing import Literal, NamedTuple
 
 from fencepost.histories.modes import Mode
 from fencepost.model.bugs.affected import NO_RELEASE, Affected, Condition
+
+
+class Stake(StrEnum):
+    """What a user can lose by a flaw, the worst first."""
+
+    RECORDS = "acknowledged records"
+    ATOMICITY = "the atomicity of transactions"
+    METADATA = "acknowledged metadata"
+    DELIVERY = "the right records or offsets for consumers"
+    SERVICE = "service, until somebody intervenes"
+    OTHER = "something smaller, such as time or one request"
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +39,7 @@ class KnownBug:
     releases: those that have it, with the evidence. `on_zookeeper` has those of ZooKeeper mode, if they differ.
     condition: what a cluster must have for it to do harm.
     harm, workaround: a clause each, for operators.
+    stake: the kind of its worst harm, which orders the table of flaws.
     is_flaw: False for a behaviour of older releases that does no harm.
     """
 
@@ -47,6 +60,7 @@ class KnownBug:
     condition: Condition = Condition.NONE
     harm: str = ""
     workaround: str = ""
+    stake: Stake = Stake.OTHER
     is_flaw: bool = True
 
     @property

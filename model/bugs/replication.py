@@ -9,7 +9,7 @@ from fencepost.model.broker.legacy_fetcher import LegacyFetcher
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import FollowerState
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
@@ -244,6 +244,7 @@ BUGS: tuple[KnownBug, ...] = (
         ),
         condition=Condition.REPLICAS,
         harm="a leader forgets a pending ISR change, and one crash then loses acknowledged records",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "KAFKA-7128",
@@ -365,6 +366,7 @@ BUGS: tuple[KnownBug, ...] = (
         (ForgetsLeavingReplicas,),
         releases=Affected(first="2.4", seen=("3.9.1",), caveat="only the commit, in virtual time; no record was lost"),
         harm="a controller failover during a reassignment loses acknowledged records",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "KAFKA-14704",
@@ -387,6 +389,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.3", read=("3.9.1", "4.1")),
         condition=Condition.REPLICAS,
         harm="a leader can commit with the old offset of a follower that has truncated",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "KAFKA-18991",
@@ -400,6 +403,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(fixed=("3.9.1", "4.0.1", "4.1.0")),
         condition=Condition.REPLICAS,
         harm="a follower can truncate committed records when leadership moves away and back",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "KAFKA-18723",
@@ -414,5 +418,6 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(fixed=("3.9.1", "4.0.1", "4.1.0")),
         condition=Condition.REPLICAS,
         harm="a follower can keep records that its leader does not have",
+        stake=Stake.METADATA,
     ),
 )

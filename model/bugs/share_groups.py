@@ -8,7 +8,7 @@ from fencepost.model.broker.share.coordinator import ShareCoordinator
 from fencepost.model.broker.share.partition import SharePartition
 from fencepost.model.broker.share.state_log import StateShard
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.model.protocol.share_group import UNSET, ShareKey, ShareState
 
@@ -121,6 +121,7 @@ BUGS = (
         (AcquiresWholeBatch,),
         releases=Affected(first="4.1", fixed=("4.2.0",)),
         harm="a share group gets finished records again",
+        stake=Stake.DELIVERY,
     ),
     _bug(
         "KAFKA-20742",
@@ -132,6 +133,7 @@ BUGS = (
         (ResetsAddedPartition,),
         releases=Affected(first="4.1", fixed=("4.4.0",)),
         harm="a share group skips the first records of an added partition",
+        stake=Stake.DELIVERY,
     ),
     _bug(
         "SHARE-LATE-INIT",
@@ -142,6 +144,7 @@ BUGS = (
         (InitializesAgain,),
         releases=Affected(first="4.1", read=("4.1.0", "4.3.1")),
         harm="a share group skips records, or gets finished ones again",
+        stake=Stake.DELIVERY,
     ),
     _bug(
         "SHARE-LATE-WRITE",
@@ -152,6 +155,7 @@ BUGS = (
         (),
         releases=Affected(first="4.1", read=("4.1.0", "4.3.1")),
         harm="a share group gets finished records again",
+        stake=Stake.DELIVERY,
     ),
     _bug(
         "SHARE-RESET-FENCE",
@@ -163,6 +167,7 @@ BUGS = (
         releases=Affected(first="4.1", read=("4.3.0",)),
         condition=Condition.SHARE_GROUPS,
         harm="after a reset, a deposed leader can overwrite a share group's state",
+        stake=Stake.DELIVERY,
     ),
     _bug(
         "SHARE-STATE-RETENTION",
@@ -174,5 +179,6 @@ BUGS = (
         releases=Affected(first="4.1", read=("4.1.0", "4.3.1")),
         harm="share groups lose their state to retention",
         workaround="set retention.bytes=-1 on that topic",
+        stake=Stake.DELIVERY,
     ),
 )

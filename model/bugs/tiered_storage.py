@@ -11,7 +11,7 @@ from fencepost.model.broker.tiered.expiry import RemoteExpiry
 from fencepost.model.broker.tiered.reads import RemoteReads
 from fencepost.model.broker.tiered.remote_log import RemoteLog
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.model.protocol.tiered_storage import RemoteSegment
 
@@ -148,6 +148,7 @@ BUGS = (
         also=("NoAbortedRead",),
         releases=Affected(first="3.6", fixed=("3.9.1", "4.0.0")),
         harm="a read_committed consumer gets aborted records from the remote store",
+        stake=Stake.ATOMICITY,
     ),
     _bug(
         "KAFKA-20732",
@@ -159,6 +160,7 @@ BUGS = (
         (CountsLocalCopies,),
         releases=Affected(first="3.9", fixed=("4.3.2", "4.4.0"), seen=("4.3.0",)),
         harm="with retention.bytes, a new leader can delete tiered records early",
+        stake=Stake.RECORDS,
     ),
     _bug(
         "TIERED-OVERLAP-SIZE",
@@ -172,6 +174,7 @@ BUGS = (
         ),
         harm="after leader changes, retention.bytes deletes tiered records early",
         workaround="add a segment for each leader change to retention.bytes",
+        stake=Stake.RECORDS,
     ),
     _bug(
         "TIERED-LASTING-GAP",
@@ -183,6 +186,7 @@ BUGS = (
         (SkipsOnlyFirstGap,),
         releases=Affected(first="3.9", read=("4.3",)),
         harm="offsets above the log start are in neither tier",
+        stake=Stake.RECORDS,
     ),
     _bug(
         "TIERED-DIVERGED-READ",
@@ -194,6 +198,7 @@ BUGS = (
         releases=Affected(first="3.9", read=("4.3",)),
         harm="after an unclean election, consumers get records that the log has lost",
         workaround="keep unclean elections off",
+        stake=Stake.DELIVERY,
     ),
     _bug(
         "TIERED-CORRUPT-COPY",
@@ -204,6 +209,7 @@ BUGS = (
         (),
         releases=Affected(first="3.9", read=("4.3",)),
         harm="a corrupt copy replaces the followers' intact ones",
+        stake=Stake.RECORDS,
     ),
     _bug(
         "TIERED-METADATA-TIMEOUT",
@@ -235,6 +241,7 @@ BUGS = (
         releases=Affected(first="3.9", fixed=("4.3.0",)),
         harm="one failed broker can lose the metadata of remote segments",
         workaround="set min.insync.replicas=2 on that topic",
+        stake=Stake.RECORDS,
     ),
     _bug(
         "TIERED-METADATA-RETENTION",
@@ -246,6 +253,7 @@ BUGS = (
         releases=Affected(first="3.9", read=("4.3",)),
         harm="retention deletes the metadata of remote segments",
         workaround="set retention.bytes=-1 on that topic",
+        stake=Stake.RECORDS,
     ),
     _bug(
         "TIERED-EMPTY-POLICY",
@@ -257,6 +265,7 @@ BUGS = (
         releases=Affected(first="4.2", read=("4.3",)),
         harm="a tiered topic with an empty cleanup.policy loses old records",
         workaround="set retention.ms=-1",
+        stake=Stake.RECORDS,
     ),
     _bug(
         "TIERED-MISSING-SEGMENT",
@@ -268,5 +277,6 @@ BUGS = (
         releases=Affected(first="3.9", read=("4.3",)),
         harm="a consumer skips records",
         workaround="set auto.offset.reset=none",
+        stake=Stake.RECORDS,
     ),
 )

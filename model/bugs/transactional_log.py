@@ -6,7 +6,7 @@ from fencepost.model.broker.partition_core import NEVER_US, VerificationGuard
 from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.producer_state import ProducerEntry
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
@@ -141,6 +141,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.2.0",)),
         condition=Condition.TRANSACTIONS,
         harm="a late marker ends the next transaction",
+        stake=Stake.ATOMICITY,
     ),
     KnownBug(
         "KAFKA-19999",
@@ -167,6 +168,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.OLD_TRANSACTIONS,
         harm="a late copy of a batch aborts the next transaction",
         workaround="use transaction protocol 2",
+        stake=Stake.ATOMICITY,
     ),
     KnownBug(
         "COMPACTED-EPOCH-START",
@@ -181,6 +183,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="0.11", seen=("4.4.0",), caveat="1 ms segments and min.insync.replicas=1"),
         condition=Condition.REPLICAS,
         harm="replicas of a compacted topic differ below the high watermark",
+        stake=Stake.DELIVERY,
     ),
     KnownBug(
         "KAFKA-19690",

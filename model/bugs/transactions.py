@@ -10,7 +10,7 @@ from fencepost.model.broker.transactions.endings import FENCE, TIMEOUT
 from fencepost.model.broker.transactions.marker_channel import Completion
 from fencepost.model.broker.transactions.state import DEAD, Transaction, TransactionShard, TxnValue
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.client.transactions.producer import TransactionalProducer
 from fencepost.model.configuration.known import TRANSACTION_VERSION
 from fencepost.model.kernel.patches import changes_state
@@ -213,6 +213,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.OLD_TRANSACTIONS,
         harm="a late EndTxn of protocol version 1 ends the next transaction",
         workaround="use transaction protocol 2",
+        stake=Stake.ATOMICITY,
     ),
     _bug(
         "KAFKA-6119",
@@ -346,6 +347,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="0.11", fixed=("3.9.1", "4.0.0")),
         condition=Condition.TRANSACTIONS,
         harm="a late marker ends the offsets of the next transaction",
+        stake=Stake.ATOMICITY,
     ),
     _bug(
         "KAFKA-18464",
@@ -405,6 +407,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.TRANSACTIONS,
         harm="a transaction that ends while a partition is offline loses its records there, or shows aborted ones",
         workaround="stop transactional producers before a partition goes offline, or stay on 4.2",
+        stake=Stake.ATOMICITY,
     ),
     _bug(
         "TXN-SECOND-RETRY",
@@ -432,6 +435,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="0.11", seen=("4.4.0",), read=("3.9", "4.3.1")),
         condition=Condition.REPLICATED_TRANSACTIONS,
         harm="two coordinator failovers commit only a part of a transaction",
+        stake=Stake.ATOMICITY,
     ),
     _bug(
         "TXN-DEPOSED-COORDINATOR",
@@ -455,6 +459,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="2.5", read=("3.9", "4.3.1")),
         condition=Condition.TRANSACTIONS,
         harm="a deposed coordinator returns an old offset, so a pipeline commits output twice",
+        stake=Stake.ATOMICITY,
     ),
     KnownBug(
         "KAFKA-5202",

@@ -1,7 +1,7 @@
 """Known bugs of voter changes (KIP-853), in the Raft replica and in the controller."""
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.protocol.controller import AdminRequest
 from fencepost.model.protocol.raft import CONTROL_RECORDS, RaftBatch
@@ -142,6 +142,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.DYNAMIC_QUORUM,
         harm="removing the active controller can block the quorum permanently",
         workaround="remove only standby controllers",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "REMOVED-LEADER-STAYS",
@@ -157,6 +158,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.DYNAMIC_QUORUM,
         harm="a removed controller stays active, and no broker finds it",
         workaround="stop it once the removal is committed",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "KAFKA-17608",

@@ -7,7 +7,7 @@ that, so the ZOMBIE-CTRL bugs also remove the model's check for late requests.
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.patches import changes_state
 from fencepost.model.metadata.image import PartitionRegistration
@@ -202,6 +202,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="0.8", read=("3.9",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker that obeys a deposed controller after a power loss loses records",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "ZK-MISSED-DELETION",
@@ -226,6 +227,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.9", read=("3.9",)),
         harm="two members of a group can own a partition until the old one commits",
         workaround="restart the removed broker",
+        stake=Stake.DELIVERY,
     ),
     KnownBug(
         "ZK-SKIPPED-MARKER",
@@ -239,6 +241,7 @@ BUGS: tuple[KnownBug, ...] = (
         workload="transactions",
         releases=Affected(first="0.11", seen=("3.9.1",), caveat="UpdateMetadata was delayed by 2 s"),
         harm="a restarted coordinator can leave a committed transaction hanging",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "ZK-STRAY-TOPIC",
@@ -253,6 +256,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICAS,
         harm="a log that was moved off a stopped broker blocks a new topic of its name",
         workaround="do not reuse the name",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "KAFKA-1188",
@@ -277,6 +281,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ENSEMBLE,
         harm="a broker uses its defaults for a new topic, such as a shorter retention",
         workaround="change a setting of the topic once more",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "ZK-UNANNOUNCED-ACL",
@@ -290,6 +295,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ACLS,
         harm="a broker does not enforce an acknowledged ACL that was retried after a crash",
         workaround="change another ACL of that resource, or restart the brokers",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "ZK-KEPT-ROLE",

@@ -1,7 +1,7 @@
 """Known bugs of the ZooKeeper-mode controller (`fencepost.model.zk_controller`)."""
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
@@ -206,6 +206,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICAS,
         harm="a lost answer of ZooKeeper blocks changes of an ISR",
         workaround="elect another leader",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "ZK-LOST-NEW-PARTITION",
@@ -219,6 +220,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="1.1", seen=("3.9.1",)),
         harm="a lost answer of ZooKeeper leaves a new partition without a leader",
         workaround="restart the controller",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "ZK-REASSIGNMENT-CHANGED",
@@ -233,6 +235,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="2.4", seen=("3.9.1",)),
         harm="changing a running reassignment can leave a partition without a leader",
         workaround="cancel a reassignment before you change it",
+        stake=Stake.SERVICE,
     ),
     KnownBug(
         "ZK-UNSEEN-RESTART",
@@ -245,6 +248,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="2.2", read=("3.9",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="after a leader's power loss during a controller failover, records are lost and replicas can differ",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "ZK-EMPTY-CONTROLLER",

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.bugs.replication import ForgetsLeavingReplicas
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AlterPartitionRequest
@@ -73,6 +73,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="2.7", seen=("3.9.1",)),
         harm="a controller failover while a reassignment is cancelled loses acknowledged records",
         workaround="after a cancellation, move the partition only when its ISR has nothing but replicas",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "ZK-CANCELLED-REASSIGNMENT",
@@ -87,6 +88,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.OLD_PROTOCOL,
         harm="a cancelled reassignment leaves a deleted replica in the ISR, which loses acknowledged records",
         workaround="use inter.broker.protocol.version 2.7 or later",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "ZK-LOST-SETTING",
@@ -99,6 +101,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="2.3", read=("3.9",)),
         harm="of two concurrent changes of settings, one is lost",
         workaround="change the settings of a topic one at a time",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "ZK-EARLY-DELETION",

@@ -1,7 +1,7 @@
 """Known bugs of the ZooKeeper ensemble (`fencepost.model.zookeeper`)."""
 
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.zookeeper.leader import Leader
 from fencepost.model.zookeeper.learner import Learner
 from fencepost.model.zookeeper.peer import QuorumPeer
@@ -78,6 +78,7 @@ BUGS: tuple[KnownBug, ...] = (
         ),
         condition=Condition.ENSEMBLE,
         harm="ZooKeeper loses committed writes if a server loses power just after it has synchronised",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "ZOOKEEPER-2355",
@@ -115,6 +116,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ENSEMBLE,
         harm="a ZooKeeper server has other znodes than the rest, for good",
         workaround="if a server logs a digest mismatch, stop it and remove its snapshots and logs",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "ZOOKEEPER-4882",
@@ -128,6 +130,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ENSEMBLE,
         harm="a ZooKeeper server loses committed writes after a disk error and a restart",
         workaround="after a disk error, stop the server and remove its snapshots and logs",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "ZOOKEEPER-UNSYNCED-VOTE",
@@ -139,6 +142,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.8.4",), product=Product.ZOOKEEPER),
         harm="a kill and then a power loss of one ZooKeeper server can lose committed writes",
         workaround="run sync before a server starts",
+        stake=Stake.METADATA,
     ),
     KnownBug(
         "ZOOKEEPER-OLD-ACK",
@@ -151,5 +155,6 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.8.4",), product=Product.ZOOKEEPER),
         condition=Condition.ENSEMBLE,
         harm="ZooKeeper commits a write that no majority has",
+        stake=Stake.METADATA,
     ),
 )

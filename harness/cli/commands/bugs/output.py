@@ -36,7 +36,7 @@ def print_bugs(bugs: Iterable[KnownBug], as_json: bool) -> None:
     page, listed = Printer(), list(bugs)
     width = max(len(bug.bug_id) for bug in listed)
     for bug in listed:
-        row = f"  {bug.mode:<9}  {bug.what_went_wrong.partition('. ')[0].removesuffix('.')}"
+        row = f"  {bug.mode:<9}  {bug.summary}"
         room = len(row) if page.width is None else max(page.width - width, 20)
         page.console.print(
             Text.assemble((f"{bug.bug_id:<{width}}", "bold"), row if len(row) <= room else f"{row[: room - 3]}...")
