@@ -121,6 +121,22 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.UNSYNCED_REPLICAS,
         harm="after a power loss and a quick restart, a replica of a coordinator's log diverges, or has a gap",
         workaround="after a power loss, start a broker only once it is fenced",
+        stake=Stake.DELIVERY,
+    ),
+    KnownBug(
+        "MID-BATCH-START",
+        "any",
+        "A deposed leader truncates only to the new leader's log start offset, if DeleteRecords has moved that past "
+        "the point where their logs diverge. If that offset is inside a batch, the follower cannot append the batch, "
+        "and marks the partition as failed.",
+        "LeaderEpochFileCache.endOffsetFor and Partition.appendRecordsToFollowerOrFutureReplica in 4.3.0; related "
+        "to KAFKA-6975, JIRA was not searched",
+        (),
+        (),
+        also=("IsrEventuallyConverges",),
+        releases=Affected(first="3.9", seen=("3.9.1", "4.4.0"), read=("4.3.0",)),
+        harm="a replica never rejoins the ISR",
+        workaround="delete the replica's directory",
         stake=Stake.SERVICE,
     ),
 )
