@@ -6,16 +6,20 @@ from fencepost.histories.event import Event
 from fencepost.histories.partition_names import key_of
 
 
-def last_removal(timeline: Timeline, partition: str, record: str) -> Event | None:
-    """Return None if a replica still has the record, or if the history shows no append of it."""
+def last_removal(timeline: Timeline, partition: str, record: str, offset: int | None = None) -> Event | None:
+    """Return None if a replica still has the record, or if the history shows no append of it.
+
+    offset: if it is known, an equal record at another offset does not count.
+    """
     kinds = ev.LogAppend, ev.LogTruncate, ev.LogStart, ev.LogReset, ev.LogCompacted, ev.ReplicaStopped
     on_disk = [loss for loss in timeline.all(ev.DiskLost) if key_of(loss.key) == partition]
     offsets: dict[int, int] = {}  # by the brokers that have it
     last = None
     for event in sorted([*timeline.all(*kinds, key=partition), *on_disk], key=lambda event: event.index):
         if isinstance(event, ev.LogAppend):
-            if record in event.records:
-                offsets[event.node] = event.base_offset + event.records.index(record)
+            for place, appended in enumerate(event.records, event.base_offset):
+                if appended == record and offset in (None, place):
+                    offsets[event.node] = place
         elif event.node in offsets and _removes(event, offsets[event.node]):
             del offsets[event.node]
             last = event

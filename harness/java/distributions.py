@@ -69,8 +69,8 @@ def with_local_store(class_path: str) -> str:
 
 
 def kafka_sources(version: str) -> Path:
-    """Return the folder with the source jars of the modules that --kafka-code runs. Raises InputError."""
-    return _artifacts("kafka-code-sources", version, "because no distribution has the source")
+    """Return the folder with the source jars of the bridged modules and of `storage`. Raises InputError."""
+    return _artifacts("kafka-sources", version, "because no distribution has the source")
 
 
 def jacoco_class_path() -> str:

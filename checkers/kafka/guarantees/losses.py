@@ -161,7 +161,7 @@ def explain_losses(partition: Partition, lost: Sequence[Missing], reader: Reader
     for group in groups.values():
         send, place, _ = group[0]
         damage = _damage(partition, group, *causes[send])
-        removal = last_removal(reader.state.timeline, partition.key, send.records[place])
+        removal = last_removal(reader.state.timeline, partition.key, send.records[place], group[0].offset)
         if removal is not None and removal.index < damage.event.index:
             damage = damage._replace(details=replace(damage.details, harm=removal.index))
         yield damage

@@ -35,6 +35,7 @@ from fencepost.checkers.kafka.offsets.zookeeper_store import ZooKeeperStore
 from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
 from fencepost.checkers.policy.causes import LOST_WITH_LOG, NO_CAUSE, Cause
 from fencepost.checkers.state import exemptions
+from fencepost.checkers.state.removals import last_removal
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transactions import Transaction
@@ -137,9 +138,16 @@ class CommittedOffsets(BaseChecker):
             fetch.answer,
             (commit.accepted.index, commit.ok),
             cause=self._cause_in_transactions([commit, *later], fetch) if commit.transaction else NO_CAUSE,
-            details=Details(keys=(fetch.partition,)),
+            details=Details(keys=(fetch.partition,), harm=self._removal_of(commit, fetch.answer.index)),
         )
         self._balance.lost(commit.ok, reason)
+
+    def _removal_of(self, commit: Commit, before: int) -> int | None:
+        """Return the index of the event that removed the last copy of a commit's record, if it is lost."""
+        if commit.loss is None or commit.entry is None:
+            return None
+        removal = last_removal(self.state.timeline, commit.accepted.partition, commit.entry.record, commit.entry.offset)
+        return removal.index if removal is not None and removal.index < before else None
 
     def _cause_in_transactions(self, commits: list[Commit], fetch: Fetch) -> Cause:
         """Return the loss or the flaw that has undone the transactions of these commits, if any."""

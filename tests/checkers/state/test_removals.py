@@ -29,3 +29,4 @@ def test_only_the_removal_of_the_last_copy_counts(last: tuple[str, str, dict]) -
         recorder.observe(1, f, node, key, {"topic_id": "x", **value}, None, {"leader_epoch": 0})
     removal = last_removal(Timeline.of(Header(mode="kraft"), recorder.events), "orders-0", "b")
     assert removal == (recorder.events[-1] if last in REMOVING else None)
+    assert last_removal(Timeline.of(Header(mode="kraft"), recorder.events), "orders-0", "b", offset=9) is None

@@ -159,7 +159,8 @@ def log_shortened(history_index: HistoryIndex, event: ev.DiskLost | ev.LogTrunca
         yield Remark(UNUSUAL, f"{records} went with them")
     elif isinstance(event, ev.LogTruncate):
         known = "" if before.high_watermark >= committed.end else f", but a leader's had reached {committed.end}"
-        yield Remark(CONTRARY, f"this removed {records}: its own high watermark was {before.high_watermark}{known}")
+        own = f": its own high watermark was {before.high_watermark}{known}"
+        yield Remark(CONTRARY, f"this removed {records}{'' if history_index.header.is_tapped else own}")
     else:
         reached = f"its log had reached offset {before.end} before, and no fault had destroyed it"
         yield Remark(CONTRARY, f"{reached}, so the broker itself removed {records}")
@@ -223,6 +224,8 @@ def isr_changed(history_index: HistoryIndex, event: ev.IsrChanged) -> Iterator[R
 
 def _waiting_records(history_index: HistoryIndex, event: ev.ReplicaEvent, isr: Sequence[int]) -> Iterator[Remark]:
     """Remark if a leader's high watermark stays behind for long, although its whole ISR has further records."""
+    if history_index.header.is_tapped:  # a real leader shows its high watermark only when it answers a fetch
+        return
     logs = history_index.logs(event.key).at(event.index)
     own, reached = logs.of(event.node), min(logs.of(member).end for member in isr)
     moved = history_index.following(event, ev.HighWatermark, key=event.key)

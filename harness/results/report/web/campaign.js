@@ -180,4 +180,20 @@ fill(
     : null,
   element("footer", {}, note("This page needs no network. Its links to reports need the runs' folders beside it.")),
 );
+
+/** Keep in the address which folds are open, by their places on the page. */
+function rememberFolds() {
+  const folds = [...document.querySelectorAll("details")];
+  const wanted = new URLSearchParams(location.hash.slice(1)).get("open")?.split("-");
+  const openPlaces = () => folds.flatMap((fold, place) => (fold.open ? [place] : [])).join("-");
+  const usual = openPlaces();
+  folds.forEach((fold, place) => {
+    if (wanted) fold.open = wanted.includes(String(place));
+    fold.addEventListener("toggle", () => {
+      if (location.hash || openPlaces() !== usual) history.replaceState(null, "", `#open=${openPlaces()}`);
+    });
+  });
+}
+
+rememberFolds();
 document.documentElement.dataset.ready = "yes";

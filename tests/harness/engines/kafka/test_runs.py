@@ -139,11 +139,9 @@ def test_a_written_schedule_shows_kafka_20734_and_can_be_debugged(fencepost: Com
     assert len({event.leader_epoch for event in events if isinstance(event, ev.RaftState) and event.time_us}) <= 1
     debugger = [sys.executable, "-m", "fencepost", "debug"]
     asked = "back fault\nshow\nlogs skipped audit-0\n"
-    shown = subprocess.run(debugger, input=asked, capture_output=True, text=True, check=True).stdout
+    shown = " ".join(subprocess.run(debugger, input=asked, capture_output=True, text=True, check=True).stdout.split())
     assert all(words in shown for words in ("this violates TxnAtomicity", "was shut down from 3.300 s", SKIPPED))
     assert any(SKIPPED in line["text"] for line in report["violations"][0]["log_lines"])
-    outcomes = [experiment["outcome"] for experiment in report["violations"][0]["experiments"]]
-    assert outcomes == ["fails", "passes"]
     assert_report_agrees_with_logs(Path(report["run_directory"]))
     code, out, error = fencepost("replay", "--json", "--log", "kafka.coordinator.transaction=debug")
     assert (code, json.loads(out)["digest"]) == (0, report["digest"]), error
@@ -171,9 +169,11 @@ def assert_report_agrees_with_logs(run_directory: Path) -> None:
 
 
 @pytest.mark.conformance
-def test_the_debugger_lists_messages_and_runs_without_a_fault(fencepost: Command) -> None:
+@pytest.mark.explains
+def test_experiments_and_the_debugger_run_it_again(fencepost: Command) -> None:
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
-    run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
+    report, _ = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
+    assert [experiment["outcome"] for experiment in report["violations"][0]["experiments"]] == ["fails", "passes"]
     asked = "messages WriteTxnMarkersRequest audit\nwhat-if without 1\nwhat-if min.insync.replicas=1\n"
     debugger = [sys.executable, "-m", "fencepost", "debug"]
     shown = " ".join(subprocess.run(debugger, input=asked, capture_output=True, text=True, check=True).stdout.split())

@@ -129,6 +129,9 @@ def test_the_keyboard_visits_each_step_and_a_reload_keeps_it(site: Site) -> None
 def test_each_card_of_a_campaign_opens_its_own_rule(site: Site, store: Path) -> None:
     site.open(f"/campaigns/{next(store.glob('campaign-*.json')).stem}")
     assert site.browser.overflow() == 0
+    site.settle()
+    site.reload()
+    assert site.value("[...document.querySelectorAll('details')].every(fold => fold.open)")
     assert "Engine: the model of Kafka" in site.text("header")
     cards = site.value(
         "[...document.querySelectorAll('.failure')]"
