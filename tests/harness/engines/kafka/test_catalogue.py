@@ -50,13 +50,14 @@ SHOWN = {
     "REMOVED-VOTER-ANSWERS": "NoUnexplainedExit",
     "REVIVED-SETTING": "NoAckedRecordLost",
 }
+#: The same for older releases.
+SHOWN_EARLIER = {"KAFKA-20839": "BootstrapRecordsPresent"}
 #: The same for the schedule's own seed alone. The first is the harm of REMOVED-LEADER-STAYS, which follows its own.
 BROKEN_BY_OWN_SEED = {
     "ONLY-VOTER-AWAY": "EventuallyUnfenced",
     "KAFKA-18137": "TxnAtomicity",
     "KAFKA-19163": "CommittedOffsetReadable",
     "KAFKA-19522": "NoFencedBrokerInIsr",
-    "KAFKA-20839": "BootstrapRecordsPresent",
     "ZK-REASSIGNMENT-CHANGED": "IsrEventuallyConverges",
     "ZK-SKIPPED-MARKER": "NoHangingTransaction",
 }
@@ -159,13 +160,13 @@ def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: st
     spec, (release, mode) = bug_reproduction(name).run, PLACES[name]
     with providing("kafka"):
         kafka_artifacts(release)
-    one_seed = () if name in SHOWN else ("--seed", str(spec.seed))
+    one_seed = () if name in SHOWN | SHOWN_EARLIER else ("--seed", str(spec.seed))
     cluster = () if (release, mode) == (release_for(spec), spec.mode) else ("--kafka-version", release, "--mode", mode)
     _, out, err = fencepost("real", "kafka", "--virtual-time", "--json", "--schedule", name, *cluster, *one_seed)
     assert out, err
     report = json.loads(out)
     assert not [gap for gap in report["gaps"] if gap["kind"] == "crash"]
-    if rule := (SHOWN | BROKEN_BY_OWN_SEED).get(name):
+    if rule := (SHOWN | SHOWN_EARLIER | BROKEN_BY_OWN_SEED).get(name):
         assert report["verdict"] == "invalid", report["figures"]
         assert not [gap for gap in report["gaps"] if gap["kind"] == "environment"]
         assert rule in {violation["rule"] for violation in report["violations"]}
