@@ -33,6 +33,7 @@ class Partition:
     log_start: the highest log start offset so far, and the broker that has it.
     led_epochs: those for which there is a `leader-start`.
     highest_sent: the highest high watermark in any response.
+    sources: by follower, the leader that has last sent it this partition.
     """
 
     key: str
@@ -41,6 +42,7 @@ class Partition:
     log_start: tuple[int, int] = (0, -1)
     led_epochs: set[int] = field(default_factory=set)
     highest_sent: int = 0
+    sources: dict[int, "Source"] = field(default_factory=dict)
 
     @property
     def name(self) -> str:
@@ -64,7 +66,6 @@ class Replica:
     role: the event with which its process began the newest role that it has shown.
     isr, partition_epoch: of a leader, as far as the committed metadata and the controller's responses show them.
     compacted_at: each offset that its log lacks because of a compaction -> the index of the event that showed that.
-    source: of a follower, the leader that has last sent it this partition.
     """
 
     def __init__(self, journal: Journal, node: int, partition: Partition) -> None:
@@ -75,7 +76,6 @@ class Replica:
         self.partition_epoch = -1
         self.watermarks = SentWatermarks()
         self.compacted_at: dict[int, int] = {}
-        self.source: Source | None = None
         #: The index of the event with which its process has opened the log, or -1.
         self.opened_index = -1
         self._journal = journal
@@ -179,7 +179,7 @@ class Replica:
 
         A follower may skip only what the leader that has sent the batch had compacted away by then.
         """
-        source, fields = None if is_leader else self.source, dict[str, int]()
+        source, fields = None if is_leader else self.partition.sources.get(self.node), dict[str, int]()
         gap = range(self._end_offset, batch.base_offset)
         for is_compacted, run in groupby(gap, lambda offset: source is not None and source.lacked(offset)):
             offsets = list(run)

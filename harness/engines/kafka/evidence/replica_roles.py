@@ -12,7 +12,7 @@ from fencepost.harness.engines.kafka.evidence.messages import (
     Subscription,
     parts_of,
 )
-from fencepost.harness.engines.kafka.evidence.replica_logs import Replica, Source
+from fencepost.harness.engines.kafka.evidence.replica_logs import Partition, Replica, Source
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import FIRST_CLIENT_ID
 from fencepost.histories.partition_names import topic_of
@@ -35,7 +35,7 @@ class ReplicaRoles:
         #: By connection, the leader epoch of each partition in its fetch session (KIP-227).
         self._sessions: dict[int, dict[Place, int]] = {}
         #: By the connection of a follower, what the leader had of each partition in its unread response.
-        self._sources: dict[int, dict[str, Source]] = {}
+        self._sources: dict[int, list[tuple[Partition, Source]]] = {}
 
     def subscriptions(self) -> Iterator[Subscription]:
         yield ("Fetch", "OffsetForLeaderEpoch"), Moment.REQUEST_WRITTEN, self._take_follower
@@ -105,16 +105,16 @@ class ReplicaRoles:
 
     def _note_sources(self, exchange: Exchange) -> None:
         if exchange.client < FIRST_CLIENT_ID:
-            self._sources[exchange.connection] = {
-                replica.partition.key: Source(replica.node, replica.compacted_at, self._journal.next_index)
+            self._sources[exchange.connection] = [
+                (replica.partition, Source(replica.node, replica.compacted_at, self._journal.next_index))
                 for replica, _, answer in self._parts(exchange.server, exchange, of_response=True)
                 if answer["errorCode"] is None
-            }
+            ]
 
     def _take_sources(self, exchange: Exchange) -> None:
-        for key, source in self._sources.pop(exchange.connection, {}).items():
-            if (follower := self.replicas.get((exchange.client, key))) is not None:
-                follower.source = source
+        """A new follower's files may not show its topic id yet, so the partition keeps this."""
+        for partition, source in self._sources.pop(exchange.connection, ()):
+            partition.sources[exchange.client] = source
 
     def _take_earliest_offsets(self, exchange: Exchange) -> None:
         """A follower asks for this before it begins again. After DeleteRecords, nothing else may have shown it."""

@@ -194,6 +194,17 @@ def test_a_swap_is_a_compaction_and_its_copy_shows_no_leader(cluster: Cluster) -
     assert (copy.role, copy.compacted_by, copy.records, cluster.all(ev.LogStart)) == ("follower", 1, ["b", "c"], [])
 
 
+def test_a_new_follower_may_skip_before_its_files_show_the_topic_id(cluster: Cluster) -> None:
+    cluster.write(1, 0, batch(0, "a") + batch(1, "b"))
+    cluster.write(1, 2, batch(2, "c"))
+    cluster.compact(1, batch(1, "b"))
+    cluster.evidence.wipe(2, "")
+    cluster.deliver()
+    cluster.store(2, f"{FOLDER}/partition.metadata", b"topic_id: " + urlsafe_b64encode(TOPIC_ID.bytes)[:22])
+    cluster.write(2, 0, batch(1, "b"))
+    assert [(one.records, one.compacted_by) for one in cluster.all(ev.LogAppend) if one.node == 2] == [(["b"], 1)]
+
+
 def test_a_follower_may_not_skip_what_its_leader_compacts_only_after_the_response(cluster: Cluster) -> None:
     cluster.write(1, 0, batch(0, "a") + batch(1, "b"))
     cluster.write(1, 2, batch(2, "c"))
