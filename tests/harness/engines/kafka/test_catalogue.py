@@ -51,7 +51,7 @@ SHOWN = {
     "REVIVED-SETTING": "NoAckedRecordLost",
 }
 #: The same for older releases.
-SHOWN_EARLIER = {"KAFKA-20839": "BootstrapRecordsPresent"}
+SHOWN_EARLIER = {"KAFKA-20839": "NoUnexplainedExit"}  # each controller finds no metadata.version
 #: The same for the schedule's own seed alone. The first is the harm of REMOVED-LEADER-STAYS, which follows its own.
 BROKEN_BY_OWN_SEED = {
     "ONLY-VOTER-AWAY": "EventuallyUnfenced",
