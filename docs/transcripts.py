@@ -61,7 +61,10 @@ NOT_RUN = {
     "python3 -m venv": _INSTALLS,
     "pip install": _INSTALLS,
     "mkdir ../": "the page is followed in a new folder anyway",
-    "fencepost real kafka --virtual-time": "it needs JDK 25 and Maven, as tests/harness/engines/kafka does",
+    **dict.fromkeys(
+        ("fencepost run --real-kafka", "fencepost campaign --real-kafka"),
+        "it needs JDK 25 and Maven, as tests/harness/engines/kafka does",
+    ),
 }
 
 #: Runs a command line in a folder, and returns its exit code and output.

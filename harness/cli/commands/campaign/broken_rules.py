@@ -18,12 +18,13 @@ ReplayOf = Callable[[SeedOutcome], str]
 def harm_words(campaign: Campaign) -> str:
     """Return the headline of a campaign as released: how many runs broke a guarantee, and how many another rule."""
     broken, failed = campaign.broken, campaign.count("invalid")
-    runs = count(campaign.done, "run")
-    words = f"{broken.harmed} of {runs} broke a guarantee" if broken.harmed else f"no guarantee was broken in {runs}"
-    if broken.triggered:
-        words += f", {broken.triggered} met a known flaw that no client noticed"
-    if broken.unexplained:
-        words += f", {broken.unexplained} broke an internal rule for an unknown reason"
+    kinds = (
+        (broken.harmed, "broke a guarantee"),
+        (broken.triggered, "met a known flaw that no client noticed"),
+        (broken.unexplained, "broke an internal rule for an unknown reason"),
+    )
+    (number, what), *others = [kind for kind in kinds if kind[0]] or kinds[:1]
+    words = f"{number} of {count(campaign.done, 'run')} {what}" + "".join(f", {n} {did}" for n, did in others)
     if campaign.config.accepted:
         is_open = campaign.config.kafka_code and campaign.count("unknown") > campaign.series.set_aside.total()
         words += f"; {failed} not accepted" if failed else "" if is_open else "; all accepted"

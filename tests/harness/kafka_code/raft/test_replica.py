@@ -175,7 +175,7 @@ def test_a_patch_of_raft_adds_that_part_and_is_blamed_although_a_known_flaw_brea
     build(("KafkaRaftClient", 1853, "log.flush.*", "log.endOffset();"), package="raft", module="raft")
     code, out = fencepost("campaign", schedule_of("RAFT-UNSYNCED-START"), *ACCEPTING, *PATCH)
     assert code == 1, out
-    assert "run, 1 broke an internal rule for an unknown reason" in out
+    assert "run broke an internal rule for an unknown reason" in out
     assert re.search(r"first different decision.* baseline: syncs its log", out)
 
 
