@@ -126,6 +126,7 @@ def test_the_steps_of_a_torn_transaction_name_its_missing_marker() -> None:
     assert re.findall(r"got no marker in (\S+)", " ".join(remarks)) == ["payments-0"]
 
 
+@pytest.mark.slow
 def test_a_loss_is_explained_up_to_the_truncation(monkeypatch, capsys, tmp_path: Path) -> None:
     monkeypatch.chdir(tmp_path)
     loss = "--producer-property=acks=1", "--fault=partition leader orders-0 from servers at 3s for 3s", "--duration=7s"

@@ -294,11 +294,13 @@ class Wording:
         )
         return step, remarks
 
-    def _importance(self, clause: Candidate) -> tuple[bool, bool, bool, float]:
+    def _importance(self, clause: Candidate) -> tuple[bool, bool, bool, bool, float]:
         """Return the sort key by which a step is about the harm, the violation's event, or the likeliest event."""
         last = self._scope.harm or next(reversed(self._scope.evidence), None)
         is_event = clause.event is not None
-        return is_event and clause.event is last, is_event, clause.is_traced, clause.score
+        # A remark on a sender that still waits makes sense only below its request.
+        is_owed = not (is_event or clause.is_sent) and any(one.kind is RemarkKind.WAITS for one in clause.remarks)
+        return is_event and clause.event is last, is_owed, is_event, clause.is_traced, clause.score
 
     def _beside(self, main: Candidate, clauses: Sequence[Candidate]) -> list[str]:
         """Return the remarks on what else a step's node did in that moment."""
