@@ -95,6 +95,8 @@ class BaseChecker(EventRouter):
     #: the checker has neither made nor skipped a check of the rule, the claim stays open.
     due: ClassVar[Mapping[Rule, type[Event] | UnionType]] = MappingProxyType({})
     targets: ClassVar[tuple[HistorySource, ...]] = (HistorySource.SIMULATION,)
+    #: Its rules on whole Kafka, if those differ from what their `evidence` says. They need all of `needs`.
+    tapped_rules: ClassVar[tuple[Rule, ...]] = ()
     #: In a migration it runs once for each of these.
     views: ClassVar[tuple[View, ...]] = (View.MERGED,)
     #: The observations without which it can check nothing.
@@ -124,7 +126,8 @@ class BaseChecker(EventRouter):
         if HistorySource.REAL_KAFKA in cls.targets:
             return cls.rules
         is_of_simulation = HistorySource.SIMULATION in cls.targets
-        return tuple(rule for rule in cls.rules if is_of_simulation and rule.evidence is MESSAGES_AND_FILES)
+        shown = (rule for rule in cls.rules if is_of_simulation and rule.evidence is MESSAGES_AND_FILES)
+        return cls.tapped_rules or tuple(shown)
 
     def is_left_out(self, rule: Rule) -> bool:
         """Whether the history lacks the rule's evidence. Its checks and findings then count for nothing."""

@@ -21,7 +21,8 @@ class Exchanges(EventRouter):
     answered: the request of the last response, which is a `GroupRequest` or a `TxnRequest` like that response.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, is_tapped: bool = False) -> None:
+        self._is_tapped = is_tapped
         self.answered: Any = None
         #: node -> number -> a request that its process has not answered; node -> its last request
         self._open: dict[int | None, dict[int, ev.Exchange]] = defaultdict(dict)
@@ -57,8 +58,17 @@ class Exchanges(EventRouter):
         return [request for request in self._open[node].values() if isinstance(request, kind) and request.key == key]
 
     def handled_at(self, kind: type[R], event: Event) -> R | None:
-        """Return the request about the event's key whose handler was running, or None if a timer caused the event."""
-        request = self._latest.get(event.node)
+        """Return the request about the event's key whose handler was running, or None if a timer caused the event.
+
+        Whole Kafka does not show that; see `possible_causes`.
+        """
+        request = None if self._is_tapped else self._latest.get(event.node)
         if isinstance(request, kind) and (request.time_us, request.key) == (event.time_us, event.key):
             return request
         return None
+
+    def possible_causes(self, kind: type[R], event: Event) -> list[R]:
+        """Return the requests whose handler can have caused the event. On whole Kafka, that is any open one."""
+        if self._is_tapped:
+            return self.waiting(kind, event.node, event.key)
+        return [request for request in [self.handled_at(kind, event)] if request is not None]

@@ -201,6 +201,7 @@ class MetadataView(EventRouter):
     created_us: partition -> when it was created.
     unregistered: broker -> the event that unregistered it, until it registers again.
     unregistrations: broker -> the indexes of all such events.
+    acls: on whole Kafka, the id of each ACL -> (type:name, principal, operation, permission).
     is_migrated: a KRaft quorum has taken over the metadata from ZooKeeper.
     on_zookeeper: broker -> whether it registered with that quorum as a ZooKeeper-mode broker.
     """
@@ -224,6 +225,7 @@ class MetadataView(EventRouter):
         self.created_us: dict[str, int] = {}
         self.unregistered: dict[int, Event] = {}
         self.unregistrations: dict[int, list[int]] = {}
+        self.acls: dict[str, tuple[str, ...]] = {}
         self.is_migrated = False
         self._has_zookeeper = bool(header.zookeepers)
         self.on_zookeeper: dict[int, bool] = {}
@@ -396,6 +398,13 @@ class MetadataView(EventRouter):
             case "OfflineReplicasRecord":
                 known = [(topic_id, index) for topic_id, index in fields["replicas"] if topic_id in self._topic_names]
                 self._offline[fields["broker_id"]] = {identity(f"{self.name_of(one)}-{at}", one) for one, at in known}
+                return False
+            case "AccessControlEntryRecord" if "id" in fields:
+                resource = f"{fields['resource_type']}:{fields['resource_name']}"
+                self.acls[fields["id"]] = resource, fields["principal"], fields["operation"], fields["permission"]
+                return False
+            case "RemoveAccessControlEntryRecord" if "id" in fields:
+                self.acls.pop(fields["id"], None)
                 return False
             case "ZkMigrationStateRecord":
                 self.is_migrated = fields["zk_migration_state"] != PRE_MIGRATION

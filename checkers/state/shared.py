@@ -18,6 +18,7 @@ from fencepost.checkers.policy.causes import STARTED_OVER, Cause
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.admin_requests import AdminRequest, AdminRequests
 from fencepost.checkers.state.client_calls import ClientCalls
+from fencepost.checkers.state.copies import Copies
 from fencepost.checkers.state.disturbances import Disturbances
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.exchanges import Exchanges
@@ -30,7 +31,7 @@ from fencepost.checkers.state.settings import BrokerSettings
 from fencepost.checkers.state.syncs import Syncs
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.topic_lives import TopicLives
-from fencepost.checkers.state.transaction_logs import TransactionLogs
+from fencepost.checkers.state.transaction_logs import TransactionLogs, Written
 from fencepost.checkers.state.transactions import Transactions
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.checkers.state.wall_clocks import WallClocks
@@ -55,6 +56,7 @@ class SharedState:
     voters: the voters of the metadata quorum.
     branches: the versions of the metadata log, which forks if the quorum loses committed records.
     ledger: the replicas' logs, and the committed and lost records.
+    copies: on whole Kafka, which records each member of an ISR has appended.
     faults: what the injected faults affect, and when.
     clocks, appends: what the wall clocks can have shown, and when each record was written. Ages follow from them.
     transactions: the transactions as the clients saw them.
@@ -87,12 +89,17 @@ class SharedState:
             header, self.metadata, self.settings, policy, self.voters.can_change, self.requests, self.timeline
         )
         self.choices = self.ledger.choices
+        self.copies = Copies(header, self.ledger)
         self.faults = FaultWindows(self.voters, header.servers if header.steps else ())
         self.syncs = Syncs(header, self.ledger, self.settings, self.faults, self.clocks)
         self.transactions = Transactions(header)
         self.transaction_logs = TransactionLogs(header, self.ledger)
-        self.exchanges = Exchanges()
+        self.exchanges = Exchanges(header.is_tapped)
         self._failures: dict[str, str] = {}
+
+    def may_be_replicated(self, written: Written) -> bool:
+        """Whether a high watermark has passed a record, or on whole Kafka can have passed it."""
+        return written.replicated is not None or self.copies.are_enough(written.partition, written.entry)
 
     def is_deletion_requested(self, partition: str) -> bool:
         """Whether a client's request may be deleting the topic of a partition (`orders-0/<topic id>`), or has."""
@@ -261,6 +268,7 @@ _PARTS = (
     "requests",
     "choices",
     "ledger",
+    "copies",
     "syncs",
     "faults",
     "transactions",
@@ -269,12 +277,12 @@ _PARTS = (
 )
 #: part -> the parts that are removed with it, because they read it
 _BUILT_ON = {
-    "branches": ("metadata", "settings", "requests", "ledger", "transaction_logs"),
-    "metadata": ("settings", "requests", "ledger", "transaction_logs"),
-    "settings": ("ledger", "transaction_logs"),
-    "choices": ("ledger", "transaction_logs"),
-    "syncs": ("ledger", "transaction_logs"),
-    "requests": ("ledger", "transaction_logs"),
-    "ledger": ("transaction_logs",),
+    "branches": ("metadata", "settings", "requests", "ledger", "copies", "transaction_logs"),
+    "metadata": ("settings", "requests", "ledger", "copies", "transaction_logs"),
+    "settings": ("ledger", "copies", "transaction_logs"),
+    "choices": ("ledger", "copies", "transaction_logs"),
+    "syncs": ("ledger", "copies", "transaction_logs"),
+    "requests": ("ledger", "copies", "transaction_logs"),
+    "ledger": ("copies", "transaction_logs"),
     "voters": ("faults",),
 }

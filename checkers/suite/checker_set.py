@@ -79,9 +79,7 @@ class CheckerSet:
         self._quorums = QuorumSuccession(header) if header.steps and header.mode == MIGRATION else None
         self._finished: list[Result] = []
         target, mode = _target(header), header.mode
-        kinds = [
-            kind for kind in checkers if target in kind.targets or (header.is_tapped and kind.rules_on_whole_kafka())
-        ]
+        kinds = [kind for kind in checkers if target in kind.targets or _has_evidence(header, kind)]
         if mode != MIGRATION or target is not HistorySource.SIMULATION:
             self._groups = [_Group(header, mode, kinds, self._policy)]
             return
@@ -162,6 +160,12 @@ class CheckerSet:
         """Free the checkers' state after `finish`. It has cycles, which the cycle collector frees much more slowly."""
         for group in self._groups:
             group.release()
+
+
+def _has_evidence(header: Header, kind: type[BaseChecker]) -> bool:
+    """Whether a checker applies to a history of whole Kafka. One of an earlier release has fewer observations."""
+    has_observations = not kind.tapped_rules or header.offers(*kind.needs)
+    return header.is_tapped and has_observations and bool(kind.rules_on_whole_kafka())
 
 
 class _Group:

@@ -4,6 +4,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import GUARANTEE, Rule, RuleKind
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.black_box.exits import Exits
+from fencepost.checkers.kafka.black_box.faults import ServerFaults
 from fencepost.checkers.kafka.black_box.leaders import ReportedEpochs, ReportedLeaders, StaleRequests
 from fencepost.checkers.kafka.black_box.owners import DescribedOwners
 from fencepost.checkers.kafka.black_box.refusals import Refusals
@@ -29,6 +30,7 @@ from fencepost.checkers.kafka.groups.consumer_requests import ConsumerRequests
 from fencepost.checkers.kafka.groups.convergence import Convergence
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.kafka.groups.delivery import Delivery
+from fencepost.checkers.kafka.groups.logged_groups import LoggedGroups
 from fencepost.checkers.kafka.groups.ownership import Ownership
 from fencepost.checkers.kafka.groups.sessions import Sessions
 from fencepost.checkers.kafka.groups.told_assignments import ToldAssignments
@@ -43,6 +45,7 @@ from fencepost.checkers.kafka.metadata.controller_fencing import ControllerFenci
 from fencepost.checkers.kafka.metadata.epoch_fencing import EpochFencing
 from fencepost.checkers.kafka.metadata.epoch_order import EpochOrder
 from fencepost.checkers.kafka.metadata.resignation import Resignations
+from fencepost.checkers.kafka.metadata.served_metadata import ServedMetadata
 from fencepost.checkers.kafka.metadata.single_controller import ControllerState, SingleController
 from fencepost.checkers.kafka.metadata.split_brain import SplitBrain
 from fencepost.checkers.kafka.metadata.stale_authority import StaleAuthority
@@ -58,6 +61,7 @@ from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets
 from fencepost.checkers.kafka.offsets.deletions import OffsetDeletions
 from fencepost.checkers.kafka.offsets.generations import Generations
 from fencepost.checkers.kafka.offsets.owners import OffsetOwners
+from fencepost.checkers.kafka.offsets.served_offsets import ServedOffsets
 from fencepost.checkers.kafka.procedures.data import ProcedureData
 from fencepost.checkers.kafka.procedures.outcome import ProcedureOutcome
 from fencepost.checkers.kafka.procedures.writes import ProcedureWrites
@@ -152,6 +156,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     MetadataConsistency,
     BrokerEpochs,
     TopicRecords,
+    ServedMetadata,
     MetadataReads,
     ZooKeeperReads,
     AclEnforced,
@@ -171,6 +176,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     Resignations,
     OffsetDeletions,
     CommitRequests,
+    ServedOffsets,
     LatestOffsets,
     ConsultedAcls,
     Reassignments,
@@ -188,6 +194,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ConsumerGroupStates,
     ClassicRequests,
     ConsumerRequests,
+    LoggedGroups,
     Sessions,
     Ownership,
     Delivery,
@@ -203,6 +210,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ReportedEpochs,
     Services,
     Exits,
+    ServerFaults,
     Returns,
     StaleRequests,
     DescribedOwners,

@@ -36,7 +36,7 @@ class CoordinatorLoading(CoordinatorEvent, f="coordinator-loading"):
 class CoordinatorLoaded(CoordinatorEvent, f="coordinator-loaded"):
     """A coordinator loaded its groups.
 
-    loaded_to is an offset.
+    `loaded_to` is an offset. On whole Kafka, the event precedes the coordinator's first write or real answer.
     """
 
     loaded_to: Measured[int]
@@ -156,6 +156,7 @@ class ConsumerGroupChanged(GroupEvent, f="consumer-group-changed"):
     each partition to the member that holds it. Partitions are named by topic id and index, such as `orders@1f-0`. If
     `why` is `undo`, the log has refused a batch, and the coordinator has taken back the changes in it. It is
     `undone creation` if the group was new or upgraded in that batch.
+    On whole Kafka the event is a replay of the log, `why` is `write` for most changes, and `held` is null.
     """
 
     why: str
@@ -164,7 +165,7 @@ class ConsumerGroupChanged(GroupEvent, f="consumer-group-changed"):
     partition: str
     topics: Mapping[str, tuple[str, int]]
     members: Mapping[str, GroupMember]
-    held: Mapping[str, str]
+    held: Mapping[str, str] | None
     group_epoch: Epoch
     assignment_epoch: Epoch
 
@@ -255,7 +256,7 @@ class GroupResponse(Exchange, f="group-response", section=Section.GROUPS, key="g
 
     The error DISCARDED means that a later request replaced this one. `subscriptions` has the topics of each member,
     which only the group's leader is sent. `partial` is true if some offsets of a commit were refused, and
-    `refused` has their topics, or in a transaction their partitions.
+    `refused` has their topics or their partitions.
     """
 
     member: str | None = None
@@ -325,11 +326,24 @@ class OffsetCommitAccepted(OffsetsAccepted, f="offset-commit-accepted"):
     `partition` is the group's partition of __consumer_offsets. `record_offsets` maps each consumed partition to the
     offset of its commit record there. If `protocol` is `consumer`, `generation` is a member epoch. If `store` is
     `zookeeper`, the ensemble committed the offsets, and the only other fields are `offsets`, `session` and `zxid`.
-    `batched_us` is as in offset-expired.
+    `batched_us` is as in offset-expired. On whole Kafka, `member` is null unless the open requests show it.
     """
 
     session: int = SOME
     zxid: int = SOME
+
+
+class OffsetsServed(GroupEvent, f="offsets-served"):
+    """Whole Kafka: a coordinator answered an OffsetFetch of any client.
+
+    `offsets` has -1 for a partition without one. The request was read before the event with the index `asked_before`.
+    """
+
+    partition: str
+    offsets: Mapping[str, int]
+    leader_epochs: Mapping[str, int]
+    require_stable: bool
+    asked_before: int
 
 
 class OffsetCommitRefused(GroupEvent, f="offset-commit-refused"):

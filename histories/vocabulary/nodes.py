@@ -177,6 +177,40 @@ class Promise(Observation, f="promise", section=Section.DERIVED):
     durable: Any = SOME
 
 
+class PartitionServed(KeyedObservation, f="partition-served", section=Section.REAL_CLUSTERS, key="partition"):
+    """Whole Kafka: a broker's Metadata response, to any client, had this state for the first time."""
+
+    topic_id: str
+    leader: int
+    isr: Sequence[int]
+    replicas: Sequence[int]
+    leader_epoch: Epoch
+
+
+class BrokerDescribed(Observation, f="broker-described", section=Section.REAL_CLUSTERS):
+    """Whole Kafka: after the recovery, a broker was asked for all of its metadata.
+
+    `partitions` has [topic id, leader, leader epoch, sorted ISR, replicas]. `topics` has the settings that each topic
+    has of its own, and `settings` those of the broker that a dynamic value decides. Each of `acls` is [type:name,
+    principal, operation, permission]; it is null without an authorizer.
+    """
+
+    partitions: Mapping[str, tuple[str, int, int, Sequence[int], Sequence[int]]]
+    topics: Mapping[str, Mapping[str, str]]
+    settings: Mapping[str, str]
+    acls: Sequence[Sequence[str]] | None
+
+
+class ServerFault(Observation, f="server-fault", section=Section.REAL_CLUSTERS):
+    """Whole Kafka: at `at_us`, a thread ended with an exception, or a server reported a fault to its fault handler.
+
+    These are read from the logs at the end of the run. `lines` has the entry and its exception.
+    """
+
+    at_us: int
+    lines: Sequence[str]
+
+
 class LeaderSeen(KeyedObservation, f="leader-seen", section=Section.REAL_CLUSTERS, key="partition"):
     """A polled broker reported a new leader, epoch or ISR.
 

@@ -32,6 +32,7 @@ from urllib.parse import unquote
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.rules import FOLLOWS, SPURIOUS, TRUE_RESPONSE
 from fencepost.checkers.kafka.offsets.batches import has_changed_in_batch
@@ -111,6 +112,11 @@ class ClassicRequests(ExchangeChecker):
     rules = (FOLLOWS, TRUE_RESPONSE, SPURIOUS, STALE, DECIDED, IN_USE)
     due = MappingProxyType({FOLLOWS: ev.GroupGeneration})
     needs = frozenset({ev.GroupRequest.F})
+
+    @classmethod
+    def rules_on_whole_kafka(cls) -> tuple[Rule, ...]:
+        """It needs the moment of each removal. `logged_groups` checks what whole Kafka shows."""
+        return ()
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)

@@ -86,31 +86,8 @@ class ConsumerRequests(ExchangeChecker):
         self.compared(FOLLOWS)
         if before is None or group.is_dropped or group.why == "undo":
             return
-        if problem := self._change_problem(before, group, request):
+        if problem := change_problem(before, group, request):
             self.report_coordinator(FOLLOWS, problem, group, before, *filter(None, [request]))
-
-    def _change_problem(self, before: _Group, group: _Group, request: ev.GroupRequest | None) -> str | None:
-        """Return what is wrong with a change of the group's members, or None.
-
-        Only a member's own request changes its partitions. A static member that leaves gives up those that it was
-        revoking.
-        """
-        for name, member in group.members.items():
-            old = before.members.get(name)
-            if old is None or member == old:
-                continue
-            if name != group.member:
-                if any(member[part] != old[part] for part in ("epoch", "assigned", "revoking")):
-                    return f"changed the epoch or the partitions of member {name}, which had sent no request"
-                continue
-            released = {*old["assigned"], *old["revoking"]}.difference(member["assigned"], member["revoking"])
-            if group.why == "static leave":
-                released.difference_update(old["revoking"])
-            elif request is not None and request.owned is not None:
-                released.intersection_update(map(group.by_id, request.owned))
-            if released:
-                return f"took {sorted(released)} from member {name}, which had not confirmed that it gave them up"
-        return None
 
     @handles()
     def _check_commit(self, event: ev.OffsetCommitAccepted) -> None:
@@ -217,6 +194,30 @@ class ConsumerRequests(ExchangeChecker):
             self.skip(TRUE_RESPONSE, NOT_OBSERVED)
             return None
         return f"but has its subscription as {member['topics']} instead of {sorted(topics)}"
+
+
+def change_problem(before: _Group, group: _Group, request: ev.GroupRequest | None) -> str | None:
+    """Return what is wrong with a change of the group's members, or None.
+
+    Only a member's own request changes its partitions. A static member that leaves gives up those that it was
+    revoking.
+    """
+    for name, member in group.members.items():
+        old = before.members.get(name)
+        if old is None or member == old:
+            continue
+        if name != group.member:
+            if any(member[part] != old[part] for part in ("epoch", "assigned", "revoking")):
+                return f"changed the epoch or the partitions of member {name}, which had sent no request"
+            continue
+        released = {*old["assigned"], *old["revoking"]}.difference(member["assigned"], member["revoking"])
+        if group.why == "static leave":
+            released.difference_update(old["revoking"])
+        elif request is not None and request.owned is not None:
+            released.intersection_update(map(group.by_id, request.owned))
+        if released:
+            return f"took {sorted(released)} from member {name}, which had not confirmed that it gave them up"
+    return None
 
 
 def _assignment_problem(

@@ -9,7 +9,11 @@ downgraded to the classic protocol. A group is *torn* if compaction and a loss h
 records; that is the cause given with a finding about it.
 
 *ValidPartitionEpoch.* Example: m1 is revoking orders-0 when a new target returns it. The index then loses the
-partition, so the coordinator could give it to m2 as well (KAFKA-16147).
+partition, so the coordinator could give it to m2 as well (KAFKA-16147). Whole Kafka does not show that index, so
+there only a second holder is found.
+
+*LegalTargetAssignment.* On whole Kafka, a topic counts only if the target has one of its partitions, because the
+coordinator may not know it yet.
 
 *LegalTargetAssignment*, *ValidPartitionEpoch*, *ValidStableGroupState*, *OneOwnerPerEpoch*, *EpochsMonotone.* A finding
 is a loss by design if compaction has removed a record of that group, and a loss by design took the record that replaced
@@ -89,6 +93,7 @@ class ConsumerGroupStates(BaseChecker):
         OWNER,
         IN_USE,
     )
+    tapped_rules = (LEGAL_TARGET, PARTITION_EPOCH, STABLE_STATE, ONE_OWNER, MONOTONE, STALE, OWNER, IN_USE)
     due = MappingProxyType({REPLAY: ev.CoordinatorLoading, DECIDED: ev.MemberEpochSent})
     needs = frozenset({ev.ConsumerGroupChanged.F})
 
@@ -195,14 +200,14 @@ class ConsumerGroupStates(BaseChecker):
     def _check_held(self, group: ev.ConsumerGroupChanged) -> None:
         self.compared(PARTITION_EPOCH)
         holders = _members_by_partition(group, "assigned", "revoking")
-        for partition in sorted({*holders, *group.held}):
-            if holders.get(partition) != [group.held.get(partition)]:
-                self._report_state(
-                    PARTITION_EPOCH,
-                    f"{_subject(group)} has {partition} held by {holders.get(partition, 'no member')}, "
-                    f"but its index of held partitions names {group.held.get(partition, 'no member')}",
-                    group,
-                )
+        # Whole Kafka does not show its index.
+        index = {partition: members[0] for partition, members in holders.items()} if group.held is None else group.held
+        for partition in sorted({*holders, *index}):
+            if holders.get(partition) != [index.get(partition)]:
+                message = f"{_subject(group)} has {partition} held by {holders.get(partition, 'no member')}"
+                if group.held is not None:
+                    message += f", but its index of held partitions names {index.get(partition, 'no member')}"
+                self._report_state(PARTITION_EPOCH, message, group)
 
     def _check_epochs(self, group: ev.ConsumerGroupChanged, before: ev.ConsumerGroupChanged | None) -> None:
         self.compared(MONOTONE)

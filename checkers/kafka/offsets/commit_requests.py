@@ -55,6 +55,7 @@ RETAINED = Rule(
 
 #: Kafka stores these times in whole milliseconds.
 _RESOLUTION_US = 1000
+_KAFKAS_RETENTION_MINUTES = 7 * 24 * 60
 
 
 class _Commit(NamedTuple):
@@ -77,11 +78,14 @@ class CommitRequests(ExchangeChecker):
     name = "commit-requests"
     claim = ClaimKind.COMMITTED_OFFSETS
     rules = (AS_SENT, WITH_EPOCH, RETAINED)
+    tapped_rules = (AS_SENT, RETAINED)
     due = MappingProxyType({AS_SENT: ev.CommitOffsets | ev.AppCommit, RETAINED: ev.OffsetExpired})
     needs = frozenset({ev.GroupRequest.F, ev.OffsetCommitAccepted.F})
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
+        #: Whether the history has each request. A simulation of an earlier release has not.
+        self._is_complete = header.is_witnessed or header.is_tapped
         #: The index of an open request -> the appends that can be its own. That of an append -> such requests.
         self._appended: dict[int, list[ev.OffsetsAccepted]] = {}
         self._requested: dict[int, set[int]] = {}
@@ -107,7 +111,7 @@ class CommitRequests(ExchangeChecker):
         requests = self._requested[event.index] = {one.index for one in waiting if _asks_for(one, event)}
         for index in sorted(requests):
             self._appended.setdefault(index, []).append(event)
-        if self.header.is_witnessed and event.store == ev.KAFKA:
+        if self._is_complete and event.store == ev.KAFKA:
             self.compared(AS_SENT)
             if not requests:
                 self.report_coordinator(
@@ -131,14 +135,11 @@ class CommitRequests(ExchangeChecker):
             return
         self.compared(AS_SENT)
         appends = self._appended.pop(request.index, [])
-        if response.partial and not self.header.is_witnessed:
+        if response.partial and not self._is_complete:
             self.withdraw(AS_SENT, NOT_OBSERVED)
             return
         refused = response.refused or ()
-        is_by_topic = request.api == "commit"
-        granted = {
-            name for name in request.offsets if (split_partition(name)[0] if is_by_topic else name) not in refused
-        }
+        granted = {name for name in request.offsets if name not in refused and split_partition(name)[0] not in refused}
         if is_definite_refusal(response):
             granted.clear()
         if response.error is None and not granted <= {name for one in appends for name in one.offsets}:
@@ -147,7 +148,7 @@ class CommitRequests(ExchangeChecker):
         for append in appends:
             if not granted.issuperset(append.offsets):
                 self._requested[append.index].remove(request.index)
-                if self.header.is_witnessed and not self._requested[append.index]:
+                if self._is_complete and not self._requested[append.index]:
                     self.report_coordinator(AS_SENT, f"refused {_words(append)}, but had appended it", response, append)
 
     @handles(OK)
@@ -174,13 +175,17 @@ class CommitRequests(ExchangeChecker):
 
     @handles()
     def _on_members(self, event: ev.GroupGeneration | ev.ConsumerGroupChanged | ev.GroupMemberRemoved) -> None:
-        if not isinstance(event, ev.GroupMemberRemoved):
+        if self.header.is_tapped and isinstance(event, ev.GroupGeneration) and not event.members:
+            self._emptied.pop((event.node, event.key), None)  # It does not show when the last member was removed.
+        elif not isinstance(event, ev.GroupMemberRemoved):
             self._emptied[event.node, event.key] = None
         elif not event.is_exchange:
             self._emptied[event.node, event.key] = event
 
     @handles()
-    def _on_loading(self, event: ev.CoordinatorLoading) -> None:
+    def _on_loading(self, event: ev.CoordinatorLoading | ev.CoordinatorUnloaded) -> None:
+        if isinstance(event, ev.CoordinatorUnloaded) and not self.header.is_tapped:
+            return  # Only whole Kafka does not show the beginning of the next load.
         self._emptied = {place: since for place, since in self._emptied.items() if place[0] != event.node}
 
     @handles()
@@ -239,14 +244,18 @@ class CommitRequests(ExchangeChecker):
         if commit.retention_us is not None:
             return commit.event.time_us + commit.retention_us, commit.event
         # If it is not known when the group became empty, assume the earliest possible start of the retention.
-        since: ev.Observation = min([commit.event, *self.state.timeline.all(ev.GroupMemberRemoved, key=expiry.key)[:1]])
+        earliest = ev.GroupGeneration if self.header.is_tapped else ev.GroupMemberRemoved
+        since: ev.Observation = min([commit.event, *self.state.timeline.all(earliest, key=expiry.key)[:1]])
         if (expiry.node, expiry.key) in self._emptied:
             since = self._emptied[expiry.node, expiry.key] or commit.event
+        if self.header.is_tapped:
+            minutes = int(self.header.properties.get("offsets.retention.minutes", _KAFKAS_RETENTION_MINUTES))
+            return since.time_us + minutes * 60_000_000, since
         return since.time_us + self.header.timing["offsets_retention_us"], since
 
 
 def _asks_for(request: ev.GroupRequest, append: ev.OffsetsAccepted) -> bool:
-    is_same = (request.member, request.generation) == (append.member, append.generation)
+    is_same = append.member is None or (request.member, request.generation) == (append.member, append.generation)
     is_same &= all(request.attached.get(name) == append.attached.get(name) for name in append.offsets)
     return is_same and append.offsets.items() <= (request.offsets or {}).items()
 

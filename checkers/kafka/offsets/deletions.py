@@ -122,6 +122,7 @@ class OffsetDeletions(BaseChecker):
     name = "offset-deletions"
     claim = ClaimKind.COMMITTED_OFFSETS
     rules = (STAYS_DELETED, REQUESTED)
+    tapped_rules = (REQUESTED,)
     due = MappingProxyType({REQUESTED: ev.Tombstone})
     needs = frozenset({"offset-commit-accepted", "offset-deleted", "coordinator-loaded"})
 

@@ -82,6 +82,7 @@ class Generations(BaseChecker):
     name = "commit-generations"
     claim = ClaimKind.COMMITTED_OFFSETS
     rules = (STALE, OWNER, IN_USE)
+    tapped_rules = rules
     due = MappingProxyType({OWNER: ev.GroupAssignment, IN_USE: ev.Tombstone})
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded"})
 

@@ -38,7 +38,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import KRAFT, MECHANISM, MESSAGES_AND_FILES, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
-from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.quorum_log import Batch, Commit, QuorumLedger, VoterLog
 from fencepost.checkers.state.shared import SharedState
@@ -144,6 +144,18 @@ class _Committed(NamedTuple):
     voter: int
 
 
+VOTE = Rule(
+    "VoteOnlyForNewerLog",
+    "A vote goes only to a candidate whose log is at least as new as the voter's.",
+    "Raft",
+    modes=WITH_QUORUM,
+    assumes=(),
+    kind=MECHANISM,
+    layer=Layer.CONSENSUS,
+    evidence=MESSAGES_AND_FILES,
+)
+
+
 class RaftLogRules(BaseChecker):
     """Checks that the voters' metadata logs match, and that committed batches stay on a majority.
 
@@ -162,6 +174,7 @@ class RaftLogRules(BaseChecker):
         NO_ILLEGAL_STATE,
         OWN_EPOCH,
         KEPT,
+        VOTE,
     )
     due = MappingProxyType(
         {
@@ -196,6 +209,8 @@ class RaftLogRules(BaseChecker):
         #: leader epoch -> (leader, its log end offset at the election, event index)
         self._elected: dict[int, tuple[int, int, int]] = {}
         self._newest_elected = -1
+        #: (voter, epoch) -> its first vote, with the epoch and the end of its last batch then; None if unknown
+        self._votes: dict[tuple[int, int], tuple[ev.RaftVoteGranted, tuple[int, int] | None]] = {}
 
     @handles()
     def _on_started(self, event: ev.NodeStarted) -> None:
@@ -213,6 +228,30 @@ class RaftLogRules(BaseChecker):
             self.report(NO_ILLEGAL_STATE, message, event)
         else:
             self._report_loss(NO_ILLEGAL_STATE, message, event, last, ())
+
+    @handles()
+    def _check_vote(self, vote: ev.RaftVoteGranted) -> None:
+        """Compare a voter's log with that of the candidate at its own vote. A repeated vote is not decided again."""
+        if (vote.node, vote.leader_epoch) in self._votes:
+            return
+        log = self._ledger.log(vote.node)
+        own = (log.batches[-1].epoch, log.end) if log.batches and log.end == log.reach else None
+        own = (0, 0) if log.reach == 0 else own
+        self._votes[vote.node, vote.leader_epoch] = vote, own
+        if vote.candidate == vote.node:
+            return
+        candidacy, other = self._votes.get((vote.candidate, vote.leader_epoch), (vote, None))
+        if own is None or other is None:
+            self.skip(VOTE, NOT_OBSERVED)
+            return
+        self.compared(VOTE)
+        if other < own:
+            message = (
+                f"At {seconds(vote.time_us)} voter {vote.node} voted for {vote.candidate} in epoch {vote.leader_epoch}"
+                f", whose log ended at offset {other[1]} in epoch {other[0]}. Its own log was newer, and ended at "
+                f"offset {own[1]} in epoch {own[0]}"
+            )
+            self.report(VOTE, message, vote, (candidacy.index,))
 
     # --- writing ----------------------------------------------------------------------------------------------------
 

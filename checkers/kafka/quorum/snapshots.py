@@ -92,6 +92,7 @@ class RaftSnapshots(BaseChecker):
     name = "raft-snapshots"
     claim = ClaimKind.REPLICATED_LOGS
     rules = (AT_LOG_START, DURABLE, NEVER_LOAD, EQUIVALENCE, NOT_STARTING)
+    tapped_rules = (AT_LOG_START, DURABLE, EQUIVALENCE)
     due = MappingProxyType(
         {
             AT_LOG_START: ev.RaftLogStart,
@@ -181,7 +182,9 @@ class RaftSnapshots(BaseChecker):
     @handles()
     def _on_created(self, event: ev.RaftSnapshotCreated) -> None:
         node, end, epoch = event.node, event.end_offset, event.epoch
-        if node in self._voters:
+        if self.header.is_tapped:  # The file may be a fetched one, and the node's high watermark is not visible.
+            self.compared(DURABLE)
+        elif node in self._voters:
             self._check_name(event, node, end, epoch)
         self.compared(NOT_STARTING)
         if node in self._starting:

@@ -17,7 +17,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.recovery.liveness import ISR, LEADER_ELECTED, UNFENCED
+from fencepost.checkers.kafka.recovery.liveness import ISR, LEADER_ELECTED, REASSIGNED, UNFENCED
 from fencepost.checkers.kafka.recovery.liveness_zookeeper import REGISTERED
 from fencepost.checkers.state.event_index import EventIndex
 from fencepost.checkers.state.majorities import lost_majority
@@ -47,7 +47,7 @@ class CommittedRecovery(BaseChecker):
 
     name = "committed-recovery"
     claim = ClaimKind.RECOVERY
-    rules = (UNFENCED, REGISTERED, ISR, LEADER_ELECTED)
+    rules = (UNFENCED, REGISTERED, ISR, LEADER_ELECTED, REASSIGNED)
     due = MappingProxyType({ISR: ev.QuietEnd})
     targets = ()
     consumes = frozenset({ev.Heal.F, ev.MetadataApplied.F})  # through the shared state
@@ -65,6 +65,7 @@ class CommittedRecovery(BaseChecker):
         self.compared(REGISTERED if is_zookeeper else UNFENCED)
         self.compared(ISR)
         self.compared(LEADER_ELECTED, int(not is_zookeeper))
+        self.compared(REASSIGNED, int(not is_zookeeper))
         for one in unrecovered(state.metadata, state.timeline, self.header.brokers, is_zookeeper):
             words = f"All faults ended at {seconds(heal.time_us)}, but at {seconds(end.time_us)} {one.words}"
             if end.time_us < due_us or not self.header.recovery_checked:
@@ -93,6 +94,10 @@ def unrecovered(
         registrations = tuple(index for index, registered in metadata.registered.items() if broker in registered)
         yield Unrecovered(rule, f"broker {broker} was still {what}", broker, shown_by=registrations[-1:])
     for name, partition in sorted(metadata.partitions.items()):
+        is_moving = not is_zookeeper and partition.leader >= 0 and (partition.adding or partition.removing)
+        if is_moving and set(partition.replicas).issubset((*partition.removing, *partition.isr)):
+            words = f"partition {key_of(name)} was still being reassigned to its ISR {list(partition.isr)}"
+            yield Unrecovered(REASSIGNED, words, key=key_of(name), shown_by=(metadata.states[name][-1][0],))
         if partition.leader >= 0 or _waits_for(gone, partition):
             continue
         # In ZooKeeper mode, a topic loses its leaders before it is removed.

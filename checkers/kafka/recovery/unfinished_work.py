@@ -34,6 +34,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
 from fencepost.histories.text.durations import seconds
 
 REASSIGNMENT = Rule(
@@ -74,7 +75,11 @@ class _Reassignment(NamedTuple):
     targets: set[tuple[str, frozenset[int]]]
 
     def is_committed(self, response: ev.Reassign) -> bool:
-        return (identity(response.key, response.topic_id or ""), frozenset(self.replicas)) in self.targets
+        if response.topic_id is None:  # Java's Admin does not learn it.
+            return any(
+                (key_of(name), target) == (response.key, frozenset(self.replicas)) for name, target in self.targets
+            )
+        return (identity(response.key, response.topic_id), frozenset(self.replicas)) in self.targets
 
 
 class UnfinishedWork(RecoveryChecker):
@@ -86,6 +91,7 @@ class UnfinishedWork(RecoveryChecker):
     name = "unfinished-work"
     claim = ClaimKind.RECOVERY
     rules = (REASSIGNMENT, RESIGNS, REBALANCE, ANSWERED, ADDITION)
+    tapped_rules = (REASSIGNMENT,)
     other_claims = MappingProxyType({REASSIGNMENT: ClaimKind.METADATA_CONSISTENCY})
     due = MappingProxyType({RESIGNS: ev.CoordinatorLoaded, ANSWERED: ev.RequestUnanswered})
     needs = frozenset({"metadata-applied"})

@@ -23,8 +23,10 @@ from fencepost.checkers.state.lost_brokers import LostBrokers
 from fencepost.checkers.state.metadata_view import NO_LEADER, PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.partition_names import key_of, split_partition, topic_of
 
+_FAILS = Trait.FAILS_LOG_DIRECTORY
 _BALANCING = "auto.leader.rebalance.enable"
 
 
@@ -107,6 +109,8 @@ class PartitionChanges:
     def _must_leave(self, change: Change, member: int) -> bool:
         if member in change.lost or member not in change.after.replicas:
             return True
+        if self._timeline.header.is_tapped and self._has_lost_directory(member, change):
+            return True
         lost = LostBrokers(self._timeline.header, self._timeline, self._state.metadata, change.event, change.partition)
         if not self._is_on_zookeeper(change):
             return lost.is_lost_in_later_batch(member)
@@ -119,6 +123,18 @@ class PartitionChanges:
         return any(not one.is_refused for one in deletions) or lost.was_lost(
             member, (one.request for one in shutdowns if not one.is_refused)
         )
+
+    def _has_lost_directory(self, member: int, change: Change) -> bool:
+        """Whole Kafka's history does not say which directory has a replica."""
+        faults = (one for one in self._timeline.all(ev.Injected) if one.index < change.event.index and not one.error)
+        last = next((one for one in reversed(list(faults)) if member in one.nodes and has_trait(one.f, _FAILS)), None)
+        registered = (index for index, nodes in self._state.metadata.registered.items() if member in nodes)
+        repaired_us = None if last is None or not last.duration_us else last.time_us + last.duration_us
+        applied = {one.index: one.time_us for one in self._timeline.all(ev.MetadataApplied)}
+        is_back = any(
+            repaired_us and repaired_us < applied[index] and index < change.event.index for index in registered
+        )
+        return last is not None and not is_back
 
     def _is_election_due(self, change: Change) -> bool:
         header = self._timeline.header
@@ -137,6 +153,9 @@ class PartitionChanges:
 
     def _asked(self, change: Change, api: str) -> bool:
         key, now = key_of(change.partition), change.event.index
+        if self._timeline.header.is_tapped:  # A broker forwards these in an envelope, which is not opened.
+            asked = self._timeline.all(ev.Reassign if api == ev.Reassign.F else ev.ElectLeader, key=key)
+            return any(one.index < now for one in asked)
         return any(
             f"{one.request.key}-{one.request.partition}" == key
             and now < one.end

@@ -66,12 +66,14 @@ class RequestedRecords(BaseChecker):
     name = "requested-records"
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (CAUSED, ACKNOWLEDGED)
+    tapped_rules = (CAUSED,)
     due = MappingProxyType({CAUSED: ev.MetadataApplied})
     views = (View.QUORUM, View.ZOOKEEPER)
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        return header.is_witnessed
+        # Whole Kafka's requests have had their fields since it shows snapshots, which only KRaft has.
+        return header.is_witnessed or (header.is_tapped and header.offers(ev.RaftSnapshotCreated.F))
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
@@ -199,6 +201,8 @@ class RequestedRecords(BaseChecker):
                 return is_asked(
                     "heartbeat", lambda one: {*map(tuple, one.offline_replicas)} >= {*map(tuple, fields["replicas"])}
                 )
+            case "ClearElrRecord":
+                return any(kind == "ConfigRecord" for _, kind, _ in record.event.records)
             case "ProducerIdsRecord":
                 return is_asked("allocate-producer-ids")
             case "FeatureLevelRecord":
@@ -209,8 +213,8 @@ class RequestedRecords(BaseChecker):
 
     def _is_first_level(self, record: _Record) -> bool:
         """Whether a level belongs to the bootstrap. In a procedure, each controller's format has its own levels."""
-        if record.event is not self._first_batch:
-            return False
+        if record.event is not self._first_batch or self.header.is_tapped:  # Kafka's format has its own defaults.
+            return record.event is self._first_batch
         is_enabled = str(self.header.properties.get("eligible.leader.replicas.enable")).lower() == "true"
         levels = {fields["name"]: fields["level"] for _, kind, fields in record.event.records if kind == record.kind}
         return bool(self.header.steps) or bool(levels.get(_ELIGIBLE_LEADERS)) == is_enabled
@@ -252,6 +256,8 @@ class RequestedRecords(BaseChecker):
 
     @handles()
     def _on_response(self, response: ev.ControllerResponse) -> None:
+        if self.is_left_out(ACKNOWLEDGED):
+            return
         if response.request not in self._requests:
             # After a rollback the quorum gets new checkers, and only the shared state has the earlier requests.
             self._requests |= {one.request: one for one in self.state.timeline.all(ev.ControllerRequest)}

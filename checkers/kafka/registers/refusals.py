@@ -20,12 +20,12 @@ from fencepost.histories.zxids import QUORUM_BASE
 INDEFINITE_ERRORS = frozenset(
     {"NOT_CONTROLLER", "NOT_LEADER_OR_FOLLOWER", "REQUEST_TIMED_OUT", "UNKNOWN_SERVER_ERROR", "NEW_LEADER_ELECTED"}
 )
-_OF_OFFSETS = INDEFINITE_ERRORS | {"NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE"}
+INDEFINITE_OF_OFFSETS = INDEFINITE_ERRORS | {"NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE"}
 
 
 def is_definite_refusal(response: ev.ControllerResponse | ev.GroupResponse) -> bool:
     """Whether a response says that its request has changed nothing."""
-    indefinite = _OF_OFFSETS if isinstance(response, ev.GroupResponse) else INDEFINITE_ERRORS
+    indefinite = INDEFINITE_OF_OFFSETS if isinstance(response, ev.GroupResponse) else INDEFINITE_ERRORS
     return response.error is not None and response.error not in indefinite
 
 

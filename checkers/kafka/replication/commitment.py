@@ -4,7 +4,8 @@ Each rule is checked immediately, even if no record is lost later.
 
 *AnsweredOnceCommitted.* Example: broker 1 acknowledges "p1-7" at offset 9 of orders-0 while its high watermark is 9. If
 it dies now, no other replica has the record. A retry must wait too. For an offset commit, the high watermark of any
-replica counts.
+replica counts. On whole Kafka, each member of an ISR must have appended the record at some time before the response.
+That holds for the records of groups and transactions too.
 
 *OnlyCommittedRead.* Example: a poll returns offset 9 of orders-0, but no replica's high watermark was ever above 9. The
 next leader may write another record there.
@@ -24,6 +25,7 @@ from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, MESSAGES_AND_FILES, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
@@ -38,6 +40,7 @@ ANSWERED = Rule(
     assumes=(),
     kind=MECHANISM,
     layer=Layer.REPLICATION,
+    evidence=MESSAGES_AND_FILES,
 )
 READ = Rule(
     "OnlyCommittedRead",
@@ -141,6 +144,9 @@ class Commitment(BaseChecker):
         high_watermark = self._high_watermarks.get((event.node, event.key, event.topic_id))
         if event.error is not None or event.acks != ACKS_ALL or high_watermark is None:
             return
+        if self.header.is_tapped:
+            self._check_copies(event)
+            return
         self.compared(ANSWERED)
         if event.end_offset > high_watermark:
             self.report(
@@ -151,8 +157,29 @@ class Commitment(BaseChecker):
                 against=self._last_change(event, ev.LogOpened, ev.LeaderStart, ev.HighWatermark),
             )
 
+    def _check_copies(self, event: ev.ProduceAnswered) -> None:
+        partition, copies = self.state.ledger.of(event), self.state.copies
+        written = self.state.ledger.written(event.key, event.records[-1])
+        entries = [entry for found, entry in written if found is partition and entry.offset == event.end_offset - 1]
+        known = [(nodes, entry) for entry in entries if (nodes := copies.lacking(partition, entry)) is not None]
+        if not known:
+            self.skip(ANSWERED, NOT_OBSERVED)
+            return
+        self.compared(ANSWERED)
+        lacking, entry = min(known, key=lambda one: len(one[0]))
+        if lacking:
+            self.report(
+                ANSWERED,
+                f"Broker {event.node} acknowledged {entry.record} at offset {entry.offset} of {event.key} at "
+                f"{seconds(event.time_us)}, but the members {lacking} of its ISR had never appended that record",
+                event,
+                against=copies.first_append(entry),
+            )
+
     @handles(OK)
     def _check_offset_commit(self, event: ev.OffsetWrite) -> None:
+        if self.header.is_tapped:
+            return  # The coordinator's response is a `produce-answered`.
         position, key = event.record_offset, event.partition
         self.compared(ANSWERED)
         if isinstance(event, ev.CommitOffsets) and event.zxids is None and self.header.is_witnessed:

@@ -86,6 +86,7 @@ class Markers(TransactionChecker):
     name = "transaction-markers"
     claim = ClaimKind.TRANSACTIONS
     rules = (DECISION, OWN, FENCING, ORDER, PRECOMMITTED, ATOMICITY)
+    tapped_rules = (DECISION, OWN)
     due = MappingProxyType({ATOMICITY: ev.Txn})
     needs = frozenset({"txn-state-written"})
 
@@ -165,7 +166,7 @@ class Markers(TransactionChecker):
             and state.producer == marker.producer
             and state.event.coordinator_epoch <= marker.coordinator_epoch
         ]
-        replicated = [state for state in decisions if state.replicated is not None]
+        replicated = [state for state in decisions if self.state.may_be_replicated(state)]
         records = [record for record in marker.open_records() if not record.is_void]
         if replicated and records:
             # If the last replicated decision was complete before these records began, it does not cover them. The
@@ -232,7 +233,7 @@ class Markers(TransactionChecker):
             if each.producer_id == decision.producer_id
             and each.verdict == COMPLETED[state.name]
             and each.producer_epoch == decision.producer_epoch
-            and each.replicated is not None
+            and self.state.may_be_replicated(each)
         }
         for partition in decision.partitions:
             self.compared(DECISION)

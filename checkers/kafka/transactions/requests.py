@@ -86,6 +86,7 @@ class TransactionRequests(ExchangeChecker):
     name = "transaction-requests"
     claim = ClaimKind.TRANSACTIONS
     rules = (FOLLOWS, TRUE_RESPONSE, ADDED)
+    tapped_rules = rules
     due = MappingProxyType({FOLLOWS: ev.TxnStateWritten, TRUE_RESPONSE: ev.TxnResponse})
     needs = frozenset({ev.TxnRequest.F})
 
@@ -100,6 +101,8 @@ class TransactionRequests(ExchangeChecker):
         self._highest_epoch = int(header.properties.get("fencepost.producer.epoch.max", _HIGHEST_EPOCH))
         #: index of an open request -> the states that its coordinator can have had since it arrived; None for no state
         self._seen_by: dict[int, list[State | None]] = {}
+        #: The states by which a response of whole Kafka has succeeded. Nothing else shows that one is in memory.
+        self._confirmed: set[State] = set()
         #: (producer id, epoch, partition)
         self._added: set[tuple[int, int, str]] = set()
         #: (broker, id, its settled state) -> the times at which it sent CONCURRENT_TRANSACTIONS all the same
@@ -119,11 +122,14 @@ class TransactionRequests(ExchangeChecker):
             load = self.state.timeline.last(NOW, ev.TxnCoordinatorLoaded, node=node, key=state.partition.key)
             is_loaded = load is not None and state.event.index < load.index
             may_be_pending = may_lag and len(found) == 1
-            is_certain = is_loaded or (not may_be_pending and is_in_memory(self.header, self.state, state))
+            is_certain = is_loaded or (not may_be_pending and self._is_in_memory(state))
             # Older states cannot be in memory, unless compaction has removed this one from the node's log.
             if is_certain and state.entry.offset not in log.absent:
                 return found
         return [*found, None]
+
+    def _is_in_memory(self, state: State) -> bool:
+        return state in self._confirmed if self.header.is_tapped else is_in_memory(self.header, self.state, state)
 
     @handles()
     def _on_request(self, request: ev.TxnRequest) -> None:
@@ -149,12 +155,14 @@ class TransactionRequests(ExchangeChecker):
             self._seen_by[waiting.index].append(None if new.name == DEAD else new)
         if new.name == ONGOING:
             self._added.update((new.producer_id, new.producer_epoch, partition) for partition in new.partitions)
-        request = self.state.exchanges.handled_at(ev.TxnRequest, event) if new.why in _CAUSED_BY else None
+        causes = self.state.exchanges.possible_causes(ev.TxnRequest, event)
+        requests: list[ev.TxnRequest | None] = [one for one in causes if one.api in _CAUSED_BY.get(new.why, ())]
+        request = requests[-1] if requests else None
         self.compared(FOLLOWS)
         possible = self._possible(event.key, event.node, event.index)
-        if new.why in _CAUSED_BY and (request is None or request.api not in _CAUSED_BY[new.why]):
+        if new.why in _CAUSED_BY and request is None:
             why = "No request had asked for that"
-        elif any(self._follows(new, old, request) for old in possible):
+        elif any(self._follows(new, old, one) for old in possible for one in requests or [request]):
             return
         else:
             cause = f"its reason ({new.why})" if request is None else _request(request)
@@ -197,13 +205,19 @@ class TransactionRequests(ExchangeChecker):
     def _check_response(self, response: ev.TxnResponse) -> None:
         request: ev.TxnRequest = self.state.exchanges.answered
         seen = self._seen_by.pop(request.index)
+        if self.header.is_tapped:  # The request may have waited for a load.
+            seen = list(dict.fromkeys((*seen, *self._possible(request.key, request.node))))
         self.compared(TRUE_RESPONSE)
         if response.error is None:
             did, is_last_epoch = "accepted", False
             if request.api not in ("add", "verify") and (given := _Producer(*response.producer)).id >= 0:
                 did = f"gave producer id {given.id} and epoch {given.epoch} in response to"
                 is_last_epoch = given.epoch >= self._highest_epoch
-            if not any(one and one.replicated and self._confirms(one, request, response) for one in seen):
+            replicated = (one for one in seen if one and self.state.may_be_replicated(one))
+            confirming = [one for one in replicated if self._confirms(one, request, response)]
+            if confirming and request.api != "verify":  # That one may be answered from a pending state.
+                self._confirmed.add(min(confirming, key=lambda one: one.event.index))
+            if not confirming:
                 why = "no replicated state in its log says so. It had"
             elif is_last_epoch:
                 why = "no higher epoch is left to fence that producer. It had"

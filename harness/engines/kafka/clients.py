@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 
 from fencepost.harness.engines.kafka.client_process import ClientProcess
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
+from fencepost.harness.engines.kafka.descriptions import record_descriptions
 from fencepost.harness.engines.kafka.lanes import Lane
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.real.kafka.clients.final_reads import is_final_read, may_read_back, reads_of_written
@@ -157,6 +158,7 @@ class VirtualClients:
         return [f"client {first.client} never began its {first.f} of {seconds(first.at_us)}, because it was still busy"]
 
     def afterwards(self) -> None:
+        record_descriptions(self._cluster)
         self._cluster.observer.send_stale_requests()
 
 

@@ -3,12 +3,15 @@
 from collections import deque
 from collections.abc import Callable, Container, Sequence
 from functools import partial
+from itertools import islice
 from typing import Any
 
 from fencepost.checkers.kafka.recovery.committed_state import unrecovered
 from fencepost.checkers.state.event_index import EventIndex
 from fencepost.harness.engines.kafka.client_process import ClientProcess
 from fencepost.harness.engines.kafka.evidence.collector import TAP_HOST, EvidenceCollector
+from fencepost.harness.engines.kafka.evidence.coordinator_records import CoordinatorSchemas
+from fencepost.harness.engines.kafka.exceptions import server_faults
 from fencepost.harness.engines.kafka.hangs import Examination, likeliest_cause, stacks_by_node
 from fencepost.harness.engines.kafka.members import MemberCluster
 from fencepost.harness.engines.kafka.observer import CONTROLLER_READER_HOST, OBSERVER_HOST, VirtualObserver
@@ -24,10 +27,13 @@ from fencepost.harness.real.zookeeper import servers as zookeeper
 from fencepost.harness.simulation.schedules.virtual_obstacles import unsupported_in
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.header import OPERATORS_PROCESS
-from fencepost.histories.vocabulary import UnregisterBroker
+from fencepost.histories.vocabulary import ServerFault, UnregisterBroker
 from fencepost.histories.workload import Op
 
 _OPERATORS_HOST, _FORMATTING_HOST = 65_003, 65_004
+_WITH_SCHEMAS = ("group-coordinator", "transaction-coordinator", "clients")
+#: Of one server, later faults are not recorded.
+_MOST_FAULTS = 1_000
 _START_US = 120_000_000
 #: The settings in the sample that comes with ZooKeeper, and smaller steps in which its log grows.
 _ZOOKEEPER = {"tickTime": "2000", "initLimit": "10", "syncLimit": "5", "preAllocSize": "1024"}
@@ -43,7 +49,10 @@ class VirtualCluster(MemberCluster):
         self.observer = VirtualObserver(self)
         if has_evidence:
             schemas = MetadataSchemas(jar_of(class_path, "kafka-metadata"))
-            self.evidence = EvidenceCollector(self.recorder, schemas, self.controllers, self.zookeepers, self._voter)
+            of_coordinators = CoordinatorSchemas(*(jar_of(class_path, f"kafka-{name}") for name in _WITH_SCHEMAS))
+            self.evidence = EvidenceCollector(
+                self.recorder, schemas, of_coordinators, self.controllers, self.zookeepers, self._voter
+            )
             self.listeners[TAP_HOST] = self.evidence.take_message
             self.evidence.watch(jvm)
         self.points = Points(self)
@@ -154,6 +163,13 @@ class VirtualCluster(MemberCluster):
         examination = Examination(self, self.observer, outside)
         if wait(examination.has_passed):
             examination.record()
+
+    def read_final_state(self) -> None:
+        super().read_final_state()
+        for node in dict.fromkeys((*self.controllers, *self.brokers, *self.zookeepers)):
+            for time_us, lines in islice(server_faults(list(self.clock.jvm.log_of(node))), _MOST_FAULTS):
+                value = {"at_us": max(0, time_us - (self.clock.origin_us or 0)), "lines": lines}
+                self.recorder.observe(0, ServerFault.F, node, None, value, None, None)
 
     def keep_stacks(self) -> None:
         self.stacks = stacks_by_node(self.clock.jvm.threads(), self.clock.origin_us or 0)

@@ -18,6 +18,9 @@ _ERROR = re.compile(r"ERROR (.*?)(?: \(([\w$.]+)\))?")
 #: A word with a digit, and a list: what differs between two runs of one statement.
 _ARGUMENT = re.compile(r"\[.*?\]|\(.*?\)|\S*\d\S*")
 _KIND_WORDS = 5
+#: Their only errors are an exception that nothing has caught, and a fault. The other fault handler ends the process.
+_OF_FAULTS = ("KafkaThread", "KafkaScheduler", "LoggingFaultHandler")
+_UNCAUGHT = "Exception in thread "
 
 
 class ErrorLine(NamedTuple):
@@ -38,6 +41,14 @@ def error_lines(node: int, log: Iterable[tuple[int, str]]) -> list[ErrorLine]:
     """Return the errors in a result of `VirtualJvm.log_of`."""
     found = ((time_us, _ERROR.fullmatch(line)) for time_us, line in log)
     return [ErrorLine(time_us, node, line[1], line[2] or "") for time_us, line in found if line]
+
+
+def server_faults(log: Sequence[tuple[int, str]]) -> Iterator[tuple[int, list[str]]]:
+    """Yield the time of each uncaught exception and each reported fault, with its entry and the two lines after it."""
+    for at, (time_us, line) in enumerate(log):
+        error = _ERROR.fullmatch(line)
+        if line.startswith(_UNCAUGHT) or (error and error[2] in _OF_FAULTS):
+            yield time_us, [f"{text.strip():.300}" for later_us, text in log[at : at + 3] if later_us == time_us]
 
 
 def new_error_lines(own: Iterable[ErrorLine], usual: Iterable[ErrorLine]) -> Iterator[ErrorLine]:

@@ -119,6 +119,12 @@ class VirtualObserver(ObservedMetadata):
         answer = self._ask(CONTROLLER_READER_HOST, {}, "controller-deleted")
         return answer is not None and answer["error"] is None
 
+    def describe(self, broker: int) -> Mapping[str, Any] | None:
+        """Return the value of a `broker-described`, or None without an answer. Virtual time passes meanwhile."""
+        request = {"described": broker, "address": f"{self._cluster.host(broker).address}:{BROKER_PORT}"}
+        answer = self._ask(OBSERVER_HOST, request, "description")
+        return answer["value"] if answer and answer["node"] == broker else None
+
     def send_stale_requests(self) -> None:
         """Send the controller requests with a stale broker epoch, and record its responses."""
         cluster, controller = self._cluster, self.controller

@@ -144,7 +144,8 @@ class Reader:
 
     def _field(self, field: Field) -> Any:
         if not field.is_array:
-            is_null = field.kind == STRUCT and field.is_nullable and self.number("int8") < 0
+            # The marker of a null structure is -1, but 0 if it is tagged.
+            is_null = field.kind == STRUCT and field.is_nullable and self.number("int8") < int(field.tag is not None)
             return None if is_null else self._value(field, field.is_nullable)
         length = self.array_length()
         if length >= 0:

@@ -9,5 +9,5 @@ an event can be later than the step that it shows, but never earlier. Two conseq
 
 `collector` passes each report of the JVM to the parts. `messages` and `log_files` read those reports, and `journal`
 records events. `quorum` and `controllers` follow KRaft, and `zookeeper` and `control_requests` the other mode.
-`replica_logs` and `replica_roles` follow partitions, and `groups` the generations of classic groups.
+`replica_logs` and `replica_roles` follow partitions. `groups` and `transactions` follow the `coordinators`.
 """

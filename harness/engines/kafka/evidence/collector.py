@@ -3,14 +3,17 @@
 from base64 import b64decode
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Sequence
+from itertools import count
 from pathlib import Path
 from typing import Any
 
+from fencepost.checkers.kafka.quorum.snapshots import SUFFIX
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.harness.engines.kafka.evidence.control_requests import ControlRequests
 from fencepost.harness.engines.kafka.evidence.controllers import ControllerFences, KraftControllers
+from fencepost.harness.engines.kafka.evidence.coordinator_records import CoordinatorSchemas
 from fencepost.harness.engines.kafka.evidence.folders import KAFKA_FILES, LogFolders
-from fencepost.harness.engines.kafka.evidence.groups import Generations
+from fencepost.harness.engines.kafka.evidence.groups import GroupCoordinators
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.late_requests import LateRequests
 from fencepost.harness.engines.kafka.evidence.messages import (
@@ -21,7 +24,10 @@ from fencepost.harness.engines.kafka.evidence.messages import (
     Subscription,
 )
 from fencepost.harness.engines.kafka.evidence.quorum import Quorum, Voter
+from fencepost.harness.engines.kafka.evidence.replica_logs import Coordinator
 from fencepost.harness.engines.kafka.evidence.replica_roles import ReplicaRoles
+from fencepost.harness.engines.kafka.evidence.served_metadata import METADATA, MetadataResponses
+from fencepost.harness.engines.kafka.evidence.transactions import TransactionCoordinators
 from fencepost.harness.engines.kafka.evidence.wire_trace import MOST_MOMENTS, Seen, WireTrace
 from fencepost.harness.engines.kafka.evidence.zookeeper import Ensemble
 from fencepost.harness.engines.kafka.evidence.zookeeper_sessions import ZooKeeperSessions
@@ -40,9 +46,15 @@ _OF_BOTH_MODES = (
     *(ev.MetadataApplied, ev.MetadataWrite, ev.ControllerClaimed, ev.StaleObeyed, ev.RequestFenced, ev.DiskLost),
     *(ev.LogOpened, ev.LogAppend, ev.LogTruncate, ev.LogStart, ev.LogReset, ev.LogCompacted, ev.ReplicaStopped),
     *(ev.LeaderStart, ev.FollowerStart, ev.HighWatermark, ev.IsrProposed, ev.IsrChanged, ev.ProduceAnswered),
+    *(ev.CoordinatorLoaded, ev.CoordinatorUnloaded, ev.GroupRequest, ev.GroupResponse, ev.OffsetsServed),
+    *(ev.OffsetCommitAccepted, ev.TxnOffsetsAccepted, ev.OffsetDeleted, ev.OffsetExpired),
+    *(ev.GroupGeneration, ev.GroupAssignment, ev.GroupMemberRemoved, ev.ConsumerGroupChanged),
+    *(ev.TxnCoordinatorLoaded, ev.TxnCoordinatorUnloaded, ev.TxnRequest, ev.TxnResponse, ev.TxnStateWritten),
+    *(ev.PartitionServed, ev.BrokerDescribed, ev.ServerFault),
 )
 _OF_KRAFT = (
     *(ev.RaftState, ev.RaftVoteGranted, ev.RaftAppend, ev.RaftTruncate, ev.RaftHighWatermark, ev.RaftLogStart),
+    ev.RaftSnapshotCreated,
     *(ev.Promise, ev.ControllerRenounced, ev.ControllerRequest, ev.ControllerResponse, ev.BrokerState),
     ev.LateRequest,
 )
@@ -61,6 +73,7 @@ class EvidenceCollector:
         self,
         recorder: RunRecorder,
         schemas: MetadataSchemas,
+        of_coordinators: CoordinatorSchemas,
         voters: Sequence[int],
         zookeepers: Sequence[int],
         identity_of: Callable[[int], Voter],
@@ -75,7 +88,11 @@ class EvidenceCollector:
         self._sessions = ZooKeeperSessions(journal, self._ensemble)
         self._control_requests = ControlRequests(journal, self._ensemble)
         self._roles = ReplicaRoles(journal)
-        self._folders = LogFolders(journal, self._quorum, self._roles.replicas, self._controllers.follow)
+        replicas, numbers = self._roles.replicas, count()
+        self._groups = GroupCoordinators(journal, of_coordinators, replicas, numbers)
+        self._transactions = TransactionCoordinators(journal, of_coordinators, replicas, numbers)
+        coordinators: dict[str, Coordinator] = {one.TOPIC: one for one in (self._groups, self._transactions)}
+        self._folders = LogFolders(journal, self._quorum, replicas, coordinators, self._controllers.follow)
         self._exchanges: dict[int, Exchange] = {}
         self._handlers: dict[tuple[str, Moment], list[Callable[[Exchange], Any]]] = {}
         for apis, moment, handler in self._subscriptions():
@@ -83,7 +100,10 @@ class EvidenceCollector:
                 self._handlers.setdefault((api, moment), []).append(handler)
 
     def _subscriptions(self) -> list[Subscription]:
-        of_partitions = [*self._roles.subscriptions(), *Generations(self._journal, self._roles).subscriptions()]
+        of_partitions = [
+            one for part in (self._roles, self._groups, self._transactions) for one in part.subscriptions()
+        ]
+        of_partitions += MetadataResponses(self._journal, self._quorum).subscriptions()
         if self._zookeepers:
             fences = ControllerFences(self._journal, self._ensemble.is_newest_controller, knows_brokers=False)
             return [*self._control_requests.subscriptions(), *fences.subscriptions(), *of_partitions]
@@ -137,7 +157,7 @@ class EvidenceCollector:
         first = self._journal.next_index
         for handler in self._handlers.get((exchange.api, moment), ()):
             handler(exchange)
-        if self.keeps_messages and len(self._seen) < MOST_MOMENTS:
+        if self.keeps_messages and len(self._seen) < MOST_MOMENTS and exchange.api != METADATA:
             self._seen.append(
                 Seen(exchange, Moment(moment), self._recorder.now_us, range(first, self._journal.next_index))
             )
@@ -151,7 +171,7 @@ class EvidenceCollector:
         if changed.change is FileChange.LOST and not changed.path.endswith(".log"):
             value = {"lost": f"the bytes from {changed.number:,} on"}
             self._journal.add(ev.DiskLost, changed.host, changed.path, value)
-        elif changed.change is FileChange.UNDONE:
+        elif changed.change is FileChange.UNDONE and not changed.path.endswith(SUFFIX):  # That was a deletion.
             self._journal.add(ev.DiskLost, changed.host, changed.path, {"lost": changed.data.decode()})
 
     def read_again(self, node: int, disk: Path) -> None:
@@ -165,7 +185,7 @@ class EvidenceCollector:
 
     def stop(self, node: int) -> None:
         """Take note that a process has ended."""
-        for part in (self._controllers, self._ensemble, self._control_requests):
+        for part in (self._controllers, self._ensemble, self._control_requests, self._groups, self._transactions):
             part.stop(node)
         if node in self._quorum.replicas:
             self._quorum.replicas[node].stop()

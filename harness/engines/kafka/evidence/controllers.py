@@ -6,6 +6,8 @@ epoch, because Raft has told it of that epoch before (KafkaRaftClient.maybeFireL
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from itertools import count
+from typing import Any
 
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.harness.engines.kafka.evidence.journal import Journal
@@ -49,6 +51,9 @@ class KraftControllers:
         self._terms: dict[int, _Term] = {}
         #: (incarnation, whether it has an epoch) of each `broker-state`
         self._registrations: set[tuple[str, bool]] = set()
+        #: By exchange, the number of the `controller-request` for each of its partitions, or for all of it.
+        self._numbers: dict[int, dict[Place | None, int]] = {}
+        self._counter = count(1)
         quorum.on_write = self._take_write
 
     def subscriptions(self) -> Iterator[Subscription]:
@@ -91,8 +96,11 @@ class KraftControllers:
                 self._renounce(exchange.client, term)
 
     def _take_request(self, exchange: Exchange) -> None:
-        value = {"request": exchange.number, "api": _APIS[exchange.api], "from": exchange.client}
-        self._journal.add(ev.ControllerRequest, exchange.server, None, value)
+        numbers = self._numbers[exchange.number] = {}
+        for place, fields in _requests_in(exchange):
+            numbers[place] = next(self._counter)
+            value = {"request": numbers[place], "api": _APIS[exchange.api], "from": exchange.client, **fields}
+            self._journal.add(ev.ControllerRequest, exchange.server, None, value)
 
     def _take_response(self, exchange: Exchange) -> None:
         node, error = exchange.server, exchange.response["errorCode"]
@@ -100,7 +108,9 @@ class KraftControllers:
         if error is None and term is not None and (term.left_index is None or exchange.read_index < term.left_index):
             self._claim(node, term)
             self._quorum.commit_alone(node)
-        self._journal.add(ev.ControllerResponse, node, None, {"request": exchange.number}, error)
+        errors: dict[Place | None, str | None] = {at: part["errorCode"] for at, part in parts_of(exchange.response)}
+        for place, number in self._numbers.pop(exchange.number, {}).items():
+            self._journal.add(ev.ControllerResponse, node, None, {"request": number}, error or errors.get(place))
 
     def _take_registration(self, exchange: Exchange) -> None:
         """Record a broker's incarnation with its first request, and its epoch with the first that succeeds."""
@@ -109,6 +119,22 @@ class KraftControllers:
             self._registrations.add((incarnation, broker_epoch >= 0))
             value = {"state": None, "incarnation_id": incarnation}
             self._journal.add(ev.BrokerState, exchange.client, None, value, broker_epoch=broker_epoch)
+
+
+def _requests_in(exchange: Exchange) -> Iterator[tuple[Place | None, dict[str, Any]]]:
+    """Yield the fields of a `controller-request`, or of one for each proposed ISR."""
+    request = exchange.request
+    if exchange.api == "BrokerRegistration":
+        yield None, {"incarnation_id": request["incarnationId"]}
+    elif exchange.api == "BrokerHeartbeat":
+        wishes = {"want_fence": request["wantFence"], "want_shut_down": request["wantShutDown"]}
+        yield None, {"broker_epoch": request["brokerEpoch"], **wishes}
+    elif exchange.api == "AllocateProducerIds":
+        yield None, {"broker_epoch": request["brokerEpoch"]}
+    for place, asked in parts_of(request):
+        isr = [member["brokerId"] for member in asked.get("newIsrWithEpochs") or ()] or asked["newIsr"]
+        partition = {"topic_id": place.topic_id, "partition": place.index}
+        yield place, {**partition, "isr": isr, "partition_epoch": asked["partitionEpoch"]}
 
 
 class ControllerFences:

@@ -3,29 +3,34 @@
 import re
 import uuid
 from base64 import urlsafe_b64decode
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.kafka.quorum.snapshots import SUFFIX
 from fencepost.checkers.state.quorum_log import QUORUM_STATE
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.quorum import Quorum, RaftReplica
-from fencepost.harness.engines.kafka.evidence.replica_logs import Partition, Replica
+from fencepost.harness.engines.kafka.evidence.replica_logs import Coordinator, Partition, Replica
 from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.partition_names import is_partition
+from fencepost.histories.partition_names import is_partition, topic_of
 
 #: The paths of the files whose content is needed.
-KAFKA_FILES = r".*-\d+/(\d+\.log(\.cleaned|\.swap)?|(partition\.metadata|quorum-state|leader-epoch-checkpoint)\.tmp)"
+KAFKA_FILES = (
+    r".*-\d+/(\d+\.log(\.cleaned|\.swap)?|(partition\.metadata|quorum-state|leader-epoch-checkpoint)\.tmp"
+    r"|.*\.checkpoint\.part)"
+)
 _EPOCHS_FILE = "leader-epoch-checkpoint.tmp"
 _LAST_EPOCH = re.compile(rb"(\d+) (\d+)\n\Z")
+_UNFINISHED_SNAPSHOT = f"{SUFFIX}.part"
 _TOPIC_ID = re.compile(rb"topic_id: (\S+)")
 
 
 @dataclass(slots=True)
 class _SmallFile:
-    """A file that Kafka writes as `<name>.tmp`, and then renames."""
+    """A file that Kafka writes under a temporary name, and then renames."""
 
     content: bytes = b""
     is_synced: bool = False
@@ -47,6 +52,7 @@ class LogFolders:
     """Passes each change of a file to its log.
 
     replicas: by broker and partition (`orders-0`). This class fills it.
+    coordinators: by their internal topic.
     on_election: gets a node whose quorum-state has changed.
     """
 
@@ -55,9 +61,11 @@ class LogFolders:
         journal: Journal,
         quorum: Quorum,
         replicas: dict[tuple[int, str], Replica],
+        coordinators: Mapping[str, Coordinator],
         on_election: Callable[[RaftReplica], None],
     ) -> None:
         self._journal, self._quorum, self._replicas, self._on_election = journal, quorum, replicas, on_election
+        self._coordinators = coordinators
         self._folders: dict[tuple[int, str], _Folder] = {}
         #: By the partition's name and its topic id.
         self._partitions: dict[tuple[str, str], Partition] = {}
@@ -78,8 +86,11 @@ class LogFolders:
             self._give_up(node, changed.path)
         elif not is_partition(key):
             return
-        elif name.endswith(".tmp"):
+        elif name.endswith((".tmp", _UNFINISHED_SNAPSHOT)):
             self._take_small(changed, path, key)
+        elif key == METADATA_LOG and name.endswith(SUFFIX):
+            if change in (FileChange.MOVED, FileChange.DELETED):
+                self._quorum.replica(node).snapshots.pop(name, None)
         elif key == METADATA_LOG:
             self._metadata_paths[node] = path
             self._quorum.replica(node).files.take(change, name, changed.number, _data_of(changed))
@@ -116,6 +127,8 @@ class LogFolders:
                 folder = self._folders.setdefault((changed.host, path), _Folder())
                 folder.early_epoch = int(last[1]), int(last[2])
                 self._pass_on(folder)
+        elif changed.change is FileChange.MOVED and changed.path.endswith(_UNFINISHED_SNAPSHOT):
+            self._quorum.replica(changed.host).take_snapshot(_data_of(changed).decode(), small.content)
         elif changed.change is FileChange.MOVED and key != METADATA_LOG:
             self._identify(changed.host, path, key, _topic_id(small.content))
 
@@ -137,6 +150,8 @@ class LogFolders:
             key, folder = Path(path).name, disk / path
             contents = {file.name: file.read_bytes() for file in folder.glob("*.log*")}
             if key == METADATA_LOG:
+                ends = {file.name: int(file.name.partition("-")[0]) for file in folder.glob(f"*-*{SUFFIX}")}
+                self._quorum.replica(node).snapshots = ends
                 self._quorum.replica(node).files.read_again(contents)
                 continue
             identity = folder / "partition.metadata"
@@ -154,7 +169,8 @@ class LogFolders:
     def _identify(self, node: int, path: str, key: str, topic_id: str | None) -> None:
         folder = self._folders.setdefault((node, path), _Folder())
         if folder.replica is None and topic_id is not None:
-            partition = self._partitions.setdefault((key, topic_id), Partition(key, topic_id))
+            new = Partition(key, topic_id, self._coordinators.get(topic_of(key)))
+            partition = self._partitions.setdefault((key, topic_id), new)
             folder.replica = self._replicas[node, key] = Replica(self._journal, node, partition)
             self._pass_on(folder)
 
@@ -168,6 +184,7 @@ class LogFolders:
         """Record that a node's logs are gone whose paths begin with `within`."""
         for host, path in list(self._folders):
             if host == node and path.startswith(within) and (replica := self._folders.pop((host, path)).replica):
+                replica.stop()
                 self._record_wipe(node, replica.partition.name, replica.files.end_offset)
                 self._replicas.pop((node, replica.partition.key), None)
         if (

@@ -7,6 +7,7 @@ from typing import Any, TypeVar, cast
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.harness.engines.kafka.evidence.messages import Exchange, StaleEpoch
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.group_partitions import ABSOLUTE
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.seen_epochs import FENCING_ERRORS, FencedEpoch
@@ -24,7 +25,7 @@ class Journal:
     """
 
     def __init__(self, recorder: Recorder) -> None:
-        self.metadata = MetadataView(Header())
+        self.metadata = MetadataView(Header(coordinator_hash=ABSOLUTE))
         self.refused = Counter[str]()
         self._recorder = recorder
         self._fenced: set[tuple[object, ...]] = set()
@@ -54,11 +55,15 @@ class Journal:
         name = self._topic_names.get(fields.get("topic_id", ""))
         return fields if name is None else {**fields, "topic_name": name}
 
-    def commit(self, node: int, end_offset: int, records: Sequence[Any], **epochs: int) -> None:
+    def commit(self, node: int, end_offset: int, records: Sequence[Any], digest: str = "", **epochs: int) -> None:
         """Record committed metadata, as [offset, type, fields] of each record."""
         named = [[offset, kind, self._with_topic_name(kind, fields)] for offset, kind, fields in records]
-        value = {"end_offset": end_offset, "digest": "", "role": "controller", "records": named}
+        value = {"end_offset": end_offset, "digest": digest, "role": "controller", "records": named}
         self.metadata.take(self.add(ev.MetadataApplied, node, None, value, None, **epochs))
+
+    def may_be_deleted(self, topic: str) -> bool:
+        """Whether a client has asked to delete a topic of this name."""
+        return any(isinstance(event, ev.DeleteTopic) and event.key == topic for event in self._recorder.events)
 
     def obeyed(self, exchange: Exchange, stale: StaleEpoch) -> None:
         """Record that a request was accepted in spite of a stale epoch."""

@@ -88,6 +88,11 @@ class _Segment:
         return dropped
 
 
+def batches_in(content: bytes) -> list[Batch]:
+    """Return the batches of a whole file."""
+    return _Segment(0).write(content)
+
+
 class LogListener(Protocol):
     """Learns what happens to a log. `LogFiles` already shows the state after the change."""
 

@@ -1,7 +1,7 @@
 """The messages that `java/evidence/EvidenceTap.java` reports, with the fields that Kafka's own classes have.
 
 A report is a JSON array: [moment, number of the exchange, body]. A frame to or from ZooKeeper has the moment 4. Each
-`errorCode` is the error's name, or None.
+`errorCode` is the error's name, or None. Bytes are in base64.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -60,6 +60,12 @@ class Part(TypedDict, total=False):
     isr: list[int]
     newIsr: list[int]
     newIsrWithEpochs: list[Member]
+    leaderId: int
+    isrNodes: list[int]
+    replicaNodes: list[int]
+    committedOffset: int
+    committedLeaderEpoch: int
+    committedMetadata: str | None
 
 
 class Topic(TypedDict, total=False):
@@ -74,6 +80,35 @@ class Topic(TypedDict, total=False):
     partitionStates: list[Part]
 
 
+class TopicPartitions(TypedDict, total=False):
+    """Some partitions of a topic, or the errors of their addition to a transaction."""
+
+    name: str
+    topicId: str
+    partitions: list[int]
+    resultsByPartition: list["Entry"]
+
+
+class Entry(TypedDict, total=False):
+    """What a message to or from a coordinator says of one member, protocol, group or transaction."""
+
+    errorCode: str | None
+    partitionErrorCode: str | None
+    groupId: str
+    memberId: str
+    groupInstanceId: str | None
+    name: str
+    metadata: str
+    assignment: str
+    transactionalId: str
+    producerId: int
+    producerEpoch: int
+    verifyOnly: bool
+    topics: list[TopicPartitions]
+    topicResults: list[TopicPartitions]
+    topicPartitions: list[TopicPartitions]
+
+
 class Body(TypedDict, total=False):
     """A request or a response."""
 
@@ -85,15 +120,47 @@ class Body(TypedDict, total=False):
     brokerId: int
     brokerEpoch: int
     incarnationId: str
+    wantFence: bool
+    wantShutDown: bool
     controllerEpoch: int
     isKRaftController: bool
     groupId: str
     generationId: int
     generationIdOrMemberEpoch: int
+    groupsNames: list[str]
+    groups: list["Body"]
+    results: list[Entry]
+    memberId: str
+    memberEpoch: int
+    groupInstanceId: str | None
+    instanceId: str | None
+    leader: str
+    members: list[Entry]
+    protocols: list[Entry]
+    assignments: list[Entry]
+    assignment: str | Entry | None
+    subscribedTopicNames: list[str] | None
+    subscribedTopicRegex: str | None
+    topicPartitions: list[TopicPartitions] | None
+    retentionTimeMs: int
+    requireStable: bool
+    transactionalId: str | None
+    transactionTimeoutMs: int
+    producerId: int
+    producerEpoch: int
+    committed: bool
+    transactions: list[Entry]
+    resultsByTransaction: list[Entry]
+    v3AndBelowTransactionalId: str
+    v3AndBelowProducerId: int
+    v3AndBelowProducerEpoch: int
+    v3AndBelowTopics: list[TopicPartitions]
+    resultsByTopicV3AndBelow: list[TopicPartitions]
 
 
+_KINDS = (Body, Topic, Part, Member, Entry, TopicPartitions)
 #: The fields that the tap reports.
-FIELDS = tuple(dict.fromkeys(name for kind in (Body, Topic, Part, Member) for name in kind.__annotations__))
+FIELDS = tuple(dict.fromkeys(name for kind in _KINDS for name in kind.__annotations__))
 
 
 class Place(NamedTuple):
@@ -143,6 +210,7 @@ class Exchange:
     client: int
     server: int
     request: Body
+    version: int = 0
     response: Body = field(default_factory=Body)
     read_index: int = -1
     stale: Sequence[StaleEpoch] = ()

@@ -12,8 +12,9 @@ from itertools import takewhile
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.harness.engines.kafka.evidence.images import Image
 from fencepost.harness.engines.kafka.evidence.journal import Journal
-from fencepost.harness.engines.kafka.evidence.log_files import Batch, LogFiles
+from fencepost.harness.engines.kafka.evidence.log_files import Batch, LogFiles, batches_in
 from fencepost.harness.engines.kafka.evidence.messages import (
     Exchange,
     Moment,
@@ -59,6 +60,7 @@ class RaftReplica:
 
     state: its last `raft-state`, which outlasts its process.
     truncated_ends: (epoch, the log's end before) of each truncation.
+    snapshots: the end offset of each snapshot file, by its name.
     """
 
     def __init__(self, quorum: "Quorum", journal: Journal, node: int) -> None:
@@ -67,6 +69,7 @@ class RaftReplica:
         self.state: ev.RaftState | None = None
         self.durable = _Election()
         self.truncated_ends: set[tuple[int, int]] = set()
+        self.snapshots: dict[str, int] = {}
         self.watermarks = SentWatermarks()
         #: (offset of the record, voters) of each voter set in its log
         self.voter_sets: list[tuple[int, list[Voter]]] = []
@@ -180,8 +183,21 @@ class RaftReplica:
         self._quorum.commit_majority(self)
 
     def start_raised(self) -> None:
-        value = {"log_start_offset": self.files.start_offset, "earliest_snapshot_end_offset": None}
+        # Kafka deletes the segments before the older snapshots, so only those count that the log still follows.
+        start, ends = self.files.start_offset, self.snapshots.values()
+        earliest = min((end for end in ends if end >= start), default=max(ends, default=None))
+        value = {"log_start_offset": start, "earliest_snapshot_end_offset": earliest}
         self._journal.add(ev.RaftLogStart, self.node, None, value)
+
+    def take_snapshot(self, name: str, content: bytes) -> None:
+        """Record a snapshot that it has written or fetched, when the file gets its final name."""
+        end_offset, epoch = map(int, name.partition(".")[0].split("-"))
+        self.snapshots[name] = end_offset
+        image = Image().take(record for batch in batches_in(content) for record in self._quorum.records_of(batch))
+        value = {"end_offset": end_offset, "epoch": epoch, "digest": image.digest}
+        self._journal.add(
+            ev.RaftSnapshotCreated, self.node, None, {**value, "log_start_offset": self.files.start_offset}
+        )
 
     def restarted(self, old_end_offset: int) -> None:
         self.start_raised()
@@ -211,7 +227,7 @@ class Quorum:
         self.on_write: Callable[[RaftReplica, Batch], None] = lambda *_: None
         self.is_dynamic = False
         self._journal, self._schemas, self._voters, self._identity_of = journal, schemas, tuple(voters), identity_of
-        self._committed_end = 0
+        self._committed_end, self._image = 0, Image()
         #: (voter, epoch, candidate) of each vote that is an event
         self._votes: set[tuple[int, int, int]] = set()
         #: (voter, epoch) of each sample of a durable fetch offset
@@ -294,7 +310,8 @@ class Quorum:
             if batch.end_offset <= end_offset:
                 self._committed_end = batch.end_offset
                 if records := self.records_of(batch):
-                    self._journal.commit(leader.node, batch.end_offset, records, leader_epoch=batch.header.leader_epoch)
+                    digest, epoch = self._image.take(records).digest, batch.header.leader_epoch
+                    self._journal.commit(leader.node, batch.end_offset, records, digest, leader_epoch=epoch)
 
     def _take_high_watermark(self, leader: RaftReplica, epoch: int, high_watermark: int, read_index: int) -> None:
         if high_watermark < 0 or not leader.watermarks.is_news(high_watermark, read_index, self._journal.next_index):

@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.harness.engines.kafka.evidence.journal import Journal
@@ -17,12 +17,27 @@ from fencepost.harness.engines.kafka.evidence.log_files import Batch, LogFiles
 from fencepost.harness.engines.kafka.evidence.watermarks import SentWatermarks
 from fencepost.harness.wire.codec.batches import CONTROL, TRANSACTIONAL, ClientRecord
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, escaped
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary.declaration import Declared
 
 #: Stands for an offset that a log has skipped, although no compaction has removed it.
 _SKIPPED = "(no record)"
+
+
+class Coordinator(Protocol):
+    """Follows what the leaders of an internal topic do as coordinators."""
+
+    def ids_of(self, batch: Batch) -> dict[int, str]:
+        """Return the id of the record at each offset of a batch that is no marker."""
+
+    def load(self, replica: "Replica") -> object:
+        """Take note that a leader is about to write, and so has loaded its log."""
+
+    def written(self, replica: "Replica", batch: Batch) -> None:
+        """Take note of a leader's batch, after its `log-append`."""
+
+    def unload(self, replica: "Replica") -> None:
+        """Take note that a replica's role has ended."""
 
 
 @dataclass(slots=True)
@@ -38,6 +53,7 @@ class Partition:
 
     key: str
     topic_id: str
+    coordinator: Coordinator | None = None
     batches: dict[tuple[int, int, int], list[str]] = field(default_factory=dict)
     log_start: tuple[int, int] = (0, -1)
     led_epochs: set[int] = field(default_factory=set)
@@ -87,13 +103,23 @@ class Replica:
     def epoch(self) -> int:
         return -1 if self.role is None else self.role.leader_epoch
 
+    @property
+    def end_offset(self) -> int:
+        """The end of its log, as far as the history has it."""
+        return self._end_offset
+
     def leads(self, epoch: int) -> bool:
         """Whether its newest role is that of the leader in this epoch."""
         return isinstance(self.role, ev.LeaderStart) and self.epoch == epoch
 
     def stop(self) -> None:
         """Take note that its process has ended."""
+        self._unload()
         self.role, self.watermarks, self.opened_index = None, SentWatermarks(), -1
+
+    def _unload(self) -> None:
+        if self.partition.coordinator is not None:
+            self.partition.coordinator.unload(self)
 
     def record(self, kind: type[Declared], value: dict[str, Any], **epochs: int) -> Any:
         """Record an event of this replica, and return it."""
@@ -111,6 +137,8 @@ class Replica:
         """Take note that it acts in this epoch, as the leader or as a follower of `leader`."""
         if epoch <= self.epoch or (state := self._state_in(epoch, is_resumed=leader == self.node)) is None:
             return
+        if not (isinstance(self.role, ev.LeaderStart) and leader == self.node and self.elected_in(epoch) <= self.epoch):
+            self._unload()
         epochs = {"leader_epoch": epoch, "partition_epoch": state.partition_epoch}
         self.isr, self.partition_epoch = state.isr, state.partition_epoch
         self.watermarks = SentWatermarks()
@@ -130,6 +158,12 @@ class Replica:
         if is_new and (state := self._state_in(epoch, is_resumed=False)) is not None and state.leader == self.node:
             self.act(epoch, self.node)
 
+    def elected_in(self, epoch: int) -> int:
+        """Return the epoch since which it has led without a break, up to this one. A coordinator may keep that."""
+        states = [one for _, one in self._journal.metadata.states.get(self.partition.name, ())]
+        others = (one.leader_epoch for one in states if one.leader_epoch < epoch and one.leader != self.node)
+        return max(others, default=-1) + 1
+
     def _state_in(self, epoch: int, is_resumed: bool) -> PartitionMetadata | None:
         """Return the committed state with which the epoch began, or its last one if a leader resumes it."""
         states = [
@@ -147,6 +181,7 @@ class Replica:
 
     def deleted(self) -> None:
         """Record that the broker has given the replica up."""
+        self._unload()
         self.record(ev.ReplicaStopped, {"deleted": True}, leader_epoch=self.epoch)
 
     def records_at(self, base_offset: int) -> tuple[int, list[str]] | None:
@@ -154,19 +189,28 @@ class Replica:
         batch = next((one for one in self.files.backwards() if one.base_offset <= base_offset), None)
         if batch is None or batch.base_offset != base_offset:
             return None
-        return batch.header.leader_epoch, self.partition.batches[_identity(batch)]
+        return batch.header.leader_epoch, self.ids_in(batch)
+
+    def ids_in(self, batch: Batch) -> list[str]:
+        """Return the ids of the records that a batch had when it was written."""
+        return self.partition.batches[_identity(batch)]
 
     def appended(self, batches: Sequence[Batch]) -> None:
+        coordinator = self.partition.coordinator
         for batch in batches:
             header, known = batch.header, self.partition.batches
             is_leader = _identity(batch) not in known or self.leads(header.leader_epoch)
             if is_leader:
                 self.act(header.leader_epoch, self.node)
+            if coordinator is not None:
+                (coordinator.load if is_leader else coordinator.unload)(self)
             if _identity(batch) not in known:
-                known[_identity(batch)] = _record_ids(self.partition.key, batch)
+                known[_identity(batch)] = _record_ids(self.partition, batch)
             skipped = self._skip_to(batch, is_leader)
             value = {"role": "leader" if is_leader else "follower", **skipped, **_of_producer(batch)}
             self._append(batch.base_offset, known[_identity(batch)], header.leader_epoch, value)
+            if coordinator is not None:
+                coordinator.written(self, batch)
             if header.record_count < batch.end_offset - batch.base_offset:
                 self._record_compaction(range(batch.base_offset, batch.end_offset), [batch])
 
@@ -204,11 +248,12 @@ class Replica:
 
     def restored(self, batches: Sequence[Batch]) -> None:
         for batch in batches:
-            records = self.partition.batches.setdefault(_identity(batch), _record_ids(self.partition.key, batch))
+            records = self.partition.batches.setdefault(_identity(batch), _record_ids(self.partition, batch))
             value = {"restored": True, **self._skip_to(batch, is_leader=False), **_of_producer(batch)}
             self._append(batch.base_offset, records, batch.header.leader_epoch, value)
 
     def _cut(self) -> None:
+        self._unload()
         self._end_offset = min(self._end_offset, self.files.end_offset)
         self._start_offset = min(self._start_offset, self._end_offset)
         # A new mapping, because a response that is under way refers to the former one.
@@ -268,31 +313,21 @@ def _of_producer(batch: Batch) -> dict[str, Any]:
     return fields
 
 
-def _record_ids(key: str, batch: Batch) -> list[str]:
+def _record_ids(partition: Partition, batch: Batch) -> list[str]:
     """Return the id of each offset's record: the beginning of a client's value, or a text that describes the record."""
-    ids, topic = [_SKIPPED] * (batch.end_offset - batch.base_offset), topic_of(key)
+    ids, topic = [_SKIPPED] * (batch.end_offset - batch.base_offset), topic_of(partition.key)
+    of_coordinator = {} if partition.coordinator is None else partition.coordinator.ids_of(batch)
     for record in batch.records():
         if batch.header.attributes & CONTROL:
             text = f"marker of producer {batch.header.producer_id}"
-        elif topic == OFFSETS_TOPIC:
-            text = _of_group(record)
+        elif of_coordinator:
+            text = of_coordinator[batch.base_offset + record.offset_delta]
         elif topic.startswith("__"):
             text = _checksum(record)
         else:
             text = (record.value or b"").partition(b" ")[0].decode("latin-1")
         ids[record.offset_delta] = text
     return ids
-
-
-def _of_group(record: ClientRecord) -> str:
-    """Return `billing/orders-0=7` for a committed offset, and the group with a checksum for any other record."""
-    key = record.key or b""
-    kind, size = struct.unpack_from(">hh", key)
-    group, rest = escaped(key[4 : 4 + size].decode(errors="replace")), key[4 + size :]
-    if kind > 1:  # The types 0 and 1 are OffsetCommitKey.
-        return f"{group}={_checksum(record)}"
-    partition = f"{rest[2:-4].decode(errors='replace')}-{int.from_bytes(rest[-4:])}"
-    return f"{group}/{partition}={int.from_bytes(record.value[2:10], signed=True) if record.value else ''}"
 
 
 def _checksum(record: ClientRecord) -> str:

@@ -22,7 +22,16 @@ MOST_MOMENTS = 500_000
 #: The model's names of fields, where Kafka's classes have others.
 _NAMES = {"errorCode": "error", "groupId": "group", "isKRaftController": "is_kraft_controller"}
 #: Fields that have a place of their own in a message's content.
-_PLACES = ("topics", "responses", "topicStates", "partition", "partitionIndex", "index", "newIsrWithEpochs")
+_PLACES = (
+    "assignment",
+    "topics",
+    "responses",
+    "topicStates",
+    "partition",
+    "partitionIndex",
+    "index",
+    "newIsrWithEpochs",
+)
 
 
 class Seen(NamedTuple):
@@ -109,7 +118,12 @@ class WireTrace(Trace):
 
 
 def _fields(fields: Mapping[str, Any]) -> dict[str, Any]:
-    return {_field_name(name): value for name, value in fields.items() if name not in _PLACES}
+    plain = (name for name, value in fields.items() if name not in _PLACES and not _is_nested(value))
+    return {_field_name(name): fields[name] for name in plain}
+
+
+def _is_nested(value: object) -> bool:
+    return isinstance(value, dict) or (isinstance(value, list) and any(isinstance(item, dict) for item in value))
 
 
 @cache

@@ -1,15 +1,12 @@
 """Decodes a real `__cluster_metadata` with the schemas in Kafka's own jar, so it works for any release."""
 
-import json
-import re
 import uuid
-import zipfile
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.wire.codec.reader import NO_UUID, Message, Reader
-from fencepost.harness.wire.codec.schemas import NUMBERS, STRUCT, Field
+from fencepost.harness.real.kafka.observation.schemas import Schema, schemas_in
+from fencepost.harness.wire.codec.reader import Reader
 
 _RESOURCES = {2: "topic", 4: "broker"}
 #: Some kinds of record, each with Kafka's field names -> those of histories.
@@ -59,6 +56,26 @@ OF_CLUSTER: RecordKinds = {
     "BrokerRegistrationChangeRecord": _OF_REGISTRATION,
     "UnregisterBrokerRecord": _OF_BROKER,
     "FeatureLevelRecord": {"Name": "name", "FeatureLevel": "level"},
+    "ProducerIdsRecord": {"BrokerId": "broker_id", "NextProducerId": "next_producer_id"},
+    "ClientQuotaRecord": {"Entity": "entity", "Key": "name", "Value": "value", "Remove": "remove"},
+    "AccessControlEntryRecord": {
+        "Id": "id",
+        "ResourceType": "resource_type",
+        "ResourceName": "resource_name",
+        "Principal": "principal",
+        "Operation": "operation",
+        "PermissionType": "permission",
+    },
+    "RemoveAccessControlEntryRecord": {"Id": "id"},
+}
+#: By the codes of Kafka's enumerations.
+_OF_ACLS = {
+    "resource_type": ("unknown", "any", "topic", "group", "cluster", "transactional-id", "delegation-token", "user"),
+    "permission": ("UNKNOWN", "ANY", "DENY", "ALLOW"),
+    "operation": (
+        *("UNKNOWN", "ANY", "ALL", "READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "CLUSTER_ACTION"),
+        *("DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE"),
+    ),
 }
 #: How a BrokerRegistrationChangeRecord sets a flag. Any other value leaves the broker as it is.
 _FLAG_CHANGES = {1: True, -1: False}
@@ -72,31 +89,20 @@ class MetadataSchemas:
 
     def __init__(self, place: Path) -> None:
         (jar,) = place.glob("kafka-metadata-*.jar") if place.is_dir() else [place]
-        self._by_key: dict[int, dict[str, Any]] = {}
-        self._layouts: dict[tuple[int, int], tuple[Field, ...]] = {}
-        with zipfile.ZipFile(jar) as archive:
-            for name in archive.namelist():
-                if name.startswith("common/metadata/") and name.endswith(".json"):
-                    text = re.sub(r"^\s*//.*$", "", archive.read(name).decode(), flags=re.MULTILINE)
-                    schema = json.loads(text)
-                    self._by_key[schema["apiKey"]] = schema
+        self._by_key = {schema.definition["apiKey"]: schema for schema in schemas_in(jar, "common/metadata/")}
 
     def kind_of(self, value: bytes) -> str | None:
         """Return the record's type, or None if this version does not have it."""
         reader = Reader(value, is_flexible=True)
         _frame, key = reader.varint(), reader.varint()
-        return self._by_key[key]["name"] if key in self._by_key else None
+        return self._by_key[key].name if key in self._by_key else None
 
     def decode(self, value: bytes) -> tuple[str, dict[str, Any]]:
         """Return the record's type, such as "PartitionRecord", and its fields by Kafka's names."""
         reader = Reader(value, is_flexible=True)
         frame, key, version = reader.varint(), reader.varint(), reader.varint()
         assert frame == 1, f"unknown frame version {frame}"
-        schema = self._by_key[key]
-        if (key, version) not in self._layouts:
-            self._layouts[key, version] = _layout(schema["fields"], version, schema.get("commonStructs", []))
-        layout = self._layouts[key, version]
-        return schema["name"], _named(reader.structure(layout), layout)
+        return self._by_key[key].name, self._by_key[key].read(reader, version)
 
     def for_history(self, offset: int, value: bytes, kinds: RecordKinds) -> list[list[Any]]:
         """Return a list with the record's [offset, type, fields], or an empty one if it is not of these kinds."""
@@ -108,7 +114,9 @@ class MetadataSchemas:
         if kind == "BrokerRegistrationChangeRecord":
             named |= {name: _FLAG_CHANGES.get(named[name]) for name in named.keys() - _OF_BROKER.values()}
         named |= {name: str(value) for name, value in named.items() if isinstance(value, uuid.UUID)}
-        if "resource_type" in named:
+        if kind == "AccessControlEntryRecord":
+            named |= {name: words[named[name]] for name, words in _OF_ACLS.items()}
+        elif "resource_type" in named:
             named["resource_type"] = _RESOURCES.get(named["resource_type"], "other")
         return [[offset, kind, named]]
 
@@ -124,58 +132,5 @@ def voters_in(value: bytes) -> list[tuple[int, uuid.UUID, str]]:
     )
     levels = field("Levels", "Range", field("Min", "int16"), field("Max", "int16"))
     voters = field("Voters", "[]Voter", field("Id", "int32"), field("Directory", "uuid"), endpoints, levels)
-    layout = _layout([field("Version", "int16"), voters], 0, [])
-    record = _named(Reader(value, is_flexible=True).structure(layout), layout)
+    record = Schema({"flexibleVersions": "0+", "fields": [field("Version", "int16"), voters]}).decode(0, value)
     return [(one["Id"], one["Directory"], one["Endpoints"][0]["Host"]) for one in record["Voters"]]
-
-
-def _layout(fields: list[dict[str, Any]], version: int, structs: list[dict[str, Any]]) -> tuple[Field, ...]:
-    """Return the layout of a version. A field that it lacks gets a tag that no record has, and so its default."""
-    layout = []
-    for field in fields:
-        kind, is_array = field["type"].removeprefix("[]"), field["type"].startswith("[]")
-        inner: list[dict[str, Any]] = field.get("fields") or next(
-            (one["fields"] for one in structs if one["name"] == kind), []
-        )
-        tag = int(field["tag"]) if _within(version, field.get("taggedVersions", "none")) else None
-        tag = tag if _within(version, field["versions"]) else -1
-        number = NUMBERS.get(kind) if tag is None and not is_array else None
-        members, is_nullable = _layout(inner, version, structs), is_array or not inner
-        kind = STRUCT if inner else kind
-        layout.append(Field(field["name"], kind, members, is_array, is_nullable, tag, _default(field), number))
-    return tuple(layout)
-
-
-def _named(message: Message, layout: tuple[Field, ...]) -> dict[str, Any]:
-    """Return the fields as a dictionary, with lists and UUIDs."""
-
-    def plain(value: Any, field: Field) -> Any:
-        if isinstance(value, Message):
-            return _named(value, field.fields)
-        is_uuid = field.kind == "uuid" and isinstance(value, bytes | None)
-        return uuid.UUID(bytes=value or NO_UUID) if is_uuid else value
-
-    def whole(value: Any, field: Field) -> Any:
-        if not field.is_array:
-            return plain(value, field)
-        return None if value is None else [plain(one, field) for one in value]
-
-    return {field.name: whole(message.get(field.name), field) for field in layout}
-
-
-def _within(version: int, versions: str) -> bool:
-    if versions == "none":
-        return False
-    low, _, high = versions.partition("-")
-    if low.endswith("+"):
-        return version >= int(low[:-1])
-    return int(low) <= version <= int(high or low)
-
-
-def _default(field: dict[str, Any]) -> Any:
-    default = field.get("default")
-    if default in (None, "null"):
-        return None if default == "null" or field["type"].startswith("[]") else 0
-    if isinstance(default, str) and re.fullmatch(r"-?\d+", default):
-        return int(default)
-    return {"true": True, "false": False}.get(default, default)

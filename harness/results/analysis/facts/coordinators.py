@@ -74,6 +74,8 @@ def group_changed(history_index: HistoryIndex, event: ev.ConsumerGroupChanged) -
 
 def _mismatches(event: ev.ConsumerGroupChanged) -> list[str]:
     """Say where the members' partitions disagree with the coordinator's table of who holds them."""
+    if event.held is None:
+        return []
     return [
         f"the member {member} had {partition}, but its table gave that to {event.held.get(partition, 'no member')}"
         for member, assignment in event.members.items()

@@ -9,6 +9,7 @@ from typing import Any, TypeVar, cast
 import pytest
 
 from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
+from fencepost.harness.engines.kafka.evidence.coordinator_records import CoordinatorSchemas
 from fencepost.harness.engines.kafka.evidence.messages import METADATA_TOPIC, Moment
 from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
@@ -40,7 +41,10 @@ class Cluster:
     def __init__(self) -> None:
         self.recorder = RunRecorder(cast(RunClock, SimpleNamespace(elapsed_us=0)))
         schemas = cast(MetadataSchemas, None)
-        self.evidence = EvidenceCollector(self.recorder, schemas, (101, 102, 103), (), lambda node: (node, "", ""))
+        of_coordinators = cast(CoordinatorSchemas, None)
+        self.evidence = EvidenceCollector(
+            self.recorder, schemas, of_coordinators, (101, 102, 103), (), lambda node: (node, "", "")
+        )
         self._exchanges = 0
         state = {"topic_id": str(TOPIC_ID), "partition": 0, "leader": 1, "isr": [1, 2], "replicas": [1, 2]}
         records = [("TopicRecord", {"name": "orders", "topic_id": str(TOPIC_ID)})]

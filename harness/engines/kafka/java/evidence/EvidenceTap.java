@@ -5,7 +5,6 @@ import fencepost.kafka.Exchanges.Moment;
 import fencepost.launcher.Driver;
 import fencepost.network.WireTap;
 import java.nio.ByteBuffer;
-import java.util.Base64;
 import java.util.List;
 import java.util.Set;
 
@@ -56,7 +55,7 @@ public final class EvidenceTap implements WireTap {
         if (!apis.contains(exchange.api.name)) return;
         StringBuilder text = new StringBuilder("[").append(moment.ordinal()).append(',').append(exchange.number);
         if (moment == Moment.REQUEST_WRITTEN) {
-            json.write(text.append(','), List.of(exchange.api.name, exchange.connection, exchange.client, exchange.server, exchange.request()));
+            json.write(text.append(','), List.of(exchange.api.name, exchange.connection, exchange.client, exchange.server, exchange.request(), exchange.version));
         } else if (moment == Moment.RESPONSE_WRITTEN) {
             json.write(text.append(','), exchange.response());
         }
@@ -72,7 +71,7 @@ public final class EvidenceTap implements WireTap {
         byte[] bytes = new byte[frame.remaining()];
         frame.get(bytes);
         StringBuilder text = new StringBuilder("[").append(Moment.values().length).append(',').append(connection).append(',');
-        json.write(text, List.of(client, server, isByServer, Base64.getEncoder().encodeToString(bytes)));
+        json.write(text, List.of(client, server, isByServer, bytes));
         tell(text.append(']'));
         return null;
     }

@@ -3,6 +3,7 @@ package fencepost.kafka;
 import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
 import java.util.Arrays;
+import java.util.Base64;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -34,6 +35,7 @@ final class MessageJson {
             }
             case Uuid id -> write(json, new UUID(id.getMostSignificantBits(), id.getLeastSignificantBits()).toString());
             case String text -> writeText(json, text);
+            case byte[] bytes -> writeText(json, Base64.getEncoder().encodeToString(bytes));
             default -> json.append(value);
         }
     }
@@ -42,7 +44,7 @@ final class MessageJson {
         json.append('{');
         for (Field field : fields.computeIfAbsent(message.getClass(), this::chosenOf)) {
             try {
-                Object value = field.getName().equals("errorCode") ? errorName(field.getShort(message)) : field.get(message);
+                Object value = field.getName().endsWith("rrorCode") ? errorName(field.getShort(message)) : field.get(message);
                 write(separated(json).append('"').append(field.getName()).append("\":"), value);
             } catch (IllegalAccessException impossible) {
                 throw new AssertionError(impossible);

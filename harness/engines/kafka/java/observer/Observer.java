@@ -55,6 +55,8 @@ public final class Observer {
                 watch(order);
             } else if (order.has("probed")) {
                 Messages.texts(order.get("probed")).forEach((node, address) -> probe(Integer.parseInt(node), address));
+            } else if (order.has("described")) {
+                describe(order.get("described").asInt(), order.get("address").asText());
             } else {
                 sendStaleRequests(order);
             }
@@ -112,7 +114,7 @@ public final class Observer {
         };
     }
 
-    private static List<List<Object>> partitionsIn(MetadataResponseData answer) {
+    static List<List<Object>> partitionsIn(MetadataResponseData answer) {
         Map<String, List<Object>> partitions = new TreeMap<>();
         answer.topics().forEach(topic -> topic.partitions().forEach(partition -> {
             String key = topic.name() + "-" + partition.partitionIndex();
@@ -136,6 +138,17 @@ public final class Observer {
         return new DescribeQuorumRequestData().setTopics(List.of(new DescribeQuorumRequestData.TopicData()
             .setTopicName("__cluster_metadata")
             .setPartitions(List.of(new DescribeQuorumRequestData.PartitionData()))));
+    }
+
+    /** The description is null if the broker has not given it. */
+    private static void describe(int node, String address) {
+        Map<String, Object> description;
+        try {
+            description = Description.of(node, new Connection(address, LONG_TIMEOUT_MS));
+        } catch (IOException unanswered) {
+            description = null;
+        }
+        tell("description", "node", node, "value", description);
     }
 
     /** Any other error than these could come from a thread before the one that is meant. */

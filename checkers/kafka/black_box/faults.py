@@ -1,0 +1,75 @@
+"""Checks that the servers of whole Kafka have no uncaught exception, and report no fault to their fault handlers.
+
+*NoServerFault.* Example: a broker's metadata publisher throws, and the broker goes on with a part of that change.
+
+*NoServerFault.* It is counted as not checked from the failure of that server's disk or log directory until a minute
+after its repair, and while a fault shuts the server down. If the process exits within a minute, `NoUnexplainedExit`
+decides.
+"""
+
+from types import MappingProxyType
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.text.durations import seconds
+
+NO_FAULT = Rule(
+    "NoServerFault",
+    "A server has no uncaught exception and reports no fault, unless an injected fault makes it.",
+    "KIP-859",
+    kind=MECHANISM,
+    layer=Layer.METADATA,
+)
+
+_OF_DISKS = Trait.FAILS_WRITES | Trait.FAILS_LOG_DIRECTORY
+_OF_SHUTDOWNS = Trait.SHUTS_DOWN_PROCESS | Trait.RESTARTS_REPEATEDLY
+_AFTER_US = 60_000_000
+
+
+class ServerFaults(BaseChecker):
+    """Checks each `server-fault`. They come at the end of the history."""
+
+    name = "server-faults"
+    claim = ClaimKind.RECOVERY
+    rules = tapped_rules = (NO_FAULT,)
+    due = MappingProxyType({NO_FAULT: ev.QuietEnd})
+    targets = ()
+    needs = frozenset({ev.ServerFault.F})
+
+    @handles()
+    def _on_end(self, end: ev.QuietEnd) -> None:
+        self.compared(NO_FAULT, len(self.header.brokers))
+
+    @handles()
+    def _check(self, fault: ev.ServerFault) -> None:
+        if self._is_explained(fault):
+            self.skip(NO_FAULT, NOT_OBSERVED)
+        elif self.is_new(fault.node, *fault.lines[1:]):
+            self.compared(NO_FAULT)
+            message = (
+                f"At {seconds(fault.at_us)} server {fault.node} logged a fault of its own, which no injected one "
+                f"explains (logs/{fault.node}.log): {' | '.join(fault.lines)}"
+            )
+            self.report(NO_FAULT, message, fault)
+
+    def _is_explained(self, fault: ev.ServerFault) -> bool:
+        timeline, at_us = self.state.timeline, fault.at_us
+        stop = next((one for one in timeline.all(ev.NodeStopped, node=fault.node) if one.time_us >= at_us), None)
+        if stop is not None and stop.exit_code is not None and stop.time_us <= at_us + _AFTER_US:
+            return True
+        starts = timeline.all(ev.NodeStarted, node=fault.node)
+        started_us = max((one.time_us for one in starts if one.time_us <= at_us), default=0)
+        for one in timeline.all(ev.Injected):
+            if one.error is not None or fault.node not in one.nodes or one.time_us > at_us:
+                continue
+            end_us = one.time_us + one.duration_us
+            if has_trait(one.f, _OF_DISKS) and (at_us <= end_us + _AFTER_US or started_us <= one.time_us):
+                return True
+            if has_trait(one.f, _OF_SHUTDOWNS) and stop is not None and (started_us <= one.time_us or at_us <= end_us):
+                return True
+        return False

@@ -1,0 +1,178 @@
+"""Compares whole Kafka's responses to the members of a group with that group in its coordinator's log.
+
+When a request was handled is not visible. So a response is right if it fits any state that the group had between the
+request and the response. A refusal is not checked, because it can rest on a change that is not yet in the log.
+
+*GroupFollowsRequests.* On whole Kafka, a stored classic assignment must be one that a SyncGroup of that generation has
+sent. In the consumer protocol, a member gives up a partition only in a request of its own.
+
+*GroupResponseIsTrue.* On whole Kafka, a classic member's generation counts as old only if its coordinator had shown a
+newer one before it read the request.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from types import MappingProxyType
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.kafka.exchanges import ExchangeChecker
+from fencepost.checkers.kafka.groups.consumer_requests import change_problem
+from fencepost.checkers.kafka.groups.coordinators import is_entitled
+from fencepost.checkers.kafka.groups.rules import FOLLOWS, TRUE_RESPONSE
+from fencepost.checkers.kafka.offsets.generations import STALE
+from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
+
+_Snapshot = ev.ConsumerGroupChanged
+
+
+@dataclass(slots=True)
+class _Group:
+    """A group since its coordinator has loaded it. `snapshots` is empty unless it uses the consumer protocol."""
+
+    snapshots: list[_Snapshot] = field(default_factory=list)
+    generations: list[ev.GroupGeneration] = field(default_factory=list)
+    assignments: dict[int, ev.GroupAssignment] = field(default_factory=dict)
+
+
+class LoggedGroups(ExchangeChecker):
+    """Checks the changes of a group and the responses to its members, on whole Kafka."""
+
+    name = "logged-groups"
+    claim = ClaimKind.CONSUMER_GROUPS
+    rules = tapped_rules = (FOLLOWS, TRUE_RESPONSE, STALE)
+    due = MappingProxyType({FOLLOWS: ev.GroupAssignment | _Snapshot})
+    targets = ()
+    needs = frozenset({ev.GroupRequest.F, _Snapshot.F})
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        #: By coordinator and group.
+        self._groups: dict[tuple[int, str], _Group] = {}
+        #: (coordinator, group, generation) -> the assignments in its SyncGroup requests
+        self._proposals: dict[tuple[int, str, int], list[Mapping[str, Sequence[str]]]] = {}
+
+    def _group(self, event: ev.KeyedObservation) -> _Group:
+        return self._groups.setdefault((event.node, event.key), _Group())
+
+    @handles()
+    def _on_unload(self, event: ev.CoordinatorUnloaded) -> None:
+        for node, name in list(self._groups):
+            if node == event.node and self.state.metadata.home(OFFSETS_TOPIC, name) == event.key:
+                del self._groups[node, name]
+
+    @handles()
+    def _on_tombstone(self, event: ev.Tombstone) -> None:
+        if event.of is None:
+            self._groups.pop((event.node, event.key), None)
+
+    # --- changes --------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_request(self, request: ev.GroupRequest) -> None:
+        if request.api == "sync":
+            self._proposals.setdefault((request.node, request.key, request.generation), []).append(request.assignment)
+
+    @handles()
+    def _on_generation(self, event: ev.GroupGeneration) -> None:
+        self._group(event).generations.append(event)
+
+    @handles()
+    def _check_assignment(self, event: ev.GroupAssignment) -> None:
+        self._group(event).assignments[event.generation] = event
+        given, proposals = event.assignment, self._proposals.get((event.node, event.key, event.generation), [])
+        self.compared(FOLLOWS)
+        if not any(all(sent.get(member, []) == share for member, share in given.items()) for sent in proposals):
+            did = f"gave generation {event.generation} the assignment {dict(given)}, which no SyncGroup had sent"
+            self.report_coordinator(FOLLOWS, did, event)
+
+    @handles()
+    def _check_change(self, snapshot: _Snapshot) -> None:
+        self.compared(FOLLOWS)
+        earlier = self._group(snapshot).snapshots
+        self._groups[snapshot.node, snapshot.key] = _Group([] if snapshot.is_dropped else earlier)
+        if snapshot.is_dropped:
+            return
+        earlier.append(snapshot)
+        if len(earlier) > 1:
+            waiting = self.state.exchanges.possible_causes(ev.GroupRequest, snapshot)
+            own: list[ev.GroupRequest | None] = [one for one in waiting if one.member in ("", snapshot.member)]
+            problems = [change_problem(earlier[-2], snapshot, request) for request in own or [None]]
+            if all(problems):
+                self.report_coordinator(FOLLOWS, str(problems[0]), snapshot, earlier[-2])
+
+    @handles()
+    def _check_commit(self, event: ev.OffsetCommitAccepted) -> None:
+        snapshots = self._group(event).snapshots
+        if event.member is None:
+            self.skip(STALE, NOT_OBSERVED)
+        elif snapshots and event.generation < 0:
+            self.compared(STALE)
+            if members := sorted(snapshots[-1].members):
+                did = f"accepted a commit without a member epoch, although it has the members {members}"
+                self.report_coordinator(STALE, did, event, snapshots[-1])
+
+    # --- responses ------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _check_response(self, response: ev.GroupResponse) -> None:
+        request: ev.GroupRequest = self.state.exchanges.answered
+        if response.error is not None or request.api not in ("sync", "heartbeat", "consumer-heartbeat"):
+            return
+        group = self._group(response)
+        if request.api == "consumer-heartbeat":
+            states = _since(group.snapshots, request)
+            # The response may be from a load that has ended since the request.
+            is_known = bool(states) and states[0].index < request.index
+            problem = _heartbeat_problem(states, request, response) if states else None
+            if not states or (problem and not is_known and states[0].why == "load"):
+                self.skip(TRUE_RESPONSE, NOT_OBSERVED)
+                return
+        elif group.generations:
+            problem = _classic_problem(group, request, response)
+        else:
+            self.skip(TRUE_RESPONSE, NOT_OBSERVED)
+            return
+        self.compared(TRUE_RESPONSE)
+        if problem:
+            did = f"accepted the {request.api} of member {response.member or request.member}, {problem}"
+            self.report_coordinator(TRUE_RESPONSE, did, response, request)
+
+
+def _since(snapshots: Sequence[_Snapshot], request: ev.GroupRequest) -> Sequence[_Snapshot]:
+    """Return the state that the group had when the request was read, and all later ones."""
+    first = next((at for at in reversed(range(len(snapshots))) if snapshots[at].index < request.index), 0)
+    return snapshots[first:]
+
+
+def _heartbeat_problem(states: Sequence[_Snapshot], request: ev.GroupRequest, response: ev.GroupResponse) -> str | None:
+    name, epoch = response.member or request.member, request.generation
+    entitled = (at for at, one in enumerate(states) if is_entitled(one, name, request.instance, epoch, request.owned))
+    if (first := next(entitled, None)) is None:
+        return f"although it had no right to epoch {epoch} or to its instance id"
+    members = [state.members.get(name) for state in states[first:]]
+    if epoch < 0:
+        has_left = any(member is None or member["epoch"] == epoch for member in members)
+        return None if has_left else "but its log does not show that leave"
+    for member in members:
+        if member is not None and member["epoch"] == response.generation:
+            is_assigned = response.assignment is None or list(response.assignment) == list(member["assigned"])
+            if is_assigned and {*(request.topics or ())} <= {*member["topics"]}:
+                return None
+    given = "" if response.assignment is None else f" with {list(response.assignment)}"
+    return f"and gave it epoch {response.generation}{given}. Its log has {members[-1] or 'no such member'}"
+
+
+def _classic_problem(group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> str | None:
+    shown = next((one for one in reversed(group.generations) if one.index < request.index), None)
+    if shown is not None and request.generation < shown.generation:
+        return f"which had generation {request.generation}. Generation {shown.generation} had begun"
+    stored = group.assignments.get(request.generation)
+    share = None if stored is None or request.api != "sync" else stored.assignment.get(request.member)
+    if share is not None and list(share) != list(response.assignment or ()):
+        return f"and gave it {response.assignment}. Its assignment is {list(share)}"
+    return None

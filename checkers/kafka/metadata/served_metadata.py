@@ -1,0 +1,136 @@
+"""Compares what the brokers of whole Kafka serve with the committed metadata.
+
+*CommittedMetadataRead.* On whole Kafka, each partition in a Metadata response must have a state that was committed
+before. It may lack its leader if that broker has been fenced or gone. A ZooKeeper-mode controller stores the replicas
+apart from the leader and the ISR, so there the two parts may be of different states.
+
+*EventuallyMetadataConverges.* On whole Kafka, each broker is asked after the recovery for its partitions, its dynamic
+settings, those of the topics, and in KRaft mode the ACLs. It is asked again until they are the newest, for a minute.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from types import MappingProxyType
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import ZK
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.recovery.liveness import METADATA
+from fencepost.checkers.kafka.registers.rules import COMMITTED
+from fencepost.checkers.state.majorities import lost_majority
+from fencepost.checkers.state.metadata_view import NO_LEADER, MetadataView, PartitionMetadata, identity
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.histories.text.durations import seconds
+
+
+class ServedMetadata(BaseChecker):
+    """Checks each new state that a broker serves, and each broker's last description."""
+
+    name = "served-metadata"
+    claim = ClaimKind.METADATA_CONSISTENCY
+    rules = tapped_rules = (COMMITTED, METADATA)
+    other_claims = MappingProxyType({METADATA: ClaimKind.RECOVERY})
+    due = MappingProxyType({COMMITTED: ev.LeaderSeen, METADATA: ev.BrokerDescribed})
+    targets = ()
+    needs = frozenset({ev.PartitionServed.F})
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        #: By broker, the index of the last event that made it leave or return, and whether it is unfenced since.
+        self._changes: dict[int, tuple[int, bool]] = {}
+
+    @handles()
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
+        changes = self.state.metadata.changes
+        for change in changes.brokers if changes else ():
+            self._changes[change.broker] = event.index, self.state.metadata.is_unfenced(change.broker)
+
+    @handles()
+    def _check_partition(self, served: ev.PartitionServed) -> None:
+        self.compared(COMMITTED)
+        states = self.state.metadata.states.get(identity(served.key, served.topic_id), [])
+        if self._is_committed(served, states):
+            return
+        words = _words(served.leader, served.leader_epoch, served.isr, served.replicas)
+        last = states[-1][1] if states else None
+        newest = f"The newest has {_words(last.leader, last.leader_epoch, last.isr, last.replicas)}" if last else ""
+        message = (
+            f"At {seconds(served.time_us)} broker {served.node} served {served.key} with {words}. No such state had "
+            f"been committed. {newest}"
+        )
+        self.report(COMMITTED, message.strip(), served, [index for index, _ in states[-1:]])
+
+    def _is_committed(self, served: ev.PartitionServed, states: Sequence[tuple[int, PartitionMetadata]]) -> bool:
+        is_zookeeper = self.header.mode == ZK
+        if is_zookeeper and served.leader == NO_LEADER and (not served.isr or self._is_deleted(served)):
+            return True  # A new partition has no state yet, and one that is being deleted has lost it.
+        fitting = [
+            state
+            for index, state in states
+            if (state.leader_epoch, sorted(state.isr)) == (served.leader_epoch, sorted(served.isr))
+            and (state.leader == served.leader or (served.leader == NO_LEADER and self._may_be_dead(state, index)))
+        ]
+        if not is_zookeeper:
+            return any(list(state.replicas) == list(served.replicas) for state in fitting)
+        # That controller announces the end of a reassignment before it stores it.
+        ends = ({*state.replicas} - dropped for _, state in states for dropped in (set(), {*state.removing}))
+        return bool(fitting) and {*served.replicas} in ends
+
+    def _may_be_dead(self, state: PartitionMetadata, since: int) -> bool:
+        """Whether a broker with this state can have had its leader as fenced. ZooKeeper's controller learns it late."""
+        changed, is_unfenced = self._changes.get(state.leader, (since, False))
+        return changed >= since or not is_unfenced or self.header.mode == ZK
+
+    def _is_deleted(self, served: ev.PartitionServed) -> bool:
+        return bool(self.state.requests.deletions(topic_of(served.key)))
+
+    @handles()
+    def _check_description(self, described: ev.BrokerDescribed) -> None:
+        self.compared(METADATA)
+        deleted = {one.key for one in self.state.timeline.all(ev.DeleteTopic)}
+        if (
+            difference := next(outdated(described, self.state.metadata, self.header.mode == ZK, deleted), None)
+        ) is not None:
+            message = f"At {seconds(described.time_us)}, long after the faults, broker {described.node} {difference}"
+            self.report(METADATA, message, described, cause=lost_majority(self.state))
+
+
+def outdated(
+    described: ev.BrokerDescribed, metadata: MetadataView, is_zookeeper: bool, deleted: set[str]
+) -> Iterator[str]:
+    """Yield a predicate for each difference between a broker's description and the newest committed metadata.
+
+    deleted: the topics whose deletion was requested. In ZooKeeper mode, brokers drop them before they are removed.
+    """
+    committed = {key_of(name): state for name, state in metadata.partitions.items()}
+    for key in sorted({*committed, *described.partitions}):
+        state, own = committed.get(key), described.partitions.get(key)
+        if is_zookeeper and topic_of(key) in deleted and (own is None or own[1] == NO_LEADER):
+            continue
+        leader = state.leader if state and metadata.is_unfenced(state.leader) else NO_LEADER
+        newest = state and (state.topic_id, _words(leader, state.leader_epoch, state.isr, state.replicas))
+        if (served := own and (own[0], _words(*own[1:]))) != newest:
+            has, should = (one[1] if one else "no state" for one in (served, newest))
+            yield f"served {key} with {has}, but {should} is committed"
+    for topic, settings in described.topics.items():
+        yield from _differences(f"topic {topic}", settings, metadata.own_settings("topic", topic))
+    default, of_broker = (metadata.own_settings("broker", name) for name in ("", str(described.node)))
+    yield from _differences("itself", described.settings, default | of_broker)
+    if described.acls is not None and not is_zookeeper:
+        for acl in sorted({*map(tuple, described.acls)} ^ {*metadata.acls.values()}):
+            is_committed = acl in metadata.acls.values()
+            yield f"{'lacked the committed' if is_committed else 'had the uncommitted'} ACL {' '.join(acl)}"
+
+
+def _differences(owner: str, own: Mapping[str, str], committed: Mapping[str, str]) -> Iterator[str]:
+    for name in sorted({*own, *committed}):
+        if own.get(name) != committed.get(name):
+            has, should = (settings.get(name, "no value") for settings in (own, committed))
+            yield f"had {has} as {name} for {owner}, but {should} is committed"
+
+
+def _words(leader: int, epoch: int, isr: Sequence[int], replicas: Sequence[int]) -> str:
+    return f"leader {leader} in epoch {epoch}, ISR {sorted(isr)} and replicas {list(replicas)}"
