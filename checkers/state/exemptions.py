@@ -215,6 +215,13 @@ def refused_tombstone(group: str, refusal: int) -> Exemptions:
     yield Exemption(causes.DELETED_TOPIC, group, refusal, END_OF_RUN)
 
 
+def hidden_offset(state: SharedState, answer: ev.OffsetsServed, topic: str) -> Exemptions:
+    """Kafka hides an offset of an earlier topic id, and before 4.0 forgets one before it writes the tombstone."""
+    requests = state.exchanges.waiting(ev.GroupRequest, answer.node, answer.key)
+    if any(one.is_deletion for one in requests) or state.requests.deletions(topic):
+        yield Exemption(causes.DELETED_TOPIC, answer.key, answer.index, End(answer.index))
+
+
 def disordered_epochs(log: PartitionLedger) -> Exemptions:
     """After a leader has resumed an old epoch, epochs can go back in a log, and Kafka's cache drops entries."""
     for start in log.starts:

@@ -69,6 +69,8 @@ class Refusals(BaseChecker):
     def feed(self, event: Event) -> None:
         if event.type == INVOKE:
             return
+        if is_denied(event.error) and self.header.principals and self.state.timeline.all(ev.CreateAcl):
+            return  # The run's own ACLs may deny it, which `specification.access` checks.
         about = event.f, (event.group if isinstance(event, ev.Poll) else event.key) or ""
         if event.type == OK:
             self._refused[about] = None

@@ -28,7 +28,8 @@ from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
 from fencepost.checkers.kafka.offsets.deletions import STAYS_DELETED
 from fencepost.checkers.kafka.replication.commitment import FETCHED
 from fencepost.checkers.kafka.transactions.offsets import STABLE
-from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
+from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
@@ -135,9 +136,7 @@ class ServedOffsets(BaseChecker):
         elif required is None:
             if answer.offset != NONE_COMMITTED:
                 self._report(READABLE, answer, "but its log has no such commit")
-        elif answer.offset == NONE_COMMITTED and self._may_be_deleted(answer):
-            self.withdraw(rule, DELETED_TOPIC)
-        else:
+        elif answer.offset != NONE_COMMITTED or not self._is_hidden(rule, answer):
             had = "a tombstone" if required.offset == NONE_COMMITTED else f"offset {required.offset}"
             self._report(rule, answer, f"although its log has {had} at {required.entry.offset}", required)
 
@@ -147,7 +146,7 @@ class ServedOffsets(BaseChecker):
         if commit.entry.offset in log.absent or not commit.is_visible_in(log):
             return None
         is_deletion = commit.offset == NONE_COMMITTED
-        if event.require_stable and (marker or commit).entry.offset < answer.load.loaded_to:
+        if event.require_stable and (marker or commit).event.index < answer.load.index:
             return STAYS_DELETED if is_deletion else GROUP_STATE
         if marker is None:
             return (STAYS_DELETED if is_deletion else READABLE) if self._is_acknowledged(commit, answer) else None
@@ -159,12 +158,9 @@ class ServedOffsets(BaseChecker):
         is_own = promise is not None and commit.event.index > answer.load.index
         return is_own and promise is not None and promise.event.index < answer.event.asked_before
 
-    def _may_be_deleted(self, answer: _Answer) -> bool:
-        """Kafka hides an offset of an earlier topic id, and before 4.0 forgets one before it writes the tombstone."""
-        requests = self.state.exchanges.waiting(ev.GroupRequest, answer.event.node, answer.event.key)
-        return any(one.is_deletion for one in requests) or bool(
-            self.state.requests.deletions(topic_of(answer.partition))
-        )
+    def _is_hidden(self, rule: Rule, answer: _Answer) -> bool:
+        hidden = exemptions.hidden_offset(self.state, answer.event, topic_of(answer.partition))
+        return self.is_exempt(rule, hidden, answer.event)
 
     def _check_pending(self, answer: _Answer, latest_first: list[_Commit]) -> None:
         if not answer.event.require_stable:
@@ -174,7 +170,7 @@ class ServedOffsets(BaseChecker):
             if commit.offset == NONE_COMMITTED:
                 return  # A tombstone deletes the pending offsets too.
             is_open = commit.record is not None and commit.marker_in(answer.log) is None
-            if is_open and self._is_acknowledged(commit, answer) and not self._may_be_deleted(answer):
+            if is_open and self._is_acknowledged(commit, answer) and not self._is_hidden(STABLE, answer):
                 self._report(STABLE, answer, f"although a transaction had offset {commit.offset} pending", commit)
                 return
 
@@ -186,7 +182,7 @@ class ServedOffsets(BaseChecker):
             self._report(WITH_EPOCH, answer, why, commits[0])
         if any(self.state.copies.are_enough(answer.home, commit.entry) for commit in commits):
             self.compared(FETCHED)
-        elif commits[-1].entry.offset < answer.load.loaded_to:
+        elif commits[-1].event.index < answer.load.index:
             self.skip(FETCHED, NOT_OBSERVED)
         else:
             self.compared(FETCHED)

@@ -1,4 +1,4 @@
-"""Checks that each allowed or denied request fits the ACLs. Real clients are super users, so only simulated ones count.
+"""Checks that each allowed or denied request fits the ACLs. In real time, all clients are super users.
 
 Examples of violations:
 
@@ -38,6 +38,7 @@ class Access(ObjectChecker):
     rules = (DENIAL, FALSE_REFUSAL, ACKNOWLEDGED)
     other_claims = MappingProxyType({FALSE_REFUSAL: ClaimKind.RECOVERY})
     targets = (HistorySource.SIMULATION,)
+    tapped_rules = rules
     due = MappingProxyType({DENIAL: ev.Produce})
     consumes = frozenset({ev.CreateAcl.F})
 
@@ -62,6 +63,8 @@ class Access(ObjectChecker):
         for call in self.state.calls.of(*Checked.__args__):
             if is_in_zookeeper and isinstance(call.asked, ev.CommitOffsets | ev.FetchOffsets):
                 continue  # No broker takes part.
+            if self.header.is_tapped and isinstance(call.asked, ev.DescribeConfig):
+                continue  # Kafka needs another permission for it than the model, so a super user sends it.
             if (principal := principals.get(call.client or 0)) is not None:
                 self._take_request(call, principal)
         for listing in self.state.calls.of(ev.DescribeAcls):

@@ -6,6 +6,7 @@ from typing import Any
 
 from fencepost.harness.engines.kafka.hosts import VirtualHost
 from fencepost.harness.engines.kafka.lanes import Lane
+from fencepost.harness.engines.kafka.principals import CLIENTS_PORT, principals_of
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.real.kafka.servers import CONTROLLER_PORT
 from fencepost.harness.real.run.recorder import RunRecorder
@@ -40,14 +41,18 @@ class ClientProcess:
 
     def command(self) -> list[str]:
         setup, common = self._cluster.setup, {"bootstrap.servers": self._cluster.bootstrap_servers}
+        own = common
+        if principals_of(setup.spec) and self.host.node_id in self._cluster.client_ids:
+            addresses = (f"{self._cluster.host(broker).address}:{CLIENTS_PORT}" for broker in self._cluster.brokers)
+            own = {"bootstrap.servers": ",".join(addresses)}
         self._lives += 1
         settings = {
             "life": self._lives,
             "open_transaction_ms": self._open_transaction_us // 1_000,
-            "producer": {**setup.producer, **common},
+            "producer": {**setup.producer, **own},
             "consumer": {
                 **setup.consumer,
-                **common,
+                **own,
                 "auto.offset.reset": "earliest",
                 "allow.auto.create.topics": "false",
             },

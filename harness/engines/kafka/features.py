@@ -7,6 +7,7 @@ the features that it has in the simulation, as far as whole Kafka's clients and 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 
+from fencepost.harness.engines.kafka.principals import IS_OPEN
 from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES, PROTOCOL
 from fencepost.harness.real.kafka.node_settings import AUTHORIZER
@@ -116,8 +117,7 @@ def _shape(shape: Shape, features: Collection[Feature], rng: Stream) -> Shape:
 
 def _server_settings(spec: RunSpec, features: Collection[Feature]) -> dict[str, str]:
     rng, is_kraft = Stream(spec.seed, "servers"), spec.mode == "kraft"
-    # All clients are super users, so the ACLs of a burst are stored and deny nothing.
-    servers = {**BUSY_LOGS, AUTHORIZER: STANDARD_AUTHORIZER}
+    servers = {**BUSY_LOGS, AUTHORIZER: STANDARD_AUTHORIZER, IS_OPEN: "true"}
     servers |= random_settings(rng, _TASK_RANGES, 2)
     if is_kraft and rng.chance(1, 2):
         servers |= random_settings(rng, SNAPSHOT_RANGES, 1) | _SHORT_METADATA_LOG

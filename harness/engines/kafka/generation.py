@@ -5,9 +5,11 @@ from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
-from fencepost.harness.engines.kafka.features import usable_features, with_features
+from fencepost.harness.engines.kafka.features import usable_features, with_default_settings, with_features
 from fencepost.harness.engines.kafka.operations import WARM_UP_US, operations_of
+from fencepost.harness.engines.kafka.principals import IS_OPEN
 from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.real.kafka.node_settings import AUTHORIZER
 from fencepost.harness.simulation.schedules.virtual_obstacles import (
     possible_faults,
     possible_operations,
@@ -75,6 +77,10 @@ def completed(spec: RunSpec) -> RunSpec:
     spec = with_required_quorum(with_features(spec) if is_open else replace(spec, draws_cluster=False))
     if spec.workload is None:
         spec = replace(spec, workload_kind=TRANSACTIONS if uses_transactions(spec) else PLAIN)
+    elif any(operation.permission == "DENY" for operation in spec.operations) and not kafka.has_generated_load:
+        of_model = config_of(spec).kafka  # whose brokers have an authorizer by default
+        allows = str(of_model.allow_everyone_if_no_acl_found).lower()
+        spec = with_default_settings(spec, {AUTHORIZER: of_model.authorizer_class_name, IS_OPEN: allows})
     theme, bursts = None, list[Op]()
     if spec.faults is None:
         themed = replace(spec, duration_us=kafka.theme_duration_us or spec.duration_us)
@@ -125,6 +131,7 @@ def generated(spec: RunSpec, features: Sequence[Feature] = ()) -> Generated:
     faults = sorted_by_time([replace(one, draws=index) for index, one in enumerate(faults)])
     bursts = Contention(streams("bursts"), spec.shape, config, rest).for_schedule(faults)
     bursts = [one for one in possible_operations(bursts) if mode == "kraft" or one.f not in KRAFT_ONLY]
+    bursts = [one for one in bursts if one.f != "alter-client"]  # Only real brokers would throttle the load.
     # Nobody could tell which of the load's concurrent writes a deletion up to the high watermark has covered.
     return Generated(faults, theme, [one for one in bursts if (one.f, one.offset) != ("delete-records", -1)])
 

@@ -54,7 +54,7 @@ def with_programs(class_path: str) -> str:
     """Return a release's class path with the compiled programs. Raises InputError, also without JDK 25."""
     jars = [entry for entry in entries_of(class_path) if not _LOGGING.match(entry.name)]
     has_zookeeper = any(jar.name.startswith("zookeeper-") for jar in jars)
-    folders = ["clients", "observer", "evidence", "logging", *(["zookeeper"] if has_zookeeper else [])]
+    folders = ["clients", "observer", "evidence", "logging", "servers", *(["zookeeper"] if has_zookeeper else [])]
     sources = [file for folder in folders for file in sorted((_SOURCES / folder).glob("*.java"))]
     release = os.pathsep.join(map(str, jars))
     failure = f"Fencepost's Java clients do not compile with Kafka {release_of(class_path)}; use 3.9 to 4.4"

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from fencepost.harness.engines.kafka.log_directories import LogDirectories
 from fencepost.harness.engines.kafka.observer import VirtualObserver
+from fencepost.harness.engines.kafka.principals import principals_of, with_principals
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.java.properties import write_properties
@@ -85,7 +86,10 @@ class MemberCluster(ProgramCluster):
         self._write_settings(node)
 
     def _write_settings(self, node: int) -> None:
-        settings = {**self.setup.servers(node), **self._identity(node), **self._directories[node].properties}
+        identity = self._identity(node)
+        if principals_of(self.setup.spec):
+            identity = with_principals(identity, self.host(node).address, node in self.brokers)
+        settings = {**self.setup.servers(node), **identity, **self._directories[node].properties}
         write_properties(self.host(node).disk.folder / servers.SERVER_PROPERTIES, settings)
 
     # --- brokers and voters -------------------------------------------------------------------------------------------

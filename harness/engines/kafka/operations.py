@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
+from fencepost.harness.engines.kafka.principals import denial, principals_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.clients.plan import WorkloadPlan
@@ -12,6 +13,7 @@ from fencepost.harness.real.kafka.servers import known
 from fencepost.harness.simulation.spec.features import Feature
 from fencepost.harness.simulation.spec.operations.reading import workload_in_header
 from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
+from fencepost.harness.simulation.spec.topics import TOPICS
 from fencepost.harness.simulation.workload.groups import with_regex
 from fencepost.histories.header import Header
 from fencepost.histories.transaction_steps import Pause
@@ -40,6 +42,8 @@ def operations_of(spec: RunSpec, features: Sequence[Feature], theme: Opening | N
     if Feature.REGEX_SUBSCRIPTIONS in features and client.uses_consumer_protocol:
         operations = with_regex(operations, Stream(spec.seed, "regex"), may_have_several=True)
     operations += [one | Op(queue="bursts", latest_us=one.at_us + _LATE_BURST_US) for one in bursts]
+    if principals_of(spec):
+        operations += denial(min(WARM_UP_US, spec.duration_us // 2), next(iter(TOPICS)))
     if theme is not None:
         taken = {operation.client for operation in theme.operations}
         operations = [
@@ -57,6 +61,8 @@ def workload_header(setup: VirtualSetup) -> Header:
     """Return the header's entries about the clients."""
     operations = setup.spec.operations
     header = _choice(setup).header
+    if principals := principals_of(setup.spec):
+        header.principals = principals
     if any(operation.auto_commit for operation in operations):
         header.consumer_properties = {**header.consumer_properties, "enable.auto.commit": "true"}
     if setup.kafka.has_generated_load:

@@ -42,6 +42,7 @@ from fencepost.model.configuration.known import (
 )
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import check_defined, whole_number
+from fencepost.model.metadata.records import SCRAM_MECHANISMS
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.kinds import KINDS
@@ -77,6 +78,12 @@ _FURTHER = {
     "create-partitions": ("key", "count"),
     "create-acl": _ACL,
     "delete-acl": _ACL,
+    "describe-acls": ("key",),
+    "alter-client": ("key", "name", "value"),
+    "describe-client": ("key",),
+    "delete-group": ("group",),
+    "delete-offsets": ("group", "partitions"),
+    "list-offsets": ("topic", "partition", "isolation_level", "timestamp"),
     "unregister-broker": ("key",),
     "add-controller": _VOTER,
     "remove-controller": _VOTER,
@@ -241,18 +248,13 @@ def fault_obstacles(fault: Fault, mode: Mode) -> Iterator[str]:
     yield from (f"{name} {one.point}" for name, one in fault.triggers.items() if not has_counterpart(one.point))
 
 
-def _needs_authorizer(operation: Op) -> bool:
-    """The servers have none, and no rule checks that they enforce an ACL. Without it, they allow everything anyway."""
-    return operation.permission == "DENY"
-
-
 def operation_obstacles(operation: Op) -> Iterator[str]:
     """Yield the parts of an operation that Java's clients cannot follow."""
     yield from ignored_fields(operation, _FIELDS)
     if operation.restart == "bump":
         yield "restart=bump of produce"
-    if _needs_authorizer(operation):
-        yield "an ACL that denies"
+    if operation.f == "alter-client" and operation.name in SCRAM_MECHANISMS:
+        yield "a SCRAM credential"
     for step in operation.steps:
         if isinstance(step, Send) and step.is_too_large:
             yield "the step send-too-large"

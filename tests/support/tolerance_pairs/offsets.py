@@ -71,6 +71,43 @@ class Group(Cluster):
         return checked(self.header, self.events, *(names or ("committed-offsets", "offset-deletions")))
 
 
+class TappedGroup(Group):
+    """The same on whole Kafka."""
+
+    def __init__(self) -> None:
+        super().__init__(target="kafka")
+
+    def acknowledges(self, offset: int, nodes: tuple[int, ...] = (1, 2)) -> None:
+        self.accepts(offset, nodes)
+        place = {"base_offset": self.records - 1, "end_offset": self.records}
+        self.at_home("produce-answered", 1, **place, records=[f"g/{KEY}={offset}"])
+
+    def serves(self, offset: int, node: int = 1, leader_epoch: int = -1) -> None:
+        value = {"partition": HOME, "offsets": {KEY: offset}, "leader_epochs": {KEY: leader_epoch}}
+        self.observe("offsets-served", node, "g", value | {"require_stable": True, "asked_before": len(self.events)})
+
+
+@pair(causes.DELETED_TOPIC, READABLE)
+def served_without_the_offset_of_a_deleted_topic(is_wrong):
+    """Outside: another topic was deleted."""
+    history = TappedGroup()
+    history.acknowledges(5)
+    history.asks("delete-topic", "audit" if is_wrong else TOPIC, {}, result={})
+    history.serves(-1)
+    return history.checked("served-offsets")
+
+
+@pair(causes.NOT_OBSERVED, "OnlyCommittedOffsetsFetched")
+def served_from_a_loaded_log(is_wrong):
+    """Broker 2 lacks the commit. Outside: the coordinator has written it since its load."""
+    history = TappedGroup()
+    history.accepts(5, (1,))
+    if not is_wrong:
+        history.coordinates(1, 1, [1, 2])
+    history.serves(5)
+    return history.checked("served-offsets")
+
+
 @pair(causes.LOST_WITH_LOG, READABLE)
 def commit_lost_in_an_unclean_election(is_wrong):
     """The winner has the commit of 5, but not that of 7. Outside: it returns neither."""

@@ -31,6 +31,7 @@ from fencepost.harness.engines.kafka.evidence.transactions import TransactionCoo
 from fencepost.harness.engines.kafka.evidence.wire_trace import MOST_MOMENTS, Seen, WireTrace
 from fencepost.harness.engines.kafka.evidence.zookeeper import Ensemble
 from fencepost.harness.engines.kafka.evidence.zookeeper_sessions import ZooKeeperSessions
+from fencepost.harness.engines.kafka.principals import CLIENTS_PORT
 from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged, VirtualJvm
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.harness.real.kafka.servers import BROKER_PORT, CONTROLLER_PORT
@@ -115,7 +116,7 @@ class EvidenceCollector:
     def watch(self, jvm: VirtualJvm) -> None:
         """Have the JVM report what is needed. Call it before a server starts."""
         apis = ",".join(dict.fromkeys(api for api, _ in self._handlers))
-        ports = f"{BROKER_PORT},{CONTROLLER_PORT};{CLIENT_PORT}"
+        ports = f"{BROKER_PORT},{CLIENTS_PORT},{CONTROLLER_PORT};{CLIENT_PORT}"
         jvm.tap("fencepost.kafka.EvidenceTap", f"{TAP_HOST};{ports};{apis};{','.join(FIELDS)}")
         jvm.watch_files(f"{KAFKA_FILES}|{_ZOOKEEPER_FILES}")
 

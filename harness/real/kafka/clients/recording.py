@@ -54,7 +54,11 @@ def invocation_of(operation: Op, isolation_level: str, is_stable: bool) -> tuple
             return None, {"group": operation.group, **instance, **level}
         case "subscribe":
             return operation.group, {"topics": list(operation.topics)}
-        case "commit-offsets" | "describe-group" | "unsubscribe":
+        case "list-offsets":
+            return partition, {"timestamp": operation.timestamp or "latest", **_isolation(operation.isolation_level)}
+        case "delete-offsets":
+            return operation.group, {"partitions": [f"{topic}-{index}" for topic, index in operation.partitions]}
+        case "commit-offsets" | "delete-group" | "describe-group" | "unsubscribe":
             return operation.group, {}
         case "fetch-offsets" | "final-offsets":
             partitions = [f"{topic}-{index}" for topic, index in operation.partitions]

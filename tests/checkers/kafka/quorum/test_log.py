@@ -56,6 +56,22 @@ def test_another_batch_of_a_later_epoch_and_a_log_that_begins_at_a_snapshot_are_
     assert history.rules() == []
 
 
+# --- VoteOnlyForNewerLog ----------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("of_candidate", "is_broken"),
+    [([(0, 1, "a")], True), ([(0, 1, "a"), (1, 1, "b")], False), ([(0, 2, "c")], False)],
+)
+def test_a_voter_compares_the_epoch_and_then_the_length_of_the_logs(of_candidate, is_broken):
+    history = WrittenHistory()
+    history.append(1, 2, *of_candidate)
+    history.append(2, 2, (0, 1, "a"), (1, 1, "b"))
+    history.vote(1, 1, 3)
+    history.vote(2, 1, 3)
+    assert history.rules() == ["VoteOnlyForNewerLog"] * is_broken
+
+
 # --- CommittedThroughOwnEpoch -----------------------------------------------------------------------------------------
 
 

@@ -76,6 +76,12 @@ def _votes_twice(history: WrittenHistory) -> None:
     history.vote(2, 3, 5)
 
 
+def _votes_for_an_older_log(history: WrittenHistory) -> None:
+    history.append(2, 1, (0, 1, "a"))
+    history.vote(1, 1, 5)
+    history.vote(2, 1, 5)
+
+
 def _falls_back(history: WrittenHistory) -> None:
     history.state(2, "candidate", 5)
     history.state(2, "unattached", 4)
@@ -121,6 +127,7 @@ STAYING = {
         lambda history: [history.state(node, "follower", 5, leader=3 - node) for node in (1, 2)]
     ),
     "VoteOncePerEpoch": quorum_history(_votes_twice),
+    "VoteOnlyForNewerLog": quorum_history(_votes_for_an_older_log),
     "MonotonicEpoch": quorum_history(_falls_back),
     "NoTruncationBelowHighWatermark": quorum_history(_truncates_committed_records),
     "CommittedThroughOwnEpoch": quorum_history(_commits_an_earlier_epoch),

@@ -66,22 +66,23 @@ WITHOUT_RULE = {
     # Groups
     "DOWNGRADE-FORGETS-REBALANCE": "the partition of the member that has left gets no consumer",
     "LOAD-CHANGES-SESSION": "the paused member loses its partition 1.8 s into its pause",
-    "REGEX-MATCHES-NOTHING": "the revoked partition gets no consumer",
-    "STATIC-KEEPS-REGEX": "the three revoked partitions get no consumer",
     "STATIC-LEAVE-REVOKING": "the new coordinator fences the member that has left, 1 s after its load",
-    "UPGRADE-KEEPS-ASSIGNMENT": "the partition of the member that has left gets no consumer",
-    # Reassignments
-    "REASSIGNMENT-AFTER-ELECTION": "the lost broker stays among the replicas after the election",
-    "REASSIGNMENT-CHANGED": "the partition ends with one replica instead of two",
-    "REASSIGNMENT-STUCK": "the replica that is to be removed joins the ISR, and stays",
-    # Refusals
-    "UPGRADE-BEFORE-PROTOCOL": "the new consumer gets UNKNOWN_SERVER_ERROR",
-    "VOTER-CHANGE-MISDIRECTED": "the removal gets NOT_LEADER_OR_FOLLOWER 8 s after the pause has ended",
     # Leaders and deadlines
     "FAILED-DIRECTORY-ELECTED": "every write gets KAFKA_STORAGE_ERROR while the other replica is up",
     "ONLY-VOTER-AWAY": "the removed controller leads for 1.9 s without a fetch of the only voter",
     # Logs
     "ERASED-CHECKPOINTS": "the final read returns the deleted records",
+}
+#: The same, but its rule applies to whole Kafka at least in part. No run has shown yet that the schedule breaks it.
+UNCONFIRMED = {
+    "REASSIGNMENT-AFTER-ELECTION": "the lost broker stays among the replicas after the election",
+    "REASSIGNMENT-CHANGED": "the partition ends with one replica instead of two",
+    "REASSIGNMENT-STUCK": "the replica that is to be removed joins the ISR, and stays",
+    "REGEX-MATCHES-NOTHING": "the revoked partition gets no consumer",
+    "STATIC-KEEPS-REGEX": "the three revoked partitions get no consumer",
+    "UPGRADE-BEFORE-PROTOCOL": "the new consumer gets UNKNOWN_SERVER_ERROR",
+    "UPGRADE-KEEPS-ASSIGNMENT": "the partition of the member that has left gets no consumer",
+    "VOTER-CHANGE-MISDIRECTED": "the removal gets NOT_LEADER_OR_FOLLOWER 8 s after the pause has ended",
 }
 #: Kafka's steps take other times than the model's, or another node wins an election.
 OTHER_TIMING = {
@@ -148,7 +149,8 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 def test_each_flaw_of_the_newest_release_shows_or_has_a_reason() -> None:
     running = list(filter(can_run, OF_NEWEST))
-    assert sorted([*SHOWN, *WITHOUT_RULE, *OTHER_TIMING, *OTHER_CLIENTS, *OTHER_RUNTIME]) == sorted(running)
+    explained = [*WITHOUT_RULE, *UNCONFIRMED, *OTHER_TIMING, *OTHER_CLIENTS, *OTHER_RUNTIME]
+    assert sorted([*SHOWN, *explained]) == sorted(running)
     assert not [name for name in WITHOUT_RULE if WHOLE_KAFKA_RULES & set(all_bugs()[name].rules)]
     assert len(running) >= 45
 

@@ -1,4 +1,4 @@
-"""Whole Kafka has no authorizer, so a run with an ACL that denies would pass without having tested it."""
+"""Whole Kafka enforces ACLs and keeps quotas, but its listeners have no logins."""
 
 import pytest
 
@@ -6,7 +6,11 @@ from fencepost.harness.simulation.schedules.virtual_obstacles import operation_o
 from fencepost.histories.workload import Op
 
 
-@pytest.mark.parametrize(("permission", "obstacles"), [("DENY", ["an ACL that denies"]), ("ALLOW", [])])
-def test_only_an_acl_that_denies_is_refused(permission: str, obstacles: list[str]) -> None:
-    acl = Op("create-acl", key="topic:orders", principal="User:*", operation="WRITE", permission=permission)
-    assert list(operation_obstacles(acl)) == obstacles
+def test_an_acl_may_deny() -> None:
+    acl = Op("create-acl", key="topic:orders", principal="User:*", operation="ALL", permission="DENY")
+    assert not list(operation_obstacles(acl))
+
+
+@pytest.mark.parametrize(("name", "obstacles"), [("SCRAM-SHA-256", ["a SCRAM credential"]), ("producer_byte_rate", [])])
+def test_only_a_credential_is_refused(name: str, obstacles: list[str]) -> None:
+    assert list(operation_obstacles(Op("alter-client", key="user:alice", name=name, value="1"))) == obstacles

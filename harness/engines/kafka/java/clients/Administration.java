@@ -4,8 +4,11 @@ import static fencepost.kafka.Failure.await;
 
 import fencepost.core.Simulation;
 import fencepost.kafka.Failure.Certainty;
+import java.math.BigDecimal;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -18,21 +21,29 @@ import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.CreateTopicsResult;
 import org.apache.kafka.clients.admin.ListConsumerGroupOffsetsOptions;
 import org.apache.kafka.clients.admin.ListConsumerGroupOffsetsSpec;
+import org.apache.kafka.clients.admin.ListOffsetsOptions;
 import org.apache.kafka.clients.admin.MemberDescription;
 import org.apache.kafka.clients.admin.NewPartitionReassignment;
 import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.admin.RaftVoterEndpoint;
 import org.apache.kafka.clients.admin.RecordsToDelete;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.ElectionType;
+import org.apache.kafka.common.IsolationLevel;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.acl.AccessControlEntry;
+import org.apache.kafka.common.acl.AccessControlEntryFilter;
 import org.apache.kafka.common.acl.AclBinding;
+import org.apache.kafka.common.acl.AclBindingFilter;
 import org.apache.kafka.common.acl.AclOperation;
 import org.apache.kafka.common.acl.AclPermissionType;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.quota.ClientQuotaAlteration;
+import org.apache.kafka.common.quota.ClientQuotaEntity;
+import org.apache.kafka.common.quota.ClientQuotaFilter;
 import org.apache.kafka.common.resource.PatternType;
 import org.apache.kafka.common.resource.ResourcePattern;
 import org.apache.kafka.common.resource.ResourceType;
@@ -54,7 +65,11 @@ final class Administration {
     static Map<String, Object> send(Client client, Operation operation) throws Failure, InterruptedException {
         // A broker keeps forwarding a change of the voters to a former leader, so a careful operator asks the controllers.
         boolean isDirect = operation.f().endsWith("-controller") && operation.fields().path("describe_first").asBoolean(true);
-        Admin admin = isDirect ? client.newControllerAdmin() : operation.f().equals("describe-group") ? client.groupAdmin() : client.admin();
+        Admin admin = isDirect ? client.newControllerAdmin() : switch (operation.f()) {
+            case "describe-group" -> client.groupAdmin();
+            case "fetch-offsets" -> client.ownAdmin();
+            default -> client.admin();
+        };
         try {
             return new Administration(admin, operation).send();
         } finally {
@@ -70,6 +85,9 @@ final class Administration {
             case "describe-group" -> describeGroup();
             case "fetch-offsets", "final-offsets" -> fetchOffsets();
             case "delete-records" -> deleteRecords();
+            case "list-offsets" -> listOffsets();
+            case "describe-acls" -> describeAcls();
+            case "describe-client" -> describeQuotas();
             default -> {
                 change();
                 yield Map.of();
@@ -91,6 +109,9 @@ final class Administration {
             case "unregister-broker" -> await(admin.unregisterBroker(Integer.parseInt(key)).all());
             case "add-controller" -> await(admin.addRaftVoter(Integer.parseInt(key), directory(), Set.of(endpoint())).all());
             case "remove-controller" -> await(admin.removeRaftVoter(Integer.parseInt(key), directory()).all());
+            case "delete-group" -> await(admin.deleteConsumerGroups(List.of(operation.text("group"))).all());
+            case "delete-offsets" -> deleteOffsets();
+            case "alter-client" -> alterQuota();
             case "reassign" -> reassign(Operation.partitionNamed(key));
             default -> throw new IllegalArgumentException("no operation " + operation.f());
         }
@@ -148,10 +169,62 @@ final class Administration {
         return new RaftVoterEndpoint("CONTROLLER", Simulation.host(Integer.parseInt(operation.key())).name, CONTROLLER_PORT);
     }
 
+    /** The error of one partition leaves the others deleted, so the outcome is then unknown. */
+    private void deleteOffsets() throws Failure, InterruptedException {
+        try {
+            await(admin.deleteConsumerGroupOffsets(operation.text("group"), new LinkedHashSet<>(operation.partitions())).all());
+        } catch (Failure failure) {
+            throw operation.partitions().size() > 1 ? new Failure(failure.error, Certainty.IN_DOUBT) : failure;
+        }
+    }
+
+    private Map<String, Object> listOffsets() throws Failure, InterruptedException {
+        OffsetSpec wanted = switch (operation.has("timestamp") ? operation.text("timestamp") : "latest") {
+            case "earliest" -> OffsetSpec.earliest();
+            case "max-timestamp" -> OffsetSpec.maxTimestamp();
+            default -> OffsetSpec.latest();
+        };
+        boolean isCommitted = "read_committed".equals(operation.text("isolation_level"));
+        ListOffsetsOptions options = new ListOffsetsOptions(isCommitted ? IsolationLevel.READ_COMMITTED : IsolationLevel.READ_UNCOMMITTED);
+        return Map.of("offset", await(admin.listOffsets(Map.of(operation.partition(), wanted), options).partitionResult(operation.partition())).offset());
+    }
+
+    /** A key without a name stands for the default, whose name is null. */
+    private ClientQuotaEntity entity() {
+        String[] parts = operation.key().split(":", 2);
+        String type = parts[0].equals("user") ? ClientQuotaEntity.USER : ClientQuotaEntity.CLIENT_ID;
+        return new ClientQuotaEntity(Collections.singletonMap(type, parts[1].isEmpty() ? null : parts[1]));
+    }
+
+    private void alterQuota() throws Failure, InterruptedException {
+        Double value = operation.has("value") ? operation.fields().get("value").asDouble() : null;
+        await(admin.alterClientQuotas(List.of(new ClientQuotaAlteration(entity(), List.of(new ClientQuotaAlteration.Op(operation.text("name"), value))))).all());
+    }
+
+    private Map<String, Object> describeQuotas() throws Failure, InterruptedException {
+        Map<String, String> entries = new TreeMap<>();
+        await(admin.describeClientQuotas(ClientQuotaFilter.all()).entities()).getOrDefault(entity(), Map.of())
+            .forEach((name, value) -> entries.put(name, BigDecimal.valueOf(value).stripTrailingZeros().toPlainString()));
+        return Map.of("entries", entries);
+    }
+
+    private Map<String, Object> describeAcls() throws Failure, InterruptedException {
+        Map<String, String> entries = new TreeMap<>();
+        for (AclBinding acl : await(admin.describeAcls(new AclBindingFilter(resource().toFilter(), AccessControlEntryFilter.ANY)).values())) {
+            AccessControlEntry entry = acl.entry();
+            entries.put(entry.principal() + " " + entry.operation() + " " + entry.permissionType(), entry.permissionType().name());
+        }
+        return Map.of("entries", entries);
+    }
+
+    private ResourcePattern resource() {
+        String[] parts = operation.key().split(":", 2);
+        return new ResourcePattern(ResourceType.valueOf(parts[0].toUpperCase(Locale.ROOT).replace('-', '_')), parts[1], PatternType.LITERAL);
+    }
+
     private AclBinding acl() {
-        String[] resource = operation.key().split(":", 2);
         return new AclBinding(
-            new ResourcePattern(ResourceType.valueOf(resource[0].toUpperCase(Locale.ROOT).replace('-', '_')), resource[1], PatternType.LITERAL),
+            resource(),
             new AccessControlEntry(
                 operation.text("principal"), "*", AclOperation.valueOf(operation.text("operation")), AclPermissionType.valueOf(operation.text("permission"))));
     }

@@ -41,6 +41,7 @@ public final class Client {
     private final Map<Map<String, Object>, KafkaProducer<byte[], byte[]>> sharedProducers = new HashMap<>();
     private Admin admin;
     private Admin groupAdmin;
+    private Admin ownAdmin;
     private int namedClients;
 
     private Client(JsonNode settings) {
@@ -72,6 +73,19 @@ public final class Client {
     Admin admin() {
         if (admin == null) admin = Admin.create(configuration("admin", Map.of("retries", 0)));
         return admin;
+    }
+
+    /** Like `admin`, but with the principal of the client's producers and consumers. */
+    Admin ownAdmin() {
+        String servers = settings.get("consumer").get("bootstrap.servers").asText();
+        if (servers.equals(superUserServers())) return admin();
+        if (ownAdmin == null) ownAdmin = Admin.create(configuration("admin", Map.of("retries", 0, "bootstrap.servers", servers)));
+        return ownAdmin;
+    }
+
+    /** Returns the addresses at which no ACL applies. */
+    String superUserServers() {
+        return settings.get("admin").get("bootstrap.servers").asText();
     }
 
     /** Returns the Admin that describes groups. It asks ConsumerGroupDescribe first, and DescribeGroups counts as a retry. */

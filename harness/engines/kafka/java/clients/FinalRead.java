@@ -80,6 +80,6 @@ final class FinalRead {
     private KafkaConsumer<byte[], byte[]> newReader(String isolationLevel) {
         return client.newConsumer(Messages.fields(
             "isolation.level", isolationLevel, "group.protocol", "classic", "enable.auto.commit", false, "auto.offset.reset", "none",
-            "max.poll.records", Integer.MAX_VALUE, "max.partition.fetch.bytes", 1 << 20));
+            "bootstrap.servers", client.superUserServers(), "max.poll.records", Integer.MAX_VALUE, "max.partition.fetch.bytes", 1 << 20));
     }
 }
