@@ -85,9 +85,9 @@ def test_a_shorter_log_is_no_difference_but_a_hole_is() -> None:
 def test_the_debugger_shows_metadata_and_logs_and_compares_nodes(
     bug_id: str, commands: str, expected: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys
 ) -> None:
-    monkeypatch.setattr("sys.stdin", io.StringIO(f"goto end\nshow controller\n{commands}\ncompare 1\n"))
+    monkeypatch.setattr("sys.stdin", io.StringIO(f"goto end\nmetadata\nlog\n{commands}\ncompare 1\n"))
     _, printed, errors = in_process(monkeypatch, capsys)("debug", store_run(failure(bug_id), tmp_path))
-    assert errors.startswith("fencepost: line 5: compare: give two")
+    assert errors.startswith("fencepost: line 6: compare: give two")
     assert re.search(r"metadata of .* partition \w+-0: replicas", words(printed))
     for text in expected:
         assert text in words(printed)
