@@ -154,6 +154,7 @@ _SENTENCES = {
     "group-member-expired": "{who} saw the {timer} timeout of the member {member} of group {key} expire",
     "group-heartbeats": "{who} began or ceased its heartbeats as the member {member} of group {key}",
     "controller-request": "{who} received a request ({api}) from {from}",
+    "late-request": "{who} read a request ({api}) of {from} after a later one",
     "controller-response": "{who} answered a request to change metadata",
     "group-request": "{who} received a request ({api}) for group {key}",
     "group-response": "{who} answered a request for group {key}",
