@@ -47,7 +47,7 @@ from fencepost.nemesis.core.faults import Fault, sorted_by_time
 from fencepost.nemesis.generators.selection import ALL, generate_schedule, named_kinds, without_excluded
 from fencepost.nemesis.generators.themes.opening import Opening
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
-from fencepost.nemesis.kinds.process import PowerLoss
+from fencepost.nemesis.kinds.process import Kill, PowerLoss
 from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.outages import faults_after
 
@@ -127,7 +127,7 @@ def generated(spec: RunSpec, features: Sequence[Feature] = ()) -> Generated:
     faults += of_plugins
     if theme is not None:
         faults = [*theme.faults, *faults_after(faults, theme.now_us - 1, named)]
-    faults = [_with_reboot(fault) for fault in possible_faults(faults, mode)]
+    faults = [_with_reboot(fault, duration_us) for fault in possible_faults(faults, mode)]
     faults = sorted_by_time([replace(one, draws=index) for index, one in enumerate(faults)])
     bursts = Contention(streams("bursts"), spec.shape, config, rest).for_schedule(faults)
     bursts = [one for one in possible_operations(bursts) if mode == "kraft" or one.f not in KRAFT_ONLY]
@@ -136,10 +136,12 @@ def generated(spec: RunSpec, features: Sequence[Feature] = ()) -> Generated:
     return Generated(faults, theme, [one for one in bursts if (one.f, one.offset) != ("delete-records", -1)])
 
 
-def _with_reboot(fault: Fault) -> Fault:
-    """Return a generated power loss that lasts long enough. A point could end it at any time."""
+def _with_reboot(fault: Fault, heal_us: int) -> Fault:
+    """Return a generated power loss that lasts long enough, or a kill if the heal would end it too soon."""
     if fault.kind != PowerLoss.name or fault.remains or fault.part_of:
         return fault
+    if fault.at_us is not None and fault.at_us + _REBOOT_US > heal_us:
+        return replace(fault, kind=Kill.name)
     return replace(fault, duration_us=max(fault.duration_us, _REBOOT_US), until=None)
 
 

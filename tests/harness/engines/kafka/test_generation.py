@@ -86,4 +86,5 @@ def test_no_default_of_fencepost_overrides_the_users_time_for_a_segment() -> Non
 
 def test_a_generated_reboot_takes_at_least_a_second() -> None:
     specs = (replace(spec_in("kraft", seed), draw_from="power-loss") for seed in (1, 2, 3))
-    assert min(one.duration_us for spec in specs for one in generated(spec).faults if not one.remains) == 1_000_000
+    losses = [one for spec in specs for one in generated(spec).faults if one.kind == "power-loss" and not one.remains]
+    assert min(min(one.duration_us, DURATION_US - (one.at_us or 0)) for one in losses) == 1_000_000
