@@ -22,7 +22,7 @@ RELEASE = "4.3.0"
 _OF_SEEDS = ("--brokers", "3", "--duration", "40s", "--rate", "30", "--no-shrink")
 _TOPIC = {"at": "500ms", "client": 0, "f": "create-topic", "key": "orders", "partitions": 1, "replication_factor": 3}
 _WRITES = {"at": "1s", "times": 10, "every": "300ms", "client": 0, "f": "produce", "topic": "orders", "partition": 0}
-_LOAD = [{**_TOPIC, "retry": True}, {**_WRITES, "count": 1, "acks": -1, "idempotent": True}]
+_LOAD = [{**_TOPIC, "configs": {}, "retry": True}, {**_WRITES, "count": 1, "acks": -1, "idempotent": True}]
 _MEMBER = {"group": "billing", "topics": ["orders"]}
 
 
@@ -35,7 +35,6 @@ class Mistake(NamedTuple):
     new: str
     rule: str
     schedule: dict[str, Any]
-    options: Sequence[str] = ()
 
 
 def _schedule(duration: str, faults: Sequence[Any], *operations: dict[str, Any]) -> dict[str, Any]:
@@ -46,13 +45,14 @@ def _commit(at: str, offset: int) -> dict[str, Any]:
     return {"at": at, "client": 1, "f": "commit-offsets", "group": "billing", "offsets": [["orders", 0, offset]]}
 
 
-#: Each round leaves a voter behind, and lets it return just when the quorum needs a new leader.
+#: Each round leaves a voter behind. It is already asking for votes when one of the two others restarts.
 _LAGGING_VOTERS = [
     fault
-    for at_ms in range(1_000, 13_000, 2_000)
+    for at_ms, down_ms in ((1_000, 500), (4_000, 650), (7_000, 800))
     for fault in (
-        f"isolate standby-controller at {at_ms}ms for 700ms",
-        f"kill active-controller at {at_ms + 550}ms for 700ms",
+        f"isolate controller 103 at {at_ms}ms for 700ms",
+        f"kill controller 101 at {at_ms + 600}ms for 1500ms",
+        f"kill controller 102 at {at_ms + 600}ms for {down_ms}ms",
     )
 ]
 _ABORTED = {"at": "3s", "client": 1, "f": "txn", "key": "app", "group": "billing", "end": "abort"}
@@ -66,7 +66,7 @@ MISTAKES = {
     "vote": Mistake(
         *("raft", "raft/KafkaRaftClient", "lastEpochEndOffsetAndEpoch.compareTo(endOffset()) >= 0", "true"),
         "VoteOnlyForNewerLog",
-        _schedule("13s", _LAGGING_VOTERS),
+        _schedule("10s", _LAGGING_VOTERS),
     ),
     "no-flush": Mistake(
         *("raft", "raft/KafkaRaftClient", "log.flush(false);", ""),
@@ -83,8 +83,8 @@ MISTAKES = {
             {"at": "1500ms", "times": 3, "every": "400ms", "client": 1, "f": "poll", **_MEMBER},
             {"at": "3s", "client": 1, "f": "commit-offsets", **_MEMBER},
             {"at": "7s", "times": 3, "every": "400ms", "client": 2, "f": "poll", **_MEMBER},
-        ),
-        ("--consumer-property", "session.timeout.ms=6000"),
+        )
+        | {"consumer_properties": {"session.timeout.ms": "6000"}},
     ),
     "aborted-offsets": Mistake(
         *("group-coordinator", "coordinator/group/OffsetMetadataManager"),
@@ -156,7 +156,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         with tempfile.TemporaryDirectory() as temporary:
             folder = Path(temporary)
             code = prepare(mistake, folder)
-            is_found = mistake.rule in _broken(_run(folder, *code, "--schedule", "schedule.json", *mistake.options))
+            is_found = mistake.rule in _broken(_run(folder, *code, "--schedule", "schedule.json"))
             of_seeds = given.seeds and _broken(_run(folder, *code, *_OF_SEEDS, "--runs", str(given.seeds)))
         missed += not is_found
         print(
