@@ -1,4 +1,4 @@
-"""The rules about the records of clients. `guarantees` checks them, and `transactions` reports one of them too."""
+"""The rules about the records of clients. `guarantees` checks most of them, and other packages report some too."""
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
@@ -51,6 +51,14 @@ POLL_ORDER = Rule(
     "Jepsen's Kafka workload",
     assumes=INTACT_RECORDS,
     layer=Layer.CLIENTS,
+)
+FETCHED = Rule(
+    "OnlyCommittedOffsetsFetched",
+    "A fetch of offsets returns only commits below a high watermark.",
+    "KIP-447",
+    assumes=(),
+    layer=Layer.REPLICATION,
+    refutes=(ClaimKind.COMMITTED_OFFSETS,),
 )
 LISTED = Rule(
     "LatestOffsetCommitted",

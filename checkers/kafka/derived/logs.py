@@ -33,6 +33,7 @@ from fencepost.checkers.kafka.derived.log_transactions import ProducerBatches
 from fencepost.checkers.kafka.derived.replays import TOMBSTONE, Epochs, LastRecords, Offsets, Producers, ResumedReplay
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.groups.rules import REPLAY
+from fencepost.checkers.kafka.offsets.loaded_groups import GROUP_STATE
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.metadata_view import identity
@@ -51,14 +52,6 @@ LOG_STATE = Rule(
     assumes=(),
     kind=MECHANISM,
     layer=Layer.REPLICATION,
-)
-GROUP_STATE = Rule(
-    "GroupStateMatchesLog",
-    "A coordinator's offsets and stable groups equal a replay of its log.",
-    "manual",
-    assumes=(),
-    kind=MECHANISM,
-    layer=Layer.COORDINATORS,
 )
 TRANSACTION_STATE = Rule(
     "TxnStateMatchesLog",

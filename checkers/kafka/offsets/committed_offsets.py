@@ -53,6 +53,14 @@ READABLE = Rule(
     assumes=INTACT_RECORDS,
     layer=Layer.COORDINATORS,
 )
+STABLE = Rule(
+    "StableOffsetFetch",
+    "No offset fetch returns an uncommitted offset, and a stable one returns the latest.",
+    "KIP-447",
+    assumes=INTACT_RECORDS,
+    layer=Layer.COORDINATORS,
+    refutes=(ClaimKind.COMMITTED_OFFSETS,),
+)
 
 
 class CommittedOffsets(BaseChecker):

@@ -10,7 +10,17 @@ from collections.abc import Sequence
 from typing import NamedTuple
 from urllib.parse import unquote
 
+from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.histories import vocabulary as ev
+
+GROUP_STATE = Rule(
+    "GroupStateMatchesLog",
+    "A coordinator's offsets and stable groups equal a replay of its log.",
+    "manual",
+    assumes=(),
+    kind=MECHANISM,
+    layer=Layer.COORDINATORS,
+)
 
 
 class LoadedGroup(NamedTuple):

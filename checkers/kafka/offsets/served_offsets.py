@@ -21,13 +21,12 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.derived.logs import GROUP_STATE
 from fencepost.checkers.kafka.offsets.commit_requests import WITH_EPOCH
 from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED
-from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
+from fencepost.checkers.kafka.offsets.committed_offsets import READABLE, STABLE
 from fencepost.checkers.kafka.offsets.deletions import STAYS_DELETED
-from fencepost.checkers.kafka.replication.commitment import FETCHED
-from fencepost.checkers.kafka.transactions.offsets import STABLE
+from fencepost.checkers.kafka.offsets.loaded_groups import GROUP_STATE
+from fencepost.checkers.kafka.record_rules import FETCHED
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.event_index import NOW

@@ -25,6 +25,7 @@ from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, MESSAGES_AND_FILES, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.record_rules import FETCHED
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -49,14 +50,6 @@ READ = Rule(
     assumes=(),
     layer=Layer.REPLICATION,
     evidence=MESSAGES_AND_FILES,
-)
-FETCHED = Rule(
-    "OnlyCommittedOffsetsFetched",
-    "A fetch of offsets returns only commits below a high watermark.",
-    "KIP-447",
-    assumes=(),
-    layer=Layer.REPLICATION,
-    refutes=(ClaimKind.COMMITTED_OFFSETS,),
 )
 WITHIN = Rule(
     "HighWatermarkWithinLog",

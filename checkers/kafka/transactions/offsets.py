@@ -19,8 +19,8 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED, entry_at
+from fencepost.checkers.kafka.offsets.committed_offsets import STABLE
 from fencepost.checkers.kafka.offsets.generations import IN_USE
 from fencepost.checkers.kafka.transactions.base import TransactionChecker
 from fencepost.checkers.policy.causes import NOT_YET_DUE, Cause
@@ -31,15 +31,6 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
-
-STABLE = Rule(
-    "StableOffsetFetch",
-    "No offset fetch returns an uncommitted offset, and a stable one returns the latest.",
-    "KIP-447",
-    assumes=INTACT_RECORDS,
-    layer=Layer.COORDINATORS,
-    refutes=(ClaimKind.COMMITTED_OFFSETS,),
-)
 
 
 class _Commit(NamedTuple):
