@@ -108,6 +108,7 @@ from fencepost.checkers.kafka.specification.access import Access
 from fencepost.checkers.kafka.specification.failures import Failures
 from fencepost.checkers.kafka.specification.generations import KeptGenerations
 from fencepost.checkers.kafka.specification.logs import KeptLogs
+from fencepost.checkers.kafka.specification.members import KeptMembers
 from fencepost.checkers.kafka.specification.metadata import KeptMetadata
 from fencepost.checkers.kafka.specification.offsets import KeptOffsets
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
@@ -220,6 +221,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     KeptOffsets,
     KeptGenerations,
     KeptLogs,
+    KeptMembers,
     KeptMetadata,
     Access,
     Failures,

@@ -15,7 +15,7 @@ from fencepost.histories.header import Header
 from fencepost.histories.partition_names import split_partition, topic_of
 
 OfPartition = ev.Produce | ev.ListOffsets | ev.DeleteRecords
-OfGroup = ev.OffsetWrite | ev.OffsetFetch | ev.DescribeGroup
+OfGroup = ev.OffsetWrite | ev.OffsetFetch | ev.DescribeGroup | ev.ListGroups
 OfMember = ev.Poll | ev.Subscribe
 OfController = ev.CreateTopic | ev.SettingChange | ev.AclChange | ev.ElectLeader | ev.Reassign
 #: The internal topics, with how the names of their settings begin.
@@ -86,12 +86,18 @@ class Explanations:
             yield _ALWAYS
         elif name not in _INTERNAL:
             topic, index = split_partition(name)
-            creations = [call for call in self._calls.of(ev.CreateTopic) if call.asked.key == topic and call.is_ok]
+            changes: list[Call[ev.CreateTopic | ev.CreatePartitions]]
+            changes = self._calls.of(ev.CreateTopic, ev.CreatePartitions)
+            creations = [
+                call
+                for call in changes
+                if call.asked.key == topic and call.is_ok and index in map(str, range(_partitions_of(call.asked)))
+            ]
             deletions = {call.asked.index: call.asked.time_us for call in self._calls.of(ev.DeleteTopic)}
             since_us = 0
             for life in self._state.lives.of(topic):
                 own = next((call for call in creations if life.begin <= call.answer.index < life.end), None)
-                if own is not None and index in map(str, range(_partitions_of(own.asked))):
+                if own is not None:
                     yield Span(since_us, own.answer.time_us + self._disturbances.spread_us)
                     since_us = deletions.get(life.end, NEVER)
             yield Span(since_us, NEVER)
@@ -160,5 +166,7 @@ def _allows_all(change: ev.AclChange) -> bool:
     return isinstance(change, ev.CreateAcl) and acl == ("User:*", "ALL", "ALLOW")
 
 
-def _partitions_of(creation: ev.CreateTopic) -> int:
+def _partitions_of(creation: ev.CreateTopic | ev.CreatePartitions) -> int:
+    if isinstance(creation, ev.CreatePartitions):
+        return creation.count_
     return max(1, creation.partitions, len(creation.assignments or ()))

@@ -5,6 +5,9 @@ acknowledged. Or the earliest offset is 3, although no client has deleted a reco
 
 *LatestOffsetCommitted.* The end offset is not above that of a record which is sent afterwards. At `read_committed` it
 may be as old as the beginning of a transaction that may still be open.
+
+*LatestOffsetCommitted.* A search by time passes no acknowledged record that was sent after that time, unless the record
+may have been deleted.
 """
 
 from collections.abc import Iterator
@@ -20,11 +23,12 @@ from fencepost.checkers.kafka.specification.objects import ListedEnd, Log
 from fencepost.checkers.kafka.specification.settings import settings_of
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.client_calls import Call
-from fencepost.checkers.state.disturbances import merged
+from fencepost.checkers.state.disturbances import Span, merged
 from fencepost.checkers.state.group_losses import loss_at
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.text.durations import seconds
 
 #: The settings that limit a log by age, with their unit in microseconds.
 _AGES = {"retention.ms": 1_000, "retention.minutes": 60_000_000, "retention.hours": 3_600_000_000}
@@ -49,22 +53,22 @@ class KeptLogs(ObjectChecker):
         for call in self.state.calls.of(ev.ListOffsets):
             if self.is_due(call.answer):
                 self.reads[Log(call.asked.key)].append(self._read(call))
+            elif call.is_ok and call.asked.ago_us is not None:
+                self._take_search(call, call.asked.ago_us)
         for key, last, write in self._appends:
             if Log(key) in self.reads:
                 words = f"a record at offset {last} was acknowledged"
                 self.writes[Log(key)].append(Write("append", last + 1, write.asked, write.answer, words))
         for log, reads in self.reads.items():
-            if any(read.f == "earliest" for read in reads):
+            if any(read.f != "latest" for read in reads):
                 self.writes[log] += self._changes_of_start(log.key)
 
     def _read(self, call: Call[ev.ListOffsets]) -> Read:
         asked, key, offset = call.asked, call.asked.key, call.answer.offset
         words = f"the {asked.timestamp} offset of {key} was {offset}"
-        stale = self.state.disturbances.of_leader(key)
+        stale = self._stale(asked)
         if asked.timestamp == "earliest":
             return Read("earliest", offset, asked, call.answer, LISTED, words, stale)
-        if is_read_committed(asked):
-            stale = merged([*stale, *Explanations(self.header, self.state).open_transactions(key)])
         life = self.state.lives.of(topic_of(key))[0]
         later = (
             last
@@ -74,6 +78,34 @@ class KeptLogs(ObjectChecker):
         end = ListedEnd(offset, min(later, default=NEVER))
         words += f", although a record that was sent later got offset {end.next_written}" * (offset > end.next_written)
         return Read("latest", end, asked, call.answer, LISTED, words, stale)
+
+    def _take_search(self, call: Call[ev.ListOffsets], ago_us: int) -> None:
+        """Add a read for the last record that a search by time has passed, although it is recent enough."""
+        asked, key, found = call.asked, call.asked.key, call.answer.offset
+        if not self.state.lives.of(topic_of(key))[0].has(call.answer):
+            return
+        since_us = call.answer.time_us - ago_us + self.state.disturbances.clock_error_us
+        passed = [
+            (last, write.asked.time_us)
+            for of, last, write in self._appends
+            if of == key and write.asked.time_us > since_us and write.answer < asked and not 0 <= found <= last
+        ]
+        if not passed:
+            self.compared(LISTED)
+            return
+        offset, sent_us = max(passed)
+        words = (
+            f"a search for the first record of {key} since {seconds(max(0, asked.time_us - ago_us))} returned "
+            f"{'none' if found < 0 else f'offset {found}'}, although offset {offset} was sent at {seconds(sent_us)}"
+        )
+        self.reads[Log(key)].append(Read("skip", offset, asked, call.answer, LISTED, words, self._stale(asked)))
+
+    def _stale(self, asked: ev.ListOffsets) -> list[Span]:
+        """Return when the end that a client may see can be an old one."""
+        stale = self.state.disturbances.of_leader(asked.key)
+        if asked.timestamp == "earliest" or not is_read_committed(asked):
+            return stale
+        return merged([*stale, *Explanations(self.header, self.state).open_transactions(asked.key)])
 
     @cached_property
     def _appends(self) -> list[tuple[str, int, Call[ev.KeyedOperation]]]:
@@ -113,4 +145,6 @@ class KeptLogs(ObjectChecker):
         return any(fault.f == "retention" for fault in self.state.timeline.all(ev.Injected))
 
     def cause_of(self, subject: Log, read: Read, missed: Write | None) -> Cause:
+        if read.f == "skip":
+            return loss_at(self.state, subject.key, read.argument)
         return loss_at(self.state, subject.key, min(read.argument)) if read.f == "latest" else NO_CAUSE

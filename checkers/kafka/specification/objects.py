@@ -131,7 +131,7 @@ class Log(KafkaObject):
     """The start and the end of a partition. `PartitionLogLinearizable` checks the records in between."""
 
     key: str
-    READS = ("earliest", "latest")
+    READS = ("earliest", "latest", "skip")
 
     def __str__(self) -> str:
         return self.key
@@ -152,6 +152,8 @@ class Log(KafkaObject):
                 return state._replace(start=0)
             case "earliest" if not state.start <= offset <= state.highest_start:
                 return Inconsistent(f"it starts at {state.start if offset < state.start else state.highest_start}")
+            case "skip" if state.highest_start <= offset < state.end:  # A search by time has passed this record.
+                return Inconsistent(f"it has a record at offset {offset}")
             case "latest" if offset.listed > offset.next_written:
                 return Inconsistent(f"a later write has offset {offset.next_written}")
             case "latest" if offset.listed < state.end:

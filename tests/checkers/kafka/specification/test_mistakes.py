@@ -52,6 +52,7 @@ SKIPS = Edit(
 BATCHES = at(3000, {**WRITE, "idempotent": True, "batches": 4}, times=5)
 REWINDS = returns("client.read_epochs:ReadEpochs.apply_validation", "self._checked.update({tp: leader_epoch}) or 2")
 KEEPS_DECISIONS = Edit("broker.authorizer:Authorizer.authorise", "self._acls != image.acls", "not self._decisions")
+SEARCH = [at(1000, WRITE, times=10), at(6000, {"f": "list-offsets", **ORDERS, "ago_us": 4_000_000}, 1)]
 ALLOWED = at(1000, {"f": "create-acl", **ACL})
 CASES: dict[str, tuple[str, Edit, list[Data]]] = {
     "a new leader refuses writes": ("NoLastingFailure", REFUSES, [at(1000, WRITE, times=22), *moved("orders-0")]),
@@ -138,6 +139,40 @@ CASES: dict[str, tuple[str, Edit, list[Data]]] = {
         Edit("broker.consumer_requests:ConsumerRequests.offset_for", "None, log.start_offset,", "None, 1,"),
         [at(1000, WRITE, times=3), at(3000, {"f": "list-offsets", **ORDERS, "timestamp": "earliest"})],
     ),
+    "a search by time finds nothing": (
+        "LatestOffsetCommitted",
+        Edit("broker.consumer_requests:ConsumerRequests.offset_for", "batch is not None and", "False and"),
+        SEARCH,
+    ),
+    "a search by time skips records": (
+        "LatestOffsetCommitted",
+        Edit("broker.consumer_requests:ConsumerRequests.offset_for", "in batches if one", "in batches[::-1] if one"),
+        SEARCH,
+    ),
+    "a description lacks the members": (
+        "GroupResponseIsTrue",
+        Edit("broker.groups.description:described_group", "members=members", "members=()"),
+        [
+            at(1000, WRITE),
+            at(1000, POLL, 2, 45, 200, protocol="classic"),
+            at(4000, {"f": "describe-group", "group": "billing", "protocol": "classic"}, 1),
+        ],
+    ),
+    "groups are never listed": (
+        "NoLastingFailure",
+        returns("broker.groups.coordinator:GroupCoordinator.list_groups", "ListGroupsResponse('NOT_COORDINATOR')"),
+        [at(1000, WRITE), at(2000, commit(3)), at(3000, {"f": "list-groups"}, 1, 15)],
+    ),
+    "an added partition refuses writes": (
+        "NoLastingFailure",
+        REFUSES._replace(new="if partition and partition.name == 'orders-1': return errors.NOT_ENOUGH_REPLICAS"),
+        [
+            at(1000, WRITE),
+            at(1000, {"f": "create-partitions", "key": "orders", "count": 2}, 1),
+            at(3000, {**WRITE, "partition": 1}, 2, 15),
+            at(11_000, {"f": "final-read", **ORDERS, "partition": 1}, 2),
+        ],
+    ),
     "a denial has no effect": (
         "DenialEnforced",
         KEEPS_DECISIONS,
@@ -153,7 +188,7 @@ CASES: dict[str, tuple[str, Edit, list[Data]]] = {
 
 def broken(result: RunResult) -> set[str]:
     """Return the rules that the checkers of the specification have found broken."""
-    own = ("kept-offsets", "kept-logs", "kept-metadata", "access", "failures")
+    own = ("kept-offsets", "kept-logs", "kept-members", "kept-metadata", "access", "failures")
     return {violation.rule for one in result.results if one.checker in own for violation in one.violations}
 
 

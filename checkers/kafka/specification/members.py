@@ -1,0 +1,79 @@
+"""Checks that the description of a group has each of its settled members.
+
+*GroupResponseIsTrue.* Example: a consumer has had orders-0 since 2 s, and still has it at 20 s. At 8 s a description of
+its group lists no member with that partition.
+
+*GroupResponseIsTrue.* A consumer learns of a change with its next heartbeat. So a description must show it only if it
+has not changed since before the request, and polls again after a heartbeat, with no disturbance in that time.
+"""
+
+from collections.abc import Iterator
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
+from fencepost.checkers.kafka.groups.rules import TRUE_RESPONSE
+from fencepost.checkers.kafka.specification.checker import uses_specification
+from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.disturbances import Span
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import Header
+from fencepost.histories.text.durations import seconds
+
+
+class KeptMembers(BaseChecker):
+    """Compares each description with the consumers. Only simulated ones report every change of their membership."""
+
+    name = "kept-members"
+    claim = ClaimKind.CONSUMER_GROUPS
+    rules = (TRUE_RESPONSE,)
+    targets = (HistorySource.SIMULATION,)
+    consumes = frozenset({ev.DescribeGroup.F})
+
+    @classmethod
+    def is_wanted(cls, header: Header) -> bool:
+        return uses_specification(header)
+
+    def finish(self) -> Result:
+        for call in self.state.calls.of(ev.DescribeGroup):
+            for member, poll in self._settled(call) if call.is_ok else ():
+                self.compared(TRUE_RESPONSE)
+                missing = sorted({*(poll.partitions or ())} - {*call.answer.members.get(member.member, ())})
+                if missing and self.is_new(member.key, member.member):
+                    message = (
+                        f"At {seconds(call.answer.time_us)} a description of group {member.key} did not list "
+                        f"{member.member} with {missing[0]}. But that member had it from {seconds(member.time_us)} "
+                        f"until at least {seconds(poll.time_us)}"
+                    )
+                    self.report(TRUE_RESPONSE, message, call.answer, (member.index, poll.index))
+        return super().finish()
+
+    def _settled(self, call: Call[ev.DescribeGroup]) -> Iterator[tuple[ev.ConsumerEvent, ev.Poll]]:
+        """Yield the last change of each consumer that the description must show, and the poll that proves it."""
+        group, disturbances = call.asked.key, self.state.disturbances
+        heartbeat_us = max(
+            disturbances.setting_us("heartbeat.interval.ms", 3_000),
+            disturbances.setting_us("group.consumer.heartbeat.interval.ms", 5_000),
+            *(
+                int(str(one.value_)) * 1_000
+                for one in self.state.timeline.all(ev.AlterGroupConfig, key=group)
+                if one.name == "consumer.heartbeat.interval.ms" and str(one.value_).isdecimal()
+            ),
+        )
+        learn_us = heartbeat_us + disturbances.spread_us
+        polls: dict[str | None, Call[ev.Poll]] = {}
+        for poll in self.state.calls.of(ev.Poll):
+            if poll.is_ok and poll.asked.group == group and poll.asked.time_us > call.answer.time_us + learn_us:
+                polls.setdefault(poll.answer.consumer, poll)
+        changes = sorted(self.state.timeline.all(ev.ConsumerState, ev.ConsumerRebalanced, key=group))
+        for consumer, poll in polls.items():
+            own = [one for one in changes if one.consumer == consumer and one < poll.answer]
+            if poll.answer.partitions and own and own[-1] < call.asked:
+                span = Span(call.asked.time_us, poll.answer.time_us)
+                spans = (
+                    *disturbances.of_requests(poll.client, (OFFSETS_TOPIC,)),
+                    *disturbances.of_coordinator(group, span),
+                )
+                if not any(one.from_us <= span.until_us and span.from_us <= one.until_us for one in spans):
+                    yield own[-1], poll.answer
