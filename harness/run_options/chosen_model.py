@@ -43,7 +43,7 @@ def with_chosen_code(spec: RunSpec, options: SimulationOptions) -> tuple[RunSpec
         check_folder(options.kafka_coverage)
         spec = replace(spec, kafka_code=replace(spec.kafka_code, reports_coverage=True))
     notes = other_build(stored, spec.kafka_code) if stored else []
-    if spec.kafka_code is not None and spec.has_patch:
+    if spec.kafka_code is not None and spec.has_patch and spec.whole_kafka is None:
         from fencepost.harness.kafka_code.builds import beyond_parts
 
         notes += beyond_parts(spec.kafka_code)

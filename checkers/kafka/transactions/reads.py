@@ -26,6 +26,7 @@ from bisect import bisect_left, bisect_right
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
@@ -263,8 +264,10 @@ class TransactionReads(TransactionChecker):
         if not missing:
             return
         partition, record, final = missing[0]
-        markers = self._markers_of(partition, record)
+        markers, harm = self._markers_of(partition, record), None
         if seen is None or transaction.completion.type == OK:
+            aborts = (one for one in self.state.timeline.all(ev.LogAppend, key=partition) if one.index in markers)
+            harm = next((one.index for one in aborts if one.marker and one.marker[0] == "ABORT"), None)
             proof = f"was acknowledged as committed at {seconds(transaction.completion.time_us)}"
         else:  # either marker may be the wrong one
             proof, markers = "must have committed", [*markers, *self._markers_of(visible[seen].partition, seen)]
@@ -277,6 +280,7 @@ class TransactionReads(TransactionChecker):
             (*transaction.events, *(() if seen is None else (visible[seen].event.index,)), *markers),
             key=partition,
             cause=self.cause_of(transaction),
+            details=Details(harm=harm),
         )
 
     def _markers_of(self, partition: str, record: str) -> list[int]:

@@ -317,6 +317,10 @@ def readable_records(text: str) -> str:
     text = re.sub(
         r"(?:record )?(?<![^\s\[])([\w.%/@-]+)=None(?=[,\]]| at offset| was| and|\Z)", r"the tombstone of \1", text
     )
+    member = (
+        r"(?:record )?(?<![^\s\[])([\w.%-]+)#current#([\w.%-]+)=e(\d+) after e-?\d+ \w+(?: (?:revoking )?\[[^\]]*\])+"
+    )
+    text = re.sub(member, r"the assignment of \2 of group \1 in epoch \3", text)
     commit = r"(?:record )?(?<![^\s\[])([\w.%-]+)/([\w.@-]+-\d+)=(\d+)(?:\([^()]*\))?"
     return re.sub(commit, r"the commit of offset \3 of \2 by \1", text)
 

@@ -204,7 +204,7 @@ class Exchanges:
             return
         topic = OFFSETS_TOPIC if hasattr(content, "offsets") else topic
         has_declined = "COORDINATOR" in (error_of(response) or "")
-        if has_declined or messages.name_of(response.answers or response) == "FindCoordinator":
+        if has_declined or messages.name_of(response.answers or response) in ("FindCoordinator", "Produce"):
             return  # the broker did not act as the coordinator
         sent = self.trace.events_of(response.sent_step).stop
         stored = [partition for partition in partitions if partition.startswith(topic)]

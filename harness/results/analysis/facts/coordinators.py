@@ -33,15 +33,18 @@ def unloaded(
 ) -> Iterator[Remark]:
     replica = history_index.replicas(event.key).at(event.index).get(event.node)
     if replica is not None and replica.leads and replica.start is not None:
+        if history_index.header.is_real_kafka and event.coordinator_epoch >= replica.epoch:
+            return  # A real broker shows that it follows only after it has resigned.
         load = ev.CoordinatorLoaded if isinstance(event, ev.CoordinatorUnloaded) else ev.TxnCoordinatorLoaded
         weight, never = (
             (UNUSUAL, "")
             if history_index.following(event, load, key=event.key)
             else (CONTRARY, ", and it never loaded it again")
         )
-        yield Remark(
-            weight, f"it had become the leader of that partition {at(replica.start)}, in epoch {replica.epoch}{never}"
-        )
+        # `replica.start` may be a later poll that has seen the same leadership.
+        starts = history_index.earlier(event.index, ev.LeaderStart, key=event.key, node=event.node)
+        start = next((one for one in starts if one.leader_epoch == replica.epoch), replica.start)
+        yield Remark(weight, f"it had become the leader of that partition {at(start)}, in epoch {replica.epoch}{never}")
 
 
 # --- groups -----------------------------------------------------------------------------------------------------------
@@ -122,12 +125,22 @@ def append(history_index: HistoryIndex, event: ev.LogAppend) -> Iterator[Remark]
             words = f"{was} in epoch {state.producer_epoch}, with no open transaction on this partition"
             yield Remark(CONTRARY - 1, words, state)
     elif state.state.upper() == f"PREPARE{event.marker[0]}":
-        if history_index.logs(state.partition).at(event.index).committed.end <= state.record_offset:
+        if not _is_committed(history_index, state, event.index):
             yield Remark(CONTRARY, f"the coordinator's decision was not yet committed in {state.partition}", state)
     elif last is not None and not last.marker:
         yield Remark(CONTRARY, f"{was}; the marker ended the records that were appended {at(last)}", state)
     else:
         yield Remark(CONTEXT, was, state)
+
+
+def _is_committed(history_index: HistoryIndex, state: ev.TxnStateWritten, before: int) -> bool:
+    """A history of whole Kafka shows a high watermark only some time after the write that it has completed."""
+    answers = history_index.earlier(before, ev.ProduceAnswered, key=state.partition)
+    if history_index.header.is_real_kafka and any(
+        one > state and one.end_offset > state.record_offset for one in answers
+    ):
+        return True
+    return history_index.logs(state.partition).at(before).committed.end > state.record_offset
 
 
 def missing_marker(history_index: HistoryIndex, event: ev.LogAppend) -> Iterator[Remark]:
@@ -163,6 +176,19 @@ def state_changed(history_index: HistoryIndex, event: ev.TxnStateWritten) -> Ite
         yield Remark(
             CONTRARY - 1, f"{history_index.names(before.node)} had written {before.state} {at(before)}", before
         )
+
+
+def completed_early(history_index: HistoryIndex, event: ev.TxnStateWritten) -> Iterator[Remark]:
+    """Remark if a transaction is completed before one of its partitions has the marker."""
+    decision = history_index.last(event.index, ev.TxnStateWritten, key=event.key)
+    if decision is None or not (event.state.startswith("Complete") and decision.state.startswith("Prepare")):
+        return
+    for partition in decision.partitions:
+        appends = history_index.earlier(event.index, ev.LogAppend, key=partition)
+        last = next((one for one in appends if one.role == "leader" and producer_of(one) == decision.producer_id), None)
+        if last is not None and not last.marker:
+            yield Remark(CONTRARY, f"its records had got no marker in {partition}", last)
+            return
 
 
 def state_stalled(history_index: HistoryIndex, event: ev.TxnStateWritten) -> Iterator[Remark]:

@@ -34,7 +34,7 @@ _REMARKERS: dict[type[Event], tuple[_Remarker, ...]] = {
     ev.FollowerStart: (partitions.follower_start, partitions.topic_identity),
     ev.LeaderStart: (partitions.leader_start, partitions.topic_identity),
     ev.LogAppend: (partitions.log_append, coordinators.append, coordinators.missing_marker),
-    ev.TxnStateWritten: (coordinators.state_changed, coordinators.state_stalled),
+    ev.TxnStateWritten: (coordinators.state_changed, coordinators.completed_early, coordinators.state_stalled),
     ev.Txn: (coordinators.completion,),
     ev.ProducersExpired: (coordinators.producers_expired,),
     ev.ConsumerRebalanced: (coordinators.rebalanced,),

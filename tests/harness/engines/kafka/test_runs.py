@@ -130,17 +130,19 @@ def test_a_written_schedule_shows_kafka_20734_and_can_be_debugged(fencepost: Com
     """The failure is repeated in a fresh JVM, or it would be UNKNOWN."""
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
     report, events = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
-    assert (report["verdict"], report["violations"][0]["rule"]) == ("invalid", "TxnAtomicity")
-    assert "failover" not in report["violations"][0]["message"]
-    because = report["violations"][0]["because"]
-    assert "got no marker in audit-0" in because[-1]
-    assert all("audit-0" in step for step in because if "leader" in step)
+    assert (report["verdict"], report["violations"][0]["rule"]) == ("invalid", "DecisionIsFinal")
+    torn = next(one for one in report["violations"] if one["rule"] == "TxnAtomicity")
+    assert "failover" not in torn["message"]
+    for because in (report["violations"][0]["because"], torn["because"]):
+        assert "got no marker in audit-0" in because[-1]
+        assert all("audit-0" in step for step in because if "the leader of" in step)
+        assert not any("no longer the coordinator" in step or "not yet committed" in step for step in because)
     # With a tenth of Kafka's timeouts, the quorum must not keep electing.
     assert len({event.leader_epoch for event in events if isinstance(event, ev.RaftState) and event.time_us}) <= 1
     debugger = [sys.executable, "-m", "fencepost", "debug"]
     asked = "back fault\nshow\nlogs skipped audit-0\n"
     shown = " ".join(subprocess.run(debugger, input=asked, capture_output=True, text=True, check=True).stdout.split())
-    assert all(words in shown for words in ("this violates TxnAtomicity", "was shut down from 3.300 s", SKIPPED))
+    assert all(words in shown for words in ("this violates DecisionIsFinal", "was shut down from 3.300 s", SKIPPED))
     assert any(SKIPPED in line["text"] for line in report["violations"][0]["log_lines"])
     assert_report_agrees_with_logs(Path(report["run_directory"]))
     code, out, error = fencepost("replay", "--json", "--log", "kafka.coordinator.transaction=debug")

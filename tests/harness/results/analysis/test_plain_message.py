@@ -19,4 +19,7 @@ def test_the_records_of_coordinators_are_put_into_words():
     assert plain_message("lacks billing/orders-0=8(m-1 g3 at 9) at offset 3") == (
         "lacks the commit of offset 8 of orders-0 by billing at offset 3"
     )
+    assert plain_message("lacks billing#current#m-1=e8 after e7 STABLE [orders-1+payments-1] at offset 3") == (
+        "lacks the assignment of m-1 of group billing in epoch 8 at offset 3"
+    )
     assert plain_message("it has leader=None in its cache") == "it has leader=None in its cache"
