@@ -183,6 +183,7 @@ public final class Disk {
         boolean replaces = spareName != null || isUnlinkingFolder;
         if (replaces) addUnlink(to, null);
         rename(from, to);
+        journal.follow(from, to);
         SimulatedFile file = new File(to).isFile() ? fileAt(to) : null;
         long earlier = journal.lastNumber();
         long number = addChange(List.of(to, parentOf(from), parentOf(to)), () -> {
@@ -235,7 +236,8 @@ public final class Disk {
 
     void syncFolder(String path) throws IOException {
         requireWorking(path);
-        long covered = journal.concerns(path) ? journal.lastNumber() : 0;
+        boolean hasMovedSinceOpen = !new File(path).isDirectory();
+        long covered = hasMovedSinceOpen || journal.concerns(path) ? journal.lastNumber() : 0;
         syncingNumber = Math.max(syncingNumber, covered);
         awaitSync();
         journal.commit(covered);

@@ -100,14 +100,17 @@ public final class Disks {
 
     public static void force(FileChannelImpl channel, boolean withMetadata) throws IOException {
         if (!channel.isOpen()) throw new ClosedChannelException();
-        if (channel.fd.simulated == null && disk().has(channel.path)) {
+        if (channel.fd.simulated != null) {
+            sync(channel.fd);
+        } else if (disk().has(Folders.normal(channel.path))) {
             disk().syncFolder(Folders.normal(channel.path));
         } else {
-            sync(channel.fd);
+            Simulation.refuse("sync " + channel.path + ", which is not on its disk");
         }
     }
 
     public static MappedByteBuffer force(MappedByteBuffer buffer, int index, int length) {
+        if (index != 0 || length != buffer.capacity()) Simulation.refuse("sync a part of a mapped file");
         try {
             if (buffer.fd != null) sync(buffer.fd);
         } catch (IOException failure) {

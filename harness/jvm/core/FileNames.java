@@ -90,9 +90,10 @@ public final class FileNames {
 
     // File's methods make their own system calls. These replacements use those that have hooks.
 
-    public static boolean create(File file) throws IOException {
+    /** Both createNewFile and createTempFile call this. */
+    public static boolean create(Object fileSystem, String path) throws IOException {
         try {
-            Files.createFile(file.toPath());
+            Files.createFile(Path.of(path));
             return true;
         } catch (FileAlreadyExistsException exists) {
             return false;

@@ -2,6 +2,7 @@ package fencepost.core;
 
 import java.io.IOException;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.List;
 
 /**
@@ -35,8 +36,14 @@ final class Journal {
 
     /** Adds a change, and returns its number. */
     long add(List<String> folders, Runnable onCommit, Undo undo) {
-        entries.add(new Entry(nextNumber(), Simulation.nowNs(), folders, onCommit, undo));
+        entries.add(new Entry(nextNumber(), Simulation.nowNs(), new ArrayList<>(folders), onCommit, undo));
         return lastNumber;
+    }
+
+    /** Gives the folders within a renamed one their new paths. */
+    void follow(String from, String to) {
+        String within = from + "/";
+        for (Entry entry : entries) entry.folders.replaceAll(path -> path.startsWith(within) ? to + path.substring(from.length()) : path);
     }
 
     boolean concerns(String folder) {

@@ -129,6 +129,7 @@ public final class Writes {
     public static MappedByteBuffer mapped(MappedByteBuffer buffer, FileChannelImpl channel, FileChannel.MapMode mode, long position, long size) {
         if (buffer.fd != null && fileOf(channel.fd) instanceof SimulatedFile file) {
             buffer.fd.simulated = channel.fd.simulated;
+            if (mode == FileChannel.MapMode.READ_WRITE && position > 0) Simulation.refuse("map a file for writing, but not from its start");
             if (mode == FileChannel.MapMode.READ_WRITE) file.mapped();
         }
         return buffer;

@@ -236,6 +236,11 @@ final class Endpoint extends Port {
         outgoing.send(Kind.RESET, this::resetPeer);
     }
 
+    /** A sender whose peer's buffer is full keeps asking for room, and so learns that the socket is gone (RFC 9293, 3.8.6.1). */
+    private void probeWindow() {
+        if (retransmits()) outgoing.send(Kind.DATA, peer::sendReset);
+    }
+
     void receiveReset() {
         fail(isEstablished ? "Connection reset" : "Connection refused");
     }
@@ -258,6 +263,7 @@ final class Endpoint extends Port {
     void onClose() {
         if (!isGone() && unreadBytes > 0) sendReset();
         if (!isGone()) finish();
+        if (unreadBytes > receiveBufferBytes) peer.probeWindow();
         received.clear();
     }
 }

@@ -39,7 +39,8 @@ final class ClassPatch {
     private static final String SALTED = "java/util/ImmutableCollections";
     /** The runtime cannot name these classes, so it gets their objects as those of a superclass. */
     private static final Map<String, ClassDesc> HIDDEN = Map.of(
-        "java/lang/VirtualThread", CD_THREAD, "sun/nio/fs/UnixException", CD_Exception, "sun/nio/fs/UnixPath", ClassDesc.of("java.nio.file.Path"));
+        "java/lang/VirtualThread", CD_THREAD, "sun/nio/fs/UnixException", CD_Exception, "sun/nio/fs/UnixPath", ClassDesc.of("java.nio.file.Path"),
+        "java/io/UnixFileSystem", CD_Object);
     private static final String START = "call of Thread.start0";
     private static final String PARENT = "call of currentThread in a constructor of Thread";
     private static final String SALT = "salt in ImmutableCollections";

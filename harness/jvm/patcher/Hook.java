@@ -85,7 +85,7 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook(SYSTEM_CALLS, "rmdir(", Kind.BEFORE, "FileNames.beforeDelete"),
         new Hook(SYSTEM_CALLS, "rmdir(", Kind.AFTER, "FileNames.deleted"),
         new Hook(SYSTEM_CALLS, "link(", Kind.BEFORE, "FileNames.beforeLink"),
-        new Hook("java/io/File", "createNewFile(", Kind.IF_SIMULATED, "FileNames.create"),
+        new Hook("java/io/UnixFileSystem", "createFileExclusively(", Kind.IF_SIMULATED, "FileNames.create"),
         new Hook("java/io/File", "mkdir(", Kind.IF_SIMULATED, "FileNames.makeFolder"),
         new Hook("java/io/File", "renameTo(", Kind.IF_SIMULATED, "FileNames.move"),
         new Hook("java/io/File", "delete(", Kind.IF_SIMULATED, "FileNames.delete"),

@@ -21,6 +21,7 @@ import java.nio.file.StandardCopyOption;
 /** Each argument is a step such as "append FILE TEXT", on the disk of host 1. The message of each failure is reported. */
 public final class Storage {
     private static MappedByteBuffer mapping;
+    private static FileChannel opened;
 
     public static void main(String[] steps) throws Exception {
         for (String step : steps) {
@@ -61,6 +62,11 @@ public final class Storage {
             case "put" -> mapping.put(text.getBytes());
             case "force" -> mapping.force();
             case "create" -> file.createNewFile();
+            case "temporary" -> File.createTempFile(text, null, file).renameTo(path(text).toFile());
+            case "force-part" -> mapping.force(0, 1);
+            case "map-end" -> new RandomAccessFile(file, "rw").getChannel().map(FileChannel.MapMode.READ_WRITE, 1, 1);
+            case "open" -> opened = FileChannel.open(path);
+            case "sync-opened" -> opened.force(true);
             case "mkdir" -> file.mkdir();
             case "move" -> Files.move(path, path(text), StandardCopyOption.ATOMIC_MOVE);
             case "rename" -> file.renameTo(path(text).toFile());

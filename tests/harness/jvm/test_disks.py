@@ -68,6 +68,7 @@ def left(jvm: VirtualJvm, kind: FileSystem, *steps: str, after_s: int = 0, seed:
 
 CHANGES = [
     ("create new",),
+    ("temporary . new",),
     ("mkdir folder", "append folder/new text"),
     ("move log new",),
     ("rename log state",),
@@ -104,6 +105,13 @@ def test_a_rename_needs_the_sync_of_its_folder(jvm: VirtualJvm, kind: FileSystem
     steps = "append new text", "sync new", "move new state"
     assert left(jvm, kind, *steps) == {**GIVEN, "new": b"text"}
     assert left(jvm, kind, *steps, "sync .") == {**GIVEN, "state": b"text"}
+
+
+def test_the_sync_of_a_folder_follows_its_renames(jvm: VirtualJvm) -> None:
+    """A sync concerns an inode, whatever its path is. See fsync(2)."""
+    made = "mkdir a", "mkdir a/b", "sync ."
+    assert "c/b/new" in left(jvm, XFS, *made, "create a/b/new", "move a c", "sync c/b")
+    assert "c/new" in left(jvm, XFS, *made, "open a", "move a c", "sync .", "create c/new", "sync-opened")
 
 
 def test_only_the_sync_of_a_changed_file_commits_the_earlier_changes_of_names(jvm: VirtualJvm) -> None:
@@ -183,9 +191,12 @@ def test_a_broken_disk_takes_no_change(jvm: VirtualJvm) -> None:
         ("copy log new", "copy a file with Files.copy"),
         ("direct log", "open a file for direct I/O"),
         ("arena log", "map a file into an Arena"),
+        ("map-end log", "map a file for writing, but not from its start"),
+        ("map log 3,force-part", "sync a part of a mapped file"),
+        ("sync /", "sync /, which is not on its disk"),
         ("append ../2/new text", "change /hosts/2/new, which is not on its disk"),
     ],
 )
 def test_an_operation_that_is_not_simulated_ends_the_run(jvm: VirtualJvm, step: str, tried: str) -> None:
-    perform(jvm, XFS, step)
+    perform(jvm, XFS, *step.split(","))
     assert jvm.escape == f"the run left virtual time: thread main of node 1 tried to {tried}"

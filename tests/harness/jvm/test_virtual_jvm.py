@@ -229,6 +229,19 @@ def test_a_write_blocks_when_both_buffers_are_full(jvm: VirtualJvm) -> None:
     assert until(jvm, 20.1, CLIENT) == [(20, "unblocked"), (20, 0)]
 
 
+def test_a_blocked_write_is_reset_when_its_peer_is_back_from_a_power_loss(jvm: VirtualJvm) -> None:
+    """See zero-window probing in RFC 9293, 3.8.6.1."""
+    connected(jvm, "floods")
+    jvm.pause(SERVER)
+    jvm.tell(CLIENT, "send")
+    until(jvm, 20)
+    jvm.power_off(SERVER)
+    assert until(jvm, 25) == []
+    jvm.start(SERVER, "Programs", "echo")
+    assert until(jvm, 60, CLIENT) == [(26.6, 1)]
+    assert jvm.log_of(CLIENT)[0][1].endswith("Broken pipe")
+
+
 def test_a_name_keeps_its_old_address_for_thirty_seconds_in_each_process(jvm: VirtualJvm) -> None:
     """See networkaddress.cache.ttl in the JDK's java.security."""
     jvm.start(SERVER, "Programs", "echo")
