@@ -6,7 +6,8 @@ schedule as a whole: any generated fault may be skipped, but not all of them.
 Examples: node 1 is to be killed at 5 s, but is already down; a fault waits for a failpoint that is never hit; a pause
 begins at the moment when all faults end, or reaches its `until` at the moment when it begins. A fault on
 several nodes has an event with an `error` for each node that it missed, and one such event leaves its claim open.
-So does a leader that a written fault has deposed, and that no generated write has reached (`deposed_leaders`).
+So does a leader that a written fault has deposed, and that no generated write has reached (`deposed_leaders`), and a
+full or broken disk on which no write has failed.
 
 In the header, `asked` lists the kinds of these faults, and `requested_faults` their indexes in the schedule.
 `refused_faults` has those that a running cluster has refused with an error to its user. They do not count.
@@ -49,7 +50,8 @@ _NEEDS_TIME = (
     | Trait.DELAYS_FSYNC
     | Trait.FILLS_DISK
 )
-
+#: The model records a failed write when its process halts, which is at most this much later.
+_HALT_US = 4_000
 
 _SCHEDULE = ClaimId(ClaimKind.FAULT)
 NO_FAULT_INJECTED = Gap(GapKind.NO_FAULT, "no fault of the schedule was injected, so the run says nothing about faults")
@@ -172,10 +174,10 @@ class RequestedFaults(BaseChecker):
     def finish(self) -> Result:
         injected = injected_faults(self._faults)
         self._settle_schedule(len(injected))
-        for fault in self._operator.unconfirmed:
-            if fault.fault in self._requested:
+        for fault in self._faults:
+            if fault.fault in self._requested and (why := self._without_effect(fault)):
                 self._skipped.setdefault(
-                    fault.fault, f"fault {fault.fault}, {fault.f} at {seconds(fault.time_us)}: {self._in_vain(fault)}"
+                    fault.fault, f"fault {fault.fault}, {fault.f} at {seconds(fault.time_us)}: {why}"
                 )
         for index in self.header.requested_faults:
             if index in injected and index not in self._skipped:
@@ -188,8 +190,23 @@ class RequestedFaults(BaseChecker):
         self.notes += self._not_reached.values()
         return super().finish()
 
-    def _in_vain(self, fault: ev.Injected) -> str:
-        return f"{answer_words(self._operator.completions.get(fault.fault))}, and had no effect"
+    def _met_no_write(self, fault: ev.Injected) -> bool:
+        """Return whether a disk has failed unnoticed. Servers in real time do not report their failed writes."""
+        is_reported = self.header.target is None or self.header.virtual_time
+        if not is_reported or fault.error is not None or not has_trait(fault.f, Trait.FAILS_WRITES):
+            return False
+        timeline = self.state.timeline
+        end_us = timeline.fault_end_us(fault)
+        return not any(
+            failed.node in fault.nodes and (end_us is None or failed.time_us <= end_us + _HALT_US)
+            for failed in timeline.later(fault.index, ev.DiskFailed)
+        )
+
+    def _without_effect(self, fault: ev.Injected) -> str | None:
+        """Return why a fault that was injected has had no effect, or None if it has had one."""
+        if fault in self._operator.unconfirmed:
+            return f"{answer_words(self._operator.completions.get(fault.fault))}, and had no effect"
+        return "no write met the failing disk" if self._met_no_write(fault) else None
 
     def _settle_schedule(self, injected: int) -> None:
         claim, scheduled = self.claims[_SCHEDULE], self.header.scheduled_faults
@@ -253,11 +270,7 @@ class RequestedFaults(BaseChecker):
 
     def _settle_kind(self, kind: str) -> None:
         claim = self.turn_to(ClaimId(ClaimKind.FAULT, kind))
-        errors = [
-            self._in_vain(fault) if fault in self._operator.unconfirmed else fault.error
-            for fault in self._faults
-            if is_meant_by(kind, fault.f)
-        ]
+        errors = [self._without_effect(fault) or fault.error for fault in self._faults if is_meant_by(kind, fault.f)]
         claim.confirm(errors.count(None))
         if None not in errors:
             why = f": {errors[-1]}" if errors else "; try another seed, a longer --duration, or a campaign"

@@ -130,6 +130,14 @@ def test_a_fault_that_needs_time_and_has_none_was_not_injected(kind: str, more: 
     assert result.verdict == verdict
 
 
+@pytest.mark.parametrize("kind", ["full-disk", "io-error"])
+@pytest.mark.parametrize(("duration", "code"), [("1ms", 2), ("1s", 0)])
+def test_a_failing_disk_must_meet_a_write(fencepost: Command, kind: str, duration: str, code: int) -> None:
+    faults = (f"--fault={kind} broker 2 at {time}" for time in (f"1001ms for {duration}", "3s for 900ms"))
+    found, output, _ = fencepost("run", "--seed", "1", "--duration", "4s", *faults)
+    assert (found, "no write met the failing disk" in output) == (code, code == 2)
+
+
 def test_a_run_with_a_skipped_fault_is_not_valid() -> None:
     recorder = Recorder()
     recorder.fault(1_000_000, "kill", 1, {"fault": 0, "nodes": [1], "duration_us": 1, "asked": True})
