@@ -5,6 +5,8 @@ from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
 #: Conditions of a node, for `Injection.hold`.
 PAUSED, DOWN = "paused", "down"
+#: No machine is back sooner after a power loss.
+REBOOT_US = 1_000_000
 
 
 class ProcessKind(Kind):

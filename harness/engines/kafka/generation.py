@@ -47,14 +47,12 @@ from fencepost.nemesis.core.faults import Fault, sorted_by_time
 from fencepost.nemesis.generators.selection import ALL, generate_schedule, named_kinds, without_excluded
 from fencepost.nemesis.generators.themes.opening import Opening
 from fencepost.nemesis.kinds.log_directories import LogDirectoryFailure
-from fencepost.nemesis.kinds.process import Kill, PowerLoss
+from fencepost.nemesis.kinds.process import REBOOT_US, Kill, PowerLoss
 from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.sequences.outages import faults_after
 
 #: With Kafka's own timeouts, a fault period of this length gets as many episodes as the default one of the model.
 DURATION_US = 60_000_000
-#: No machine is back sooner after a power loss.
-_REBOOT_US = 1_000_000
 #: Random episodes have these kinds only if they are named. A real disk may have the last copy of a record. Late
 #: requests come from TCP's retransmissions after each cut, as often as Linux makes them.
 _ONLY_IF_NAMED = kinds_with(Trait.HOLDS_MESSAGES | Trait.WIPES_DISK)
@@ -140,9 +138,9 @@ def _with_reboot(fault: Fault, heal_us: int) -> Fault:
     """Return a generated power loss that lasts long enough, or a kill if the heal would end it too soon."""
     if fault.kind != PowerLoss.name or fault.remains or fault.part_of:
         return fault
-    if fault.at_us is not None and fault.at_us + _REBOOT_US > heal_us:
+    if fault.at_us is not None and fault.at_us + REBOOT_US > heal_us:
         return replace(fault, kind=Kill.name)
-    return replace(fault, duration_us=max(fault.duration_us, _REBOOT_US), until=None)
+    return replace(fault, duration_us=max(fault.duration_us, REBOOT_US), until=None)
 
 
 def _is_possible(theme: Opening, selection: str, mode: Mode) -> bool:

@@ -30,6 +30,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.targets import members
 from fencepost.nemesis.kinds.kind import servers
+from fencepost.nemesis.kinds.process import REBOOT_US, PowerLoss
 from fencepost.nemesis.schedule.injector import Injector
 
 _POLL_INTERVAL_US = 250_000
@@ -175,6 +176,14 @@ class _Phases:
             self._clients.direct(self._injector, self._heal)
         self._clock.schedule(0, self._injector.start)
         self._clock.schedule(self._duration_us, self._heal_when_due)
+        for index, fault in enumerate(self._faults):
+            if fault.kind == PowerLoss.name and fault.is_generated and fault.duration_us >= REBOOT_US:
+                self._clock.schedule(max(0, self._duration_us - REBOOT_US + 1), self._cancel_reboot, index)
+
+    def _cancel_reboot(self, index: int) -> None:
+        """Leave out a power loss that still waits for its point. The heal would end it sooner than a machine boots."""
+        if index not in self._injector.fired and not self._faults[index].is_required:
+            self._injector.leave_out(index)
 
     def wait_for_heal(self) -> None:
         """Wait for the end of the fault period. Return without a heal if the clients end, or if it is too late."""

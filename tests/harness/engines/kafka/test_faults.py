@@ -113,6 +113,14 @@ def test_a_broker_exits_when_a_write_fails(fencepost: Command, kind: str, failur
     assert failed.time_us <= stopped.time_us < first(events, "node-started", 1).time_us == 3_200_000
 
 
+def test_no_generated_power_loss_begins_within_a_second_of_the_heal(fencepost: Command) -> None:
+    loss = {"kind": "power-loss", "duration": "1s"}
+    faults = [
+        loss | {"at": at, "target": f"broker {node}", "draws": node} for node, at in ((2, "3900ms"), (3, "4100ms"))
+    ]
+    assert [one.node for one in valid_run(fencepost, *faults) if one.f == "power-loss"] == [2]
+
+
 @pytest.mark.conformance
 def test_clients_reach_a_broker_at_its_new_address_when_their_caches_expire(fencepost: Command) -> None:
     events = valid_run(fencepost, "kill broker 2 at 1s for 1s new_address=true")
