@@ -180,8 +180,9 @@ def test_experiments_and_the_debugger_run_it_again(fencepost: Command) -> None:
     debugger = [sys.executable, "-m", "fencepost", "debug"]
     shown = " ".join(subprocess.run(debugger, input=asked, capture_output=True, text=True, check=True).stdout.split())
     assert "WriteTxnMarkersRequest(markers=[" in shown
-    assert "without fault 1 (shutdown) original INVALID TxnAtomicity changed VALID" in shown
-    assert "min.insync.replicas=1 original INVALID TxnAtomicity changed INVALID TxnAtomicity" in shown
+    torn = "INVALID DecisionIsFinal, MarkerEndsItsOwnTxn, TxnAtomicity"
+    assert f"without fault 1 (shutdown) original {torn} changed VALID" in shown
+    assert f"min.insync.replicas=1 original {torn} changed {torn}" in shown
 
 
 @pytest.mark.conformance
