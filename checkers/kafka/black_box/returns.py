@@ -105,12 +105,15 @@ class Returns(BaseChecker):
                 continue
             stop = timeline.last(NOW, ev.NodeStopped, node=absence.node)
             log = "" if stop is None else log_words(stop)
+            # A replica may leave the ISR during a fault. The rule is broken only when it has not returned in time.
+            is_early = absence.rule is ISR and absence.shown_by < heal
             self.report(
                 absence.rule,
                 f"{words}.{log}",
-                absence.shown_by,
-                (heal.index,),
+                end if is_early else absence.shown_by,
+                (absence.shown_by.index, heal.index) if is_early else (heal.index,),
                 node=absence.node,
+                key=absence.shown_by.key,
                 details=Details(since_us=absence.since_us),
             )
         return super().finish()
