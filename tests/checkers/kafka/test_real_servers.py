@@ -112,6 +112,15 @@ def test_every_broker_answers_and_rejoins(silent, isr, rule, end_s, outside, ver
     assert {(one.rule, one.node) for one in result.violations} <= {(rule, 13)}
 
 
+def test_a_replica_that_left_during_a_fault_breaks_the_rule_only_at_the_end():
+    history = Servers()
+    history.reports([11, 12])
+    history.heals()
+    history.polls(31)
+    (violation,) = history.checked_by(Returns).violations
+    assert (violation.rule, violation.key, violation.time_us >= 31 * S) == ("IsrEventuallyConverges", KEY, True)
+
+
 @pytest.mark.parametrize(
     ("shown", "verdict"),
     [
