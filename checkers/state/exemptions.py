@@ -369,6 +369,19 @@ def reassigned_replica(
         yield Exemption(causes.NOT_YET_DUE, log.node, leader.event, End(now.index))
 
 
+def restored_replica(name: str, applied: ev.MetadataApplied) -> Exemptions:
+    """A cancelled reassignment that would leave no ISR takes the first old replica, even if that one is fenced."""
+    for _, _, fields in applied.records:  # Kafka's PartitionReassignmentRevert
+        is_own = (fields.get("topic_id"), fields.get("partition")) == (topic_id_of(name), index_of(key_of(name)))
+        if (
+            is_own
+            and fields.get("adding_replicas") == []
+            and fields["replicas"]
+            and fields["isr"] == fields["replicas"][:1]
+        ):
+            yield Exemption(causes.NO_CANDIDATE, fields["isr"][0], applied.index, End(applied.index))
+
+
 def early_commit(
     state: SharedState,
     commit: ev.RaftHighWatermark,

@@ -375,7 +375,7 @@ class IsrMembership(BaseChecker):
         broker = self.state.metadata.brokers.get(node)
         return broker is not None and not broker.eligible and not broker.fenced
 
-    def _check_none_fenced(self, name: str, event: Event) -> None:
+    def _check_none_fenced(self, name: str, event: ev.MetadataApplied) -> None:
         view = self.state.metadata
         state = view.partitions.get(name)
         topic = topic_of(name)
@@ -388,7 +388,8 @@ class IsrMembership(BaseChecker):
             if not view.was_registered(node) or (broker is not None and broker.eligible) or node in self._leaving:
                 continue
             epoch = -1 if broker is None else broker.broker_epoch
-            if self.is_new(FENCED, name, node, epoch):
+            restored = exemptions.restored_replica(name, event)
+            if self.is_new(FENCED, name, node, epoch) and not self.is_exempt(FENCED, restored, event, node):
                 if broker is None:
                     why = "is not registered"
                 elif broker.fenced:

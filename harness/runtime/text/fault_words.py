@@ -11,7 +11,7 @@ from typing import Any
 from fencepost.histories.fault_traits import UNTIL_HEALED_US
 from fencepost.histories.text.durations import rounded_duration
 from fencepost.histories.text.plurals import count
-from fencepost.nemesis.core.events import is_of_application
+from fencepost.nemesis.core.events import RECEIVED, SENT, SYNCED, SYNCING, is_of_application, meaning_of
 from fencepost.nemesis.core.failpoints import POINTS
 from fencepost.nemesis.core.faults import Fault, without_unused_names
 from fencepost.nemesis.core.fields import FIELDS
@@ -32,7 +32,7 @@ _TARGETS = {
     "coordinator": "the coordinator of {partition}",
     "group-coordinator": "the coordinator of group {group}",
     "node": "node {id}",
-    "here": "the node that hit the failpoint",
+    "here": "the node concerned",
     "peer": "the other end of the message",
     "previous": "the node of the previous fault",
     "struck": "{name}",
@@ -56,11 +56,17 @@ def _when(fault: Fault) -> str:
     trigger, time = fault.at_point, rounded_duration(fault.begin_us)
     if trigger is None:
         return f"at {time}"
-    known = POINTS.get(trigger.point)
-    step = f"{known.meaning} ({trigger.point})" if known else f"a node reaches {trigger.point}"
+    point = trigger.point
+    is_of_server = point.startswith((SENT, RECEIVED, SYNCING, SYNCED))
+    meaning = POINTS[point].meaning if point in POINTS else meaning_of(point) if is_of_server else ""
+    step = f"{meaning.replace('this message', 'a message')} ({point})" if meaning else f"a node reaches {point}"
     words = f"{rounded_duration(trigger.delay_us)} after {step}" if trigger.delay_us else f"as soon as {step}"
-    words += f", at occurrence {trigger.count}" if trigger.count > 1 else ""
+    words += f", the {_ordinal(trigger.count)} time" if trigger.count > 1 else ""
     return f"{words}, counted from {time}" if fault.begin_us else words
+
+
+def _ordinal(number: int) -> str:
+    return f"{number}{'th' if number % 100 in (11, 12, 13) else {1: 'st', 2: 'nd', 3: 'rd'}.get(number % 10, 'th')}"
 
 
 def scheduled_fault_words(fault: Fault, schedule: Sequence[Fault]) -> str:

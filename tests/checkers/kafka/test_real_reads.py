@@ -47,7 +47,8 @@ def test_a_stable_fetch_is_not_stale_even_during_a_fault(offset: int, rules: lis
 
 
 @pytest.mark.parametrize(
-    ("seen", "final", "rules"), [(5, 5, []), (3, 3, []), (3, 5, []), (5, 3, [READABLE]), (5, -1, [READABLE])]
+    ("seen", "final", "rules"),
+    [(5, 5, []), (3, 3, []), (3, 5, []), (5, 3, ["CommittedOffsetLinearizable"]), (5, -1, [READABLE])],
 )
 def test_an_indeterminate_commit_that_was_read_is_kept(seen: int, final: int, rules: list[str]) -> None:
     history = ClientHistory()

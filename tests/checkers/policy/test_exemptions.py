@@ -135,6 +135,11 @@ RULE_TESTS = (
         lambda: ("starts batch commits recreates", []),
     ),
     RuleTest("specification/test_mistakes.py", "test_nor_does_it_at_the_end_of_the_recovery", lambda: ("poll",)),
+    RuleTest(
+        "replication/test_logs_and_isr.py",
+        "test_a_cancelled_reassignment_may_restore_only_its_first_replica",
+        lambda: ([3, 2], False),
+    ),
     RuleTest(_LATE, "test_only_an_abort_that_was_postponed_is_counted"),
     RuleTest(_LATE, "test_an_open_transaction_blocks_only_a_partition_that_it_has_written_to", lambda: (True, [])),
     RuleTest(

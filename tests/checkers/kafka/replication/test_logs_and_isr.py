@@ -378,6 +378,14 @@ def test_with_eligible_leader_replicas_the_last_member_leaves_too() -> None:
     assert "NoFencedBrokerInIsr" in history.rules()
 
 
+@pytest.mark.parametrize(("replicas", "is_wrong"), [([3, 2], False), ([2, 3], True)])
+def test_a_cancelled_reassignment_may_restore_only_its_first_replica(replicas: list[int], is_wrong: bool) -> None:
+    history = PartitionHistory(properties={"eligible.leader.replicas.enable": "true"})
+    history.commit(history.unfence(3, fenced=True), history.change((1,), adding_replicas=[1]))
+    history.commit(history.change((3,), -1, replicas=replicas, adding_replicas=[]))
+    assert ("NoFencedBrokerInIsr" in history.rules()) is is_wrong
+
+
 def test_a_broker_that_is_shutting_down_or_unregistered_is_in_no_isr() -> None:
     history = led()
     history.commit(
