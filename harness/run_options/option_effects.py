@@ -7,13 +7,16 @@ The spec is the description of the run that the options gave. Its `faults` and `
 has them, and None if they will be generated. `draw_from` is the value of `--faults`.
 """
 
-from fencepost.harness.run_options.configuration_files import consumer_options
+from fencepost.harness.run_options.configuration_files import consumer_options, named
 from fencepost.harness.run_options.given import SimulationOptions
-from fencepost.harness.simulation.spec.spec import PLAIN, RunSpec, uses_transactions
+from fencepost.harness.simulation.spec.spec import PLAIN, RunSpec, config_of, uses_transactions
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import all_entries
+from fencepost.model.configuration.effective import KAFKA_TIMEOUTS, SHORTENED_BY
+from fencepost.model.configuration.known import client_fields
+from fencepost.model.configuration.modelled import field_text
 from fencepost.nemesis.generators.selection import ALL, selected_kinds
 
 _TRANSACTIONAL_ID = "transactional.id"
@@ -90,6 +93,27 @@ def check_effects(spec: RunSpec, options: SimulationOptions, schedule: str) -> l
     if origin == "--producer-property" and options.producer_property:
         raise InputError(f"{origin} {_TRANSACTIONAL_ID}: --workload plain has no transactions; leave one of them out")
     return [f"{origin}: {_TRANSACTIONAL_ID} has no effect, because --workload plain has no transactions"]
+
+
+def shortened_client_times(spec: RunSpec, options: SimulationOptions) -> list[str]:
+    """Return a note for each time of a client that is typed on the command line, and that the profile divides."""
+    if spec.profile != "campaign":
+        return []
+    config, notes = config_of(spec), []
+    for flag, typed, client in (
+        ("--producer-property", named("--producer-property", options.producer_property), config.producer),
+        ("--consumer-property", consumer_options(options)[1], config.client),
+    ):
+        for given in typed:
+            item = client_fields().get(given.name)
+            if item is None or item.metadata["unit"] != "ms":
+                continue
+            if (used := field_text(item, getattr(client, item.name))) != given.value:
+                notes.append(
+                    f"{flag} {given.name}={given.value}: the run has {used}, because it divides clients' times by "
+                    f"{SHORTENED_BY}; --profile {KAFKA_TIMEOUTS} keeps them"
+                )
+    return notes
 
 
 def _joins_group(operation: Op) -> bool:

@@ -22,7 +22,7 @@ from fencepost.harness.run_options.configuration_files import (
 )
 from fencepost.harness.run_options.further_settings import further_settings, refuse_missing_classes
 from fencepost.harness.run_options.given import BESIDE_SCHEDULE, DEFAULT_CLIENTS, NO_BUG, SimulationOptions
-from fencepost.harness.run_options.option_effects import bug_notes, check_effects
+from fencepost.harness.run_options.option_effects import bug_notes, check_effects, shortened_client_times
 from fencepost.harness.run_options.plugin_option import read_schedule_option, with_plugins
 from fencepost.harness.run_options.stored_run import changes_from, with_missing_reads, with_typed_options
 from fencepost.harness.runtime.text.plain import remark
@@ -253,6 +253,7 @@ def build_spec(
         answer = answer._replace(notes=tuple(note for note in answer.notes if not isinstance(note, AboutOneValue)))
         whole, remarks = on_whole_kafka(answer.spec, chosen, options, schedule, configuration.release)
         answer, differences = answer._replace(spec=whole), differences + remarks
+    differences += [] if any_release else shortened_client_times(spec, options)
     notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
     if prints_notes and schedule is not None and has_steps and schedule.is_example:
         remark(f"to edit this procedure, copy {schedule.source}")
