@@ -3,8 +3,8 @@
 *NoServerFault.* Example: a broker's metadata publisher throws, and the broker goes on with a part of that change.
 
 *NoServerFault.* It is counted as not checked from the failure of that server's disk or log directory until a minute
-after its repair, and while a fault shuts the server down. If the process exits within a minute, `NoUnexplainedExit`
-decides.
+after its repair, and while a fault shuts the server down. If the process exits within a minute, and its disk has not
+failed in between, `NoUnexplainedExit` decides.
 """
 
 from types import MappingProxyType
@@ -60,16 +60,20 @@ class ServerFaults(BaseChecker):
     def _is_explained(self, fault: ev.ServerFault) -> bool:
         timeline, at_us = self.state.timeline, fault.at_us
         stop = next((one for one in timeline.all(ev.NodeStopped, node=fault.node) if one.time_us >= at_us), None)
-        if stop is not None and stop.exit_code is not None and stop.time_us <= at_us + _AFTER_US:
+        hits = [one for one in timeline.all(ev.Injected) if one.error is None and fault.node in one.nodes]
+        failures_us = [one.time_us for one in hits if has_trait(one.f, _OF_DISKS) and one.time_us > at_us]
+        if stop is not None and stop.exit_code is not None and stop.time_us < min([at_us + _AFTER_US, *failures_us]):
             return True
         starts = timeline.all(ev.NodeStarted, node=fault.node)
         started_us = max((one.time_us for one in starts if one.time_us <= at_us), default=0)
-        for one in timeline.all(ev.Injected):
-            if one.error is not None or fault.node not in one.nodes or one.time_us > at_us:
+        for one in hits:
+            if one.time_us > at_us:
                 continue
             end_us = one.time_us + one.duration_us
-            if has_trait(one.f, _OF_DISKS) and (at_us <= end_us + _AFTER_US or started_us <= one.time_us):
+            if has_trait(one.f, _OF_DISKS) and at_us <= end_us + _AFTER_US:
                 return True
+            if has_trait(one.f, Trait.FAILS_LOG_DIRECTORY) and started_us <= one.time_us:
+                return True  # Only a restart repairs it.
             if has_trait(one.f, _OF_SHUTDOWNS) and stop is not None and (started_us <= one.time_us or at_us <= end_us):
                 return True
         return False

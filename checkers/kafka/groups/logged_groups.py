@@ -24,10 +24,12 @@ from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 
 _Snapshot = ev.ConsumerGroupChanged
+_BEGINNINGS = ("load", "creation")
 
 
 @dataclass(slots=True)
@@ -55,6 +57,10 @@ class LoggedGroups(ExchangeChecker):
         self._groups: dict[tuple[int, str], _Group] = {}
         #: (coordinator, group, generation) -> the assignments in its SyncGroup requests
         self._proposals: dict[tuple[int, str, int], list[Mapping[str, Sequence[str]]]] = {}
+
+    def is_due(self, event: Event) -> bool:
+        """A group that is loaded, created or dropped has no two states to compare."""
+        return not (isinstance(event, ev.ConsumerGroupChanged) and (event.is_dropped or event.why in _BEGINNINGS))
 
     def _group(self, event: ev.KeyedObservation) -> _Group:
         return self._groups.setdefault((event.node, event.key), _Group())
@@ -92,13 +98,13 @@ class LoggedGroups(ExchangeChecker):
 
     @handles()
     def _check_change(self, snapshot: _Snapshot) -> None:
-        self.compared(FOLLOWS)
-        earlier = self._group(snapshot).snapshots
-        self._groups[snapshot.node, snapshot.key] = _Group([] if snapshot.is_dropped else earlier)
+        earlier = self._group(snapshot).snapshots if self.is_due(snapshot) else []
+        self._groups[snapshot.node, snapshot.key] = _Group(earlier)
         if snapshot.is_dropped:
             return
         earlier.append(snapshot)
         if len(earlier) > 1:
+            self.compared(FOLLOWS)
             waiting = self.state.exchanges.possible_causes(ev.GroupRequest, snapshot)
             own: list[ev.GroupRequest | None] = [one for one in waiting if one.member in ("", snapshot.member)]
             problems = [change_problem(earlier[-2], snapshot, request) for request in own or [None]]
@@ -106,11 +112,11 @@ class LoggedGroups(ExchangeChecker):
                 self.report_coordinator(FOLLOWS, str(problems[0]), snapshot, earlier[-2])
 
     @handles()
-    def _check_commit(self, event: ev.OffsetCommitAccepted) -> None:
+    def _check_commit(self, event: ev.OffsetsAccepted) -> None:
         snapshots = self._group(event).snapshots
         if event.member is None:
             self.skip(STALE, NOT_OBSERVED)
-        elif snapshots and event.generation < 0:
+        elif snapshots and event.generation < 0 and isinstance(event, ev.OffsetCommitAccepted):
             self.compared(STALE)
             if members := sorted(snapshots[-1].members):
                 did = f"accepted a commit without a member epoch, although it has the members {members}"

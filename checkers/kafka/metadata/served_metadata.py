@@ -8,7 +8,9 @@ apart from the leader and the ISR, so there the two parts may be of different st
 settings, those of the topics, and in KRaft mode the ACLs. It is asked again until they are the newest, for a minute.
 """
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
+from decimal import Decimal
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -17,6 +19,7 @@ from fencepost.checkers.core.rule import ZK
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.recovery.liveness import METADATA
 from fencepost.checkers.kafka.registers.rules import COMMITTED
+from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.metadata_view import NO_LEADER, MetadataView, PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
@@ -24,6 +27,8 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.text.durations import seconds
+
+_NUMBER, _FLAGS = re.compile(r"[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d{1,3})?"), ("true", "false")
 
 
 class ServedMetadata(BaseChecker):
@@ -65,7 +70,10 @@ class ServedMetadata(BaseChecker):
 
     def _is_committed(self, served: ev.PartitionServed, states: Sequence[tuple[int, PartitionMetadata]]) -> bool:
         is_zookeeper = self.header.mode == ZK
-        if is_zookeeper and served.leader == NO_LEADER and (not served.isr or self._is_deleted(served)):
+        is_deleted = is_zookeeper and _may_be_deleted(
+            served.key, served.topic_id, self.state.metadata, self.state.requests
+        )
+        if is_zookeeper and served.leader == NO_LEADER and (not served.isr or is_deleted):
             return True  # A new partition has no state yet, and one that is being deleted has lost it.
         fitting = [
             state
@@ -84,31 +92,27 @@ class ServedMetadata(BaseChecker):
         changed, is_unfenced = self._changes.get(state.leader, (since, False))
         return changed >= since or not is_unfenced or self.header.mode == ZK
 
-    def _is_deleted(self, served: ev.PartitionServed) -> bool:
-        return bool(self.state.requests.deletions(topic_of(served.key)))
-
     @handles()
     def _check_description(self, described: ev.BrokerDescribed) -> None:
         self.compared(METADATA)
-        deleted = {one.key for one in self.state.timeline.all(ev.DeleteTopic)}
-        if (
-            difference := next(outdated(described, self.state.metadata, self.header.mode == ZK, deleted), None)
-        ) is not None:
+        differences = outdated(described, self.state.metadata, self.header.mode == ZK, self.state.requests)
+        if (difference := next(differences, None)) is not None:
             message = f"At {seconds(described.time_us)}, long after the faults, broker {described.node} {difference}"
             self.report(METADATA, message, described, cause=lost_majority(self.state))
 
 
 def outdated(
-    described: ev.BrokerDescribed, metadata: MetadataView, is_zookeeper: bool, deleted: set[str]
+    described: ev.BrokerDescribed, metadata: MetadataView, is_zookeeper: bool, requests: AdminRequests
 ) -> Iterator[str]:
     """Yield a predicate for each difference between a broker's description and the newest committed metadata.
 
-    deleted: the topics whose deletion was requested. In ZooKeeper mode, brokers drop them before they are removed.
+    In ZooKeeper mode, brokers drop a topic whose deletion was requested before it is removed.
     """
     committed = {key_of(name): state for name, state in metadata.partitions.items()}
     for key in sorted({*committed, *described.partitions}):
         state, own = committed.get(key), described.partitions.get(key)
-        if is_zookeeper and topic_of(key) in deleted and (own is None or own[1] == NO_LEADER):
+        topic_id = state.topic_id if state else described.partitions[key][0]
+        if is_zookeeper and (own is None or own[1] == NO_LEADER) and _may_be_deleted(key, topic_id, metadata, requests):
             continue
         leader = state.leader if state and metadata.is_unfenced(state.leader) else NO_LEADER
         newest = state and (state.topic_id, _words(leader, state.leader_epoch, state.isr, state.replicas))
@@ -125,11 +129,21 @@ def outdated(
             yield f"{'lacked the committed' if is_committed else 'had the uncommitted'} ACL {' '.join(acl)}"
 
 
-def _differences(owner: str, own: Mapping[str, str], committed: Mapping[str, str]) -> Iterator[str]:
+def _may_be_deleted(key: str, topic_id: str, metadata: MetadataView, requests: AdminRequests) -> bool:
+    return requests.is_deletion_requested(topic_of(key), topic_id, metadata.created.get(topic_id, 0))
+
+
+def _differences(owner: str, own: Mapping[str, str | None], committed: Mapping[str, str]) -> Iterator[str]:
     for name in sorted({*own, *committed}):
-        if own.get(name) != committed.get(name):
+        if name not in own or name not in committed or _parsed(own[name]) != _parsed(committed[name]):
             has, should = (settings.get(name, "no value") for settings in (own, committed))
             yield f"had {has} as {name} for {owner}, but {should} is committed"
+
+
+def _parsed(text: str | None) -> list[str | Decimal]:
+    """The log has a value as its client wrote it, and a broker describes what it has parsed: `0.50` becomes `0.5`."""
+    items = [item.strip() for item in (text or "").split(",")]
+    return [Decimal(one) if _NUMBER.fullmatch(one) else one.lower() if one.lower() in _FLAGS else one for one in items]
 
 
 def _words(leader: int, epoch: int, isr: Sequence[int], replicas: Sequence[int]) -> str:

@@ -3,7 +3,6 @@
 from collections import deque
 from collections.abc import Callable, Container, Sequence
 from functools import partial
-from itertools import islice
 from typing import Any
 
 from fencepost.checkers.kafka.recovery.committed_state import unrecovered
@@ -32,7 +31,7 @@ from fencepost.histories.workload import Op
 
 _OPERATORS_HOST, _FORMATTING_HOST = 65_003, 65_004
 _WITH_SCHEMAS = ("group-coordinator", "transaction-coordinator", "clients")
-#: Of one server, later faults are not recorded.
+#: Of one server, later faults are not recorded, and the run cannot be VALID.
 _MOST_FAULTS = 1_000
 _START_US = 120_000_000
 #: The settings in the sample that comes with ZooKeeper, and smaller steps in which its log grows.
@@ -167,7 +166,10 @@ class VirtualCluster(MemberCluster):
     def read_final_state(self) -> None:
         super().read_final_state()
         for node in dict.fromkeys((*self.controllers, *self.brokers, *self.zookeepers)):
-            for time_us, lines in islice(server_faults(list(self.clock.jvm.log_of(node))), _MOST_FAULTS):
+            faults = list(server_faults(self.clock.jvm.log_of(node)))
+            if len(faults) > _MOST_FAULTS:
+                self.give_up(f"server {node} logged over {_MOST_FAULTS:,} faults, of which the rest are not checked")
+            for time_us, lines in faults[:_MOST_FAULTS]:
                 value = {"at_us": max(0, time_us - (self.clock.origin_us or 0)), "lines": lines}
                 self.recorder.observe(0, ServerFault.F, node, None, value, None, None)
 

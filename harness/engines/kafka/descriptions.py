@@ -1,9 +1,11 @@
 """Asks each broker for all of its metadata after the recovery, until that is the newest."""
 
 from fencepost.checkers.kafka.metadata.served_metadata import outdated
+from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE
+from fencepost.histories.header import Header
 
 _PATIENCE_US, _PAUSE_US = 60_000_000, 500_000
 
@@ -13,7 +15,10 @@ def record_descriptions(cluster: VirtualCluster) -> None:
     if cluster.evidence is None:
         return
     metadata, clock, events = cluster.evidence.metadata, cluster.clock, cluster.recorder.events
-    deleted = {event.key for event in events if isinstance(event, ev.DeleteTopic)}
+    requests = AdminRequests(Header(mode="zk" if cluster.zookeepers else "kraft"), metadata)
+    for event in events:
+        if isinstance(event, ev.DeleteTopic):
+            requests.take(event)
     outside = {node for event in events if isinstance(event, ev.Heal) for node in event.outside}
     until_us = clock.now_us + _PATIENCE_US
     for broker in cluster.brokers:
@@ -21,7 +26,7 @@ def record_descriptions(cluster: VirtualCluster) -> None:
             value, is_late = cluster.observer.describe(broker), clock.now_us >= until_us or bool(cluster.doubts)
             if value is not None:
                 described = ev.BrokerDescribed(0, 0, OBSERVE, ev.BrokerDescribed.F, None, broker, None, value)
-                if is_late or not any(outdated(described, metadata, bool(cluster.zookeepers), deleted)):
+                if is_late or not any(outdated(described, metadata, bool(cluster.zookeepers), requests)):
                     cluster.recorder.observe(0, described.f, broker, None, value, None, None)
                     break
             elif is_late:

@@ -21,6 +21,8 @@ _KIND_WORDS = 5
 #: Their only errors are an exception that nothing has caught, and a fault. The other fault handler ends the process.
 _OF_FAULTS = ("KafkaThread", "KafkaScheduler", "LoggingFaultHandler")
 _UNCAUGHT = "Exception in thread "
+#: A `ShutdownableThread`, such as a replica's fetcher or the log cleaner, catches what ends it, and logs only this.
+_ENDED_THREAD = "Error due to"
 
 
 class ErrorLine(NamedTuple):
@@ -47,7 +49,7 @@ def server_faults(log: Sequence[tuple[int, str]]) -> Iterator[tuple[int, list[st
     """Yield the time of each uncaught exception and each reported fault, with its entry and the two lines after it."""
     for at, (time_us, line) in enumerate(log):
         error = _ERROR.fullmatch(line)
-        if line.startswith(_UNCAUGHT) or (error and error[2] in _OF_FAULTS):
+        if line.startswith(_UNCAUGHT) or (error and (error[2] in _OF_FAULTS or error[1].endswith(_ENDED_THREAD))):
             yield time_us, [f"{text.strip():.300}" for later_us, text in log[at : at + 3] if later_us == time_us]
 
 

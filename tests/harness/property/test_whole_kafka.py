@@ -109,7 +109,7 @@ def test_hypothesis_finds_kafka_20734_and_shrinks_it(pytester: pytest.Pytester) 
     result = pytester.runpytest_subprocess(pytester.makepyfile(SEARCH))
     result.assert_outcomes(failed=1)
     result.stdout.re_match_lines([r".*seed 0 of Kafka 4\.4\.0, [12] faults?"])
-    result.stdout.re_match_lines([r".*INVALID +(TxnAtomicity|NoAbortedRead|NoHangingTransaction)"])
+    result.stdout.re_match_lines([r".*INVALID +(DecisionIsFinal|TxnAtomicity|NoAbortedRead|NoHangingTransaction)"])
     (logs,) = Path(pytester.path, ".fencepost").glob("*/logs")
     assert any("Couldn't find leader endpoint" in log.read_text() for log in logs.iterdir())
 
