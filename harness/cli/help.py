@@ -22,7 +22,7 @@ _PURPOSES = {
     "Many runs": "runs until-failure jobs dask branches resume keep shrink",
     "Limits": "timeout time-limit budget memory",
     "The cluster": "mode brokers controllers zookeepers combined first-broker-id profile kafka-version "
-    "kafka-code kafka-parts kafka-baseline exclude-class refactoring kafka-coverage java-debugger "
+    "kafka-code kafka-parts kafka-baseline exclude-class refactoring kafka-coverage java-debugger log "
     "real-kafka kafka-home upgrade-to zookeeper-version zookeeper-home",
     "The cluster's settings": "cluster-file server-properties env-file broker-property topic-config "
     "zookeeper-properties volume-size chart-version show-input",

@@ -154,7 +154,7 @@ def pytest_names() -> dict[str, list[str]]:
 def file_keys() -> dict[str, list[str]]:
     """The keys at the top of the file, and in each kind of table."""
     return {
-        "top": sorted(config_file.KEYS),
+        "top": sorted({*config_file.KEYS, "first"}),
         "service": sorted(config_file.SERVICE_KEYS),
         "feed": sorted(feed_tables.FEED_KEYS),
         "dependency": sorted(dependencies.DEPENDENCY_KEYS),

@@ -127,7 +127,7 @@ KEYS: dict[str, Key] = {
     **dict.fromkeys(("quick", "sweep", "real-kafka"), Key(values.flag)),
     "faults": Key(lambda value: ",".join(values.words(value))),
     **dict.fromkeys(("dask", "keep", "time-limit", "budget"), Key(values.word)),
-    **dict.fromkeys(("runs", "first", "jobs"), Key(values.number)),
+    **dict.fromkeys(("runs", "jobs"), Key(values.number)),
     **dict.fromkeys(
         ("virtual-time", "skip-waits", "until-failure", "resume", "shrink", "verbose", "json"), Key(values.flag)
     ),
@@ -200,6 +200,7 @@ def _config_of(path: Path, tables: dict[str, Any]) -> ConfigFile:
     with inside(path):
         known = {key: definition.convert for key, definition in KEYS.items()} | dict.fromkeys(_NEGATIONS, values.flag)
         known |= {
+            "first": values.number,
             "service": values.table,
             "dependency": values.table,
             "schema": values.table,
@@ -210,6 +211,8 @@ def _config_of(path: Path, tables: dict[str, Any]) -> ConfigFile:
         for negation, key in _NEGATIONS.items():
             if negation in settings:
                 settings[key] = not settings.pop(negation)
+        if "first" in settings:  # The manual shows this spelling too.
+            settings["seed"] = settings.pop("first")
         services = {name: _service(name, table, path.parent) for name, table in settings.pop("service", {}).items()}
         feeds = read_feeds(settings.pop("feed", []), path.parent, KEYS)
         dependencies = read_dependencies(settings.pop("dependency", {}), str(path.parent), KEYS)

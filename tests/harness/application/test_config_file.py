@@ -9,6 +9,7 @@ import pytest
 from command_line import Command, in_process
 from locations import ROOT
 
+from fencepost.harness.application.deployment import config_file
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.deployment.config_file import KEYS, read_config
 from fencepost.harness.application.deployment.description import Deployment
@@ -61,6 +62,10 @@ def described(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> Described:
         return plans.pop().deployment
 
     return describe
+
+
+def test_first_is_another_spelling_of_seed(tmp_path: Path) -> None:
+    assert config_file._config_of(tmp_path / "fencepost.toml", {"first": 7}).settings == {"seed": 7}
 
 
 def test_the_keys_are_the_options() -> None:

@@ -102,7 +102,11 @@ def unlisted(program: click.Command) -> list[str]:
     ]
 
 
-WRITTEN = [(name, parameter.opts[0]) for name, parameter in parameters(cli) if parameter.opts[0] in OUTPUTS]
+WRITTEN = [
+    (name, parameter.opts[0])
+    for name, parameter in parameters(cli)
+    if parameter.opts[0] in OUTPUTS and name != "replay"
+]  # its --log names a logger
 
 
 @pytest.fixture

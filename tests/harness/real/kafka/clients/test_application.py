@@ -249,7 +249,7 @@ def test_a_leader_that_several_brokers_report_appears_once() -> None:
     ]
     assert lane["isr"] == [[0, [1, 2]], [2_000_000, [2]]]
     assert because(Header.of({"brokers": [1, 2]}), events, 4_000_000, 2, "orders-0", [2]) == [
-        "broker 1 was reported as the leader of orders-0 (leader epoch 0, ISR [1, 2]) by broker 1 at 0.000 s",
+        "broker 1 was reported as the leader of orders-0 (leader epoch 0, ISR [1, 2]) by broker 2 at 1.000 s",
         "broker 2 was reported as the leader of orders-0 (leader epoch 1, ISR [2]) by broker 2 at 2.000 s",
     ]
 

@@ -147,7 +147,8 @@ def test_a_simulated_failure_names_the_command_only_if_that_can_confirm_it(
     fencepost: Command, planned: list[Any], bug: str, missing: str | None
 ) -> None:
     directory, has_line = replayed(fencepost, bug)
-    assert has_line == (missing is None)
+    # That line names whole Kafka, which checks reassignments. Real time does not.
+    assert has_line == (missing is None or bug.startswith("REASSIGNMENT"))
     for schedule in (directory, bug):
         code, _, err = fencepost("real", "kafka", "--schedule", schedule)
         assert (code, "cannot be VALID" in err) == (0, missing is not None)
