@@ -35,6 +35,8 @@ class Mistake(NamedTuple):
     new: str
     rule: str
     schedule: dict[str, Any]
+    #: Further options for the run of the schedule.
+    options: tuple[str, ...] = ()
 
 
 def _schedule(duration: str, faults: Sequence[Any], *operations: dict[str, Any]) -> dict[str, Any]:
@@ -82,9 +84,11 @@ MISTAKES = {
             ["hold-message at sent:OffsetCommitRequest for 8s"],
             {"at": "1500ms", "times": 3, "every": "400ms", "client": 1, "f": "poll", **_MEMBER},
             {"at": "3s", "client": 1, "f": "commit-offsets", **_MEMBER},
-            {"at": "7s", "times": 3, "every": "400ms", "client": 2, "f": "poll", **_MEMBER},
-        )
-        | {"consumer_properties": {"session.timeout.ms": "6000"}},
+            {"at": "7s", "times": 12, "every": "400ms", "client": 1, "f": "poll", **_MEMBER},
+            {"at": "7s", "times": 12, "every": "400ms", "client": 2, "f": "poll", **_MEMBER},
+        ),
+        # The member must outlast the timeout of its commit, and join the next generation on a new connection.
+        ("--consumer-property", "session.timeout.ms=100000"),
     ),
     "aborted-offsets": Mistake(
         *("group-coordinator", "coordinator/group/OffsetMetadataManager"),
@@ -156,7 +160,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         with tempfile.TemporaryDirectory() as temporary:
             folder = Path(temporary)
             code = prepare(mistake, folder)
-            is_found = mistake.rule in _broken(_run(folder, *code, "--schedule", "schedule.json"))
+            is_found = mistake.rule in _broken(_run(folder, *code, "--schedule", "schedule.json", *mistake.options))
             of_seeds = given.seeds and _broken(_run(folder, *code, *_OF_SEEDS, "--runs", str(given.seeds)))
         missed += not is_found
         print(
