@@ -34,6 +34,8 @@ _PROMPT_RESIGNATION_US = 100_000
 _CONNECTION_US = 30_000_000
 #: The default of networkaddress.cache.ttl, for which a JVM uses an old address.
 _CACHED_ADDRESS_US = 30_000_000
+#: Kafka's default of default.api.timeout.ms.
+_ADMIN_CALL_US = 60_000_000
 _STOPS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
 #: These can leave a partition or the quorum without a leader, although they have ended.
 _DAMAGES = (
@@ -143,6 +145,14 @@ class Disturbances:
         lulls = (lull for node, lull in self._lulls if can_spare_broker or node not in self._header.brokers)
         moves = (span for name in needed for span in self._moves(name))
         return self._slow_work or merged([*_without(self._outages, lulls), *spans, *moves])
+
+    def of_admin_call(self, call: Span) -> list[Span]:
+        """Return how long a call of Java's Admin may wait for a server that fell silent during it.
+
+        An idle KafkaAdminClient can miss request.timeout.ms, and is bound only by the deadline of the call (KIP-533).
+        """
+        is_hit = any(call.has(fault.time_us) and _leaves_connections(fault) for fault in self._faults)
+        return [Span(call.from_us, min(call.until_us, call.from_us + _ADMIN_CALL_US + BUSY_US))] if is_hit else []
 
     @cached_property
     def _outages(self) -> list[Span]:

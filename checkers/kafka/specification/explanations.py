@@ -69,6 +69,9 @@ class Explanations:
             # No controller makes a change or an internal topic between the two sides of a migration (KIP-866).
             yield from (Span(step.time_us, NEVER) for step in self._state.timeline.all(ev.MigrationStep)[:1])
         yield from (span for name in dict.fromkeys(needed) for span in self._missing(name))
+        if self._header.virtual_time and not isinstance(asked, ev.Produce | OfMember | ev.TransactionalOperation):
+            for call in calls:
+                yield from self._disturbances.of_admin_call(Span(call.asked.time_us, call.answer.time_us))
         can_spare_broker = isinstance(asked, ev.Produce | ev.ListOffsets) and self._spare_replicas(asked.key) > 0
         yield from self._disturbances.of_requests(client, needed, can_spare_broker)
 

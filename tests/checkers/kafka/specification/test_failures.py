@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from real_history import KEY, ClientHistory
 
-from fencepost.histories.event import FAIL
+from fencepost.histories.event import FAIL, INVOKE
 
 LASTING = ["NoLastingFailure"]
 WRITE = {"records": ["a"], "acks": -1}
@@ -128,4 +128,15 @@ def test_only_a_group_with_members_may_refuse_a_commit_from_outside(has_member: 
     history.ask("poll", None, {"group": "g" if has_member else "other"}, {"records": {}}, process=1)
     for _ in range(5):
         history.ask("commit-offsets", "g", {"offsets": {KEY: 3}}, {}, type_=FAIL, error="UNKNOWN_MEMBER_ID")
+    assert rules(history) == expected
+
+
+@pytest.mark.parametrize(("waited_s", "expected"), [(58, []), (75, LASTING)])
+def test_an_admin_may_wait_for_a_silent_broker_until_its_deadline(waited_s: int, expected: list[str]) -> None:
+    history = started()
+    history.write(INVOKE, "fetch-offsets", "g", {"partitions": [KEY]}, 0)
+    history.recorder.fault(history.now_us, "power-loss", 2, {"nodes": [2], "duration_us": 1_000_000})
+    history.recorder.fault(history.now_us + 1, "recovered", None, {})
+    history.wait(waited_s)
+    history.write(FAIL, "fetch-offsets", "g", {"partitions": [KEY]}, 0, "TIMED_OUT")
     assert rules(history) == expected
