@@ -7,6 +7,8 @@ at 6.0 s and succeeds.
 again. A group with a member of the consumer protocol (KIP-848) has member epochs instead, and is left to other rules.
 """
 
+from types import MappingProxyType
+
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import HistorySource
@@ -16,7 +18,7 @@ from fencepost.checkers.kafka.specification.settings import offsets_retention_us
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.group_losses import loss_of_generation
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import Event
+from fencepost.histories.event import OK, Event
 
 GENERATIONS = Rule(
     "CommitGenerationLinearizable",
@@ -35,7 +37,13 @@ class KeptGenerations(ObjectChecker):
     claim = ClaimKind.COMMITTED_OFFSETS
     rules = (GENERATIONS,)
     targets = (HistorySource.SIMULATION,)
+    due = MappingProxyType({GENERATIONS: ev.CommitOffsets})
     consumes = frozenset({ev.CommitOffsets.F})
+
+    def is_due(self, event: Event) -> bool:
+        if not isinstance(event, ev.CommitOffsets) or event.type != OK:
+            return False
+        return (event.generation or 0) > 0 and self._has_one_sequence(event.key, event)
 
     def collect(self) -> None:
         calls, timeline = self.state.calls, self.state.timeline

@@ -60,7 +60,9 @@ public final class Randomness {
      * does not move the other draws of its step.
      */
     private static long rareDraw() {
-        List<String> methods = StackWalker.getInstance().walk(frames -> frames.map(StackWalker.StackFrame::getMethodName).toList());
+        // Each compiler numbers lambdas in its own way, and a class that is only recompiled must draw the same.
+        List<String> methods = StackWalker.getInstance()
+            .walk(frames -> frames.map(StackWalker.StackFrame::getMethodName).filter(name -> !name.startsWith("lambda$")).toList());
         if (methods.contains("<clinit>")) return Dice.mix(++drawsOfInitialisers);
         return inStep(((long) methods.hashCode() << Integer.SIZE) - Simulation.thread().rareDraws.merge(methods.hashCode(), 1, Integer::sum));
     }
