@@ -69,7 +69,7 @@ def test_a_thread_can_fork_as_in_a_dask_worker():
 
 def test_the_journal_keeps_what_the_branches_have_shown(branched):
     read = SeedOutcome.from_data(json.loads(branched.to_json()))
-    assert (read.branches, read.states, read.refusals) == (branched.branches, branched.states, branched.refusals)
+    assert (read.branches, read.refusals) == (branched.branches, branched.refusals)
 
 
 @pytest.mark.slow

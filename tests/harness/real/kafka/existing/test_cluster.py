@@ -239,7 +239,7 @@ def test_a_signal_resumes_brokers_and_removes_topics_and_a_second_one_does_not_p
             "--json",
             "--pause",
             f"touch paused-{{node}}; {send}",
-            "--resume",
+            "--unpause",
             f"{send}; rm paused-{{node}}",
         ],
         capture_output=True,
