@@ -241,7 +241,7 @@ def test_nothing_stays_after_an_interruption(
         "schedule.json",
         "--pause",
         f"kill -STOP {kafka.pid}; touch paused-{{node}}",
-        "--resume",
+        "--unpause",
         f"kill -CONT {kafka.pid}; rm paused-{{node}}",
     ) as process:
         try:

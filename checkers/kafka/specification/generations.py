@@ -73,4 +73,6 @@ class KeptGenerations(ObjectChecker):
         return not (may_expire or is_deleted or any(one.protocol != "classic" for one in states))
 
     def cause_of(self, subject: Generation, read: Read, missed: Write | None) -> Cause:
-        return loss_of_generation(self.header, self.state, subject.group, missed.began) if missed else NO_CAUSE
+        steps: list[Read | Write] = [*self.writes[subject], *self.reads[subject]]
+        newer = [step.began for step in steps if step.argument > read.argument and step.ended < read.began]
+        return loss_of_generation(self.header, self.state, subject.group, min(newer)) if newer else NO_CAUSE

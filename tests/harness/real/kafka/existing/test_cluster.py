@@ -145,7 +145,7 @@ def test_one_failing_undo_command_keeps_no_other_broker_down(command: Command, k
         *_schedule(("pause", 1), ("pause", 2)),
         "--pause",
         "touch paused-{node}",
-        "--resume",
+        "--unpause",
         "test {node} = 2 && rm paused-{node}",
     )
     assert [file.name for file in Path().glob("paused-*")] == ["paused-1"]
