@@ -412,8 +412,9 @@ def other_topic_id(
         since = (one.topics for one in changes if one.group_epoch >= min(earlier.generation, later.generation))
         ids.update(topics[topic][0] for topics in since if topic in topics)
         may_differ = len(ids - {None}) > 1 or state.may_be_deleted(topic, earlier.index)
-    for request in state.requests.deletions(topic) if may_differ else ():
-        yield Exemption(causes.DELETED_TOPIC, later.key, request.invoked, End(later.index))
+    if may_differ:
+        for request in state.requests.deletions(topic):
+            yield Exemption(causes.DELETED_TOPIC, later.key, request.invoked, End(later.index))
 
 
 def missing_topic(state: SharedState, topic: str, since: int, now: Event) -> Exemptions:

@@ -37,5 +37,5 @@ def _removes(event: Event, offset: int) -> bool:
         case ev.ReplicaStopped():
             return event.deleted
         case ev.DiskLost():
-            return (event.wiped and not event.damaged) or event.value.get("from_offset", offset + 1) <= offset
+            return (event.wiped and not event.damaged) or (event.lost is None and event.from_offset <= offset)
     return isinstance(event, ev.LogReset)

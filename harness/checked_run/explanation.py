@@ -74,9 +74,10 @@ def _vary_whole_kafka(result: RunResult, position: int, violation: ReportedViola
         one for one in variations(result.spec, causes.history_index, violation.time_us) if one.without is not None
     ]
     experiments: list[Experiment] = []
-    for change in changes if len(changes) <= MAX_FAULTS_OF_WHOLE_KAFKA else ():
-        watch.begin(f"running it {change.words}")
-        experiments += filter(None, [try_on_whole_kafka(change, violation.rule)])
+    if len(changes) <= MAX_FAULTS_OF_WHOLE_KAFKA:
+        for change in changes:
+            watch.begin(f"running it {change.words}")
+            experiments += filter(None, [try_on_whole_kafka(change, violation.rule)])
     varied = explanation(causes, violation, experiments, len(changes) - len(experiments))
     if (traced := result.explained.get(position)) is not None:
         steps = causes.with_faults(traced.steps, _needed(experiments))

@@ -99,6 +99,8 @@ class CodeFindings(NamedTuple):
             broke, fixed, both, unclear = (list(map(str, data[name])) for name in cls().rules)
             slowed = list(map(int, data.get("slowed_nodes", ())))
             unapplied, errors = (list(map(str, data.get(name, ()))) for name in ("unapplied", "new_errors"))
-            return cls(first, thrown, broke, fixed, both, unclear, slowed, unapplied, errors)
+            return cls(
+                first, thrown, broke, fixed, both, unclear, slowed_nodes=slowed, unapplied=unapplied, new_errors=errors
+            )
         except (LookupError, TypeError, ValueError):
             raise InputError("the stored run: kafka_findings is damaged; run it again") from None

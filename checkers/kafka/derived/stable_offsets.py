@@ -130,6 +130,9 @@ class StableOffsets(BaseChecker):
         """
 
         def first_kept(transaction: Transaction) -> int:
+            # The cleaner removes an ABORT marker with its entry in the index, once the records before it are deleted.
+            if transaction.marker_offset in log.absent and transaction.offsets[-1] < log.start:
+                return NO_OFFSET
             is_in_copy = copy is not None and transaction.marker_offset < copy.offsets_shared_with(log).stop
             return transaction.first_kept(copy if copy and is_in_copy else log)
 

@@ -49,8 +49,9 @@ class ServedMetadata(BaseChecker):
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
-        changes = self.state.metadata.changes
-        for change in changes.brokers if changes else ():
+        if (changes := self.state.metadata.changes) is None:
+            return
+        for change in changes.brokers:
             self._changes[change.broker] = event.index, self.state.metadata.is_unfenced(change.broker)
 
     @handles()

@@ -76,7 +76,8 @@ class KeptLogs(ObjectChecker):
             if of == key and write.asked > call.answer and life.has(write.answer)
         )
         end = ListedEnd(offset, min(later, default=NEVER))
-        words += f", although a record that was sent later got offset {end.next_written}" * (offset > end.next_written)
+        if offset > end.next_written:
+            words += f", although a record that was sent later got offset {end.next_written}"
         return Read("latest", end, asked, call.answer, LISTED, words, stale)
 
     def _take_search(self, call: Call[ev.ListOffsets], ago_us: int) -> None:

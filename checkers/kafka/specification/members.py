@@ -37,7 +37,9 @@ class KeptMembers(BaseChecker):
 
     def finish(self) -> Result:
         for call in self.state.calls.of(ev.DescribeGroup):
-            for member, poll in self._settled(call) if call.is_ok else ():
+            if not call.is_ok:
+                continue
+            for member, poll in self._settled(call):
                 self.compared(TRUE_RESPONSE)
                 missing = sorted({*(poll.partitions or ())} - {*call.answer.members.get(member.member, ())})
                 if missing and self.is_new(member.key, member.member):

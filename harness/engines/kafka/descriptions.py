@@ -25,7 +25,7 @@ def record_descriptions(cluster: VirtualCluster) -> None:
         while broker not in outside and cluster.is_running(broker) and metadata.is_unfenced(broker):
             value, is_late = cluster.observer.describe(broker), clock.now_us >= until_us or bool(cluster.doubts)
             if value is not None:
-                described = ev.BrokerDescribed(0, 0, OBSERVE, ev.BrokerDescribed.F, None, broker, None, value)
+                described = ev.BrokerDescribed(0, 0, OBSERVE, ev.BrokerDescribed.F, node=broker, value=value)
                 if is_late or not any(outdated(described, metadata, bool(cluster.zookeepers), requests)):
                     cluster.recorder.observe(0, described.f, broker, None, value, None, None)
                     break

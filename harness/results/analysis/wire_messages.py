@@ -6,7 +6,11 @@ from fencepost.harness.runtime.text.words import NodeNames
 
 
 class WireMessage(NamedTuple):
-    """time_us: when it was sent; negative while the cluster starts. text: its name, and its fields."""
+    """A message that one of Kafka's nodes has sent.
+
+    time_us: when it was sent; negative while the cluster starts.
+    text: its name, and its fields.
+    """
 
     time_us: int
     sender: int

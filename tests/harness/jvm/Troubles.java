@@ -70,7 +70,13 @@ public final class Troubles {
             case "makes-a-folder-in-a-file" -> Files.createDirectory(Files.createFile(DISK.resolve("a")).resolve("b"));
             case "throws-its-own" -> throw new IOException("No space left on device");
             case "fills-the-heap" -> { while (true) kept.add(new byte[8 << 20]); }
-            case "writes-read-only" -> Files.writeString(DISK.resolve("a"), "lost").toFile().setReadOnly();
+            case "writes-read-only" -> {
+                try (FileChannel file = FileChannel.open(Files.createFile(DISK.resolve("a")), StandardOpenOption.WRITE)) {
+                    file.force(true);
+                    file.write(ByteBuffer.wrap("lost".getBytes()));
+                }
+                DISK.resolve("a").toFile().setReadOnly();
+            }
             case "tells-paths" -> tellPaths();
             case "forgets" -> forget();
             case "keeps-much" -> keepMuch();

@@ -172,8 +172,7 @@ def test_a_worker_that_is_killed_costs_only_time(shared, tmp_path):
         local.refusals,
     )
     assert [outcome.to_data() for outcome in remote.journal.read()] == [
-        json.loads(json.dumps(outcome.to_data())) | {"away": ANY}
-        for outcome in remote.outcomes.values()
+        json.loads(json.dumps(outcome.to_data())) | {"away": ANY} for outcome in remote.outcomes.values()
     ]
 
 

@@ -33,10 +33,10 @@ class ConsumerGroup:
 
     def take(self, record: Record) -> None:
         row = record.kind, "".join(list(record.key.values())[1:])
-        if record.value is None:
+        if record.fields is None:
             self._rows.pop(row, None)
         else:
-            self._rows[row] = record.value
+            self._rows[row] = record.fields
 
     def epoch_of(self, member: str) -> int:
         return int(self._rows.get((CURRENT, member), {}).get("MemberEpoch", ev.JOIN_EPOCH))

@@ -17,12 +17,12 @@ _MESSAGES = "common/message/"
 
 
 class Record(NamedTuple):
-    """A coordinator's record, with Kafka's names of fields. The `value` of a tombstone is None."""
+    """A coordinator's record, with Kafka's names. `fields` are those of its value, and None in a tombstone."""
 
     offset: int
     kind: str
     key: Mapping[str, Any]
-    value: Mapping[str, Any] | None
+    fields: Mapping[str, Any] | None
     checksum: int
 
     @property
@@ -89,7 +89,7 @@ class CoordinatorSchemas:
     def id_of(self, record: Record) -> str:
         """Return a record as the text `key=value`, in the simulation's form, such as `billing/orders-0=7`."""
         owner, *rest = (escaped(str(part)) for part in record.key.values()) if record.key else ("",)
-        value, text = record.value, f"#{record.checksum:08x}"
+        value, text = record.fields, f"#{record.checksum:08x}"
         if record.kind == OFFSET:
             return f"{owner}/{record.partition}={value and value['offset']}"
         if record.kind == CLASSIC_GROUP and value is not None:

@@ -175,7 +175,7 @@ class GroupCoordinators(Coordinators[_Groups]):
 
     def _written(self, load: Load[_Groups], write: Write, records: Sequence[Record]) -> None:
         def run_of(record: Record) -> tuple[str, bool, bool]:
-            return record.owner, record.kind == OFFSET, record.kind == OFFSET and record.value is None
+            return record.owner, record.kind == OFFSET, record.kind == OFFSET and record.fields is None
 
         for (name, is_offset, is_deleted), run in groupby(records, run_of):
             load.state.setdefault(name, _Group())
@@ -213,7 +213,7 @@ class GroupCoordinators(Coordinators[_Groups]):
         producer: tuple[int, int] | None,
     ) -> None:
         value: dict[str, Any] = {
-            "offsets": {partition: (record.value or {})["offset"] for partition, record in records.items()},
+            "offsets": {partition: (record.fields or {})["offset"] for partition, record in records.items()},
             "attached": {partition: one for partition, record in records.items() if (one := _attached(record))},
             "record_offsets": {partition: record.offset for partition, record in records.items()},
             "partition": load.replica.partition.key,
@@ -256,17 +256,17 @@ class GroupCoordinators(Coordinators[_Groups]):
         for record, following in zip(records, (*records[1:], None), strict=True):
             if record.kind == CLASSIC_GROUP:
                 self._take_classic_record(load, write, record, is_converted=following is not None)
-            elif record.kind == EPOCH and record.value is None:
+            elif record.kind == EPOCH and record.fields is None:
                 self._drop(load, write, record, is_converted=following is not None)
             elif record.kind.startswith(CONSUMER_GROUP):
                 member = record.key.get("MemberId")
                 before = group.consumer.epoch_of(member) if group.consumer and member else ev.JOIN_EPOCH
                 _apply(group, record)
-                has_removed |= record.kind == MEMBER and record.value is None
-                is_assigned = record.kind == CURRENT and record.value is not None
-                if is_assigned and record.value and record.value["MemberEpoch"] != before:
+                has_removed |= record.kind == MEMBER and record.fields is None
+                is_assigned = record.kind == CURRENT and record.fields is not None
+                if is_assigned and record.fields and record.fields["MemberEpoch"] != before:
                     for one in self._waiting(load, name, "consumer-heartbeat"):
-                        one.writes.setdefault((member, record.value["MemberEpoch"]), write)
+                        one.writes.setdefault((member, record.fields["MemberEpoch"]), write)
                 if group.consumer and (is_assigned or following is None or (has_removed and record.kind == EPOCH)):
                     is_leave = is_assigned and group.consumer.epoch_of(member or "") == ev.STATIC_LEAVE_EPOCH
                     why = "creation" if group.described is None else "static leave" if is_leave else "write"
@@ -292,7 +292,7 @@ class GroupCoordinators(Coordinators[_Groups]):
             load.state[record.owner].stored = _CONVERTED
 
     def _take_classic_record(self, load: Load[_Groups], write: Write, record: Record, is_converted: bool) -> None:
-        name, value = record.owner, record.value
+        name, value = record.owner, record.fields
         group = load.state[name]
         if value is None and not is_converted:
             self._delete(load, write, record, None)
@@ -320,15 +320,15 @@ class GroupCoordinators(Coordinators[_Groups]):
 
 def _apply(group: _Group, record: Record) -> None:
     """Apply a record of either protocol. A group's own tombstone comes after those of its members."""
-    if record.kind in (CLASSIC_GROUP, EPOCH) and record.value is None:
+    if record.kind in (CLASSIC_GROUP, EPOCH) and record.fields is None:
         group.generation, group.members, group.stored, group.assigned = 0, {}, 0, None
         if record.kind == EPOCH:
             group.consumer = group.described = None
-    elif record.kind == CLASSIC_GROUP and record.value is not None:
-        group.stored, group.consumer, group.described = record.value["generation"], None, None
+    elif record.kind == CLASSIC_GROUP and record.fields is not None:
+        group.stored, group.consumer, group.described = record.fields["generation"], None, None
         if group.stored > group.generation:
-            group.generation, group.members = group.stored, _members_in(record.value)
-    elif record.value is not None or group.consumer is not None:
+            group.generation, group.members = group.stored, _members_in(record.fields)
+    elif record.fields is not None or group.consumer is not None:
         group.consumer = group.consumer or ConsumerGroup()
         group.consumer.take(record)
 
@@ -338,8 +338,8 @@ def _members_in(value: Any) -> dict[str, str | None]:
 
 
 def _attached(record: Record) -> list[int] | None:
-    assert record.value is not None
-    return attached_to(record.value["leaderEpoch"], record.value["metadata"])
+    assert record.fields is not None
+    return attached_to(record.fields["leaderEpoch"], record.fields["metadata"])
 
 
 def _asks_for(one: _Open, record: Record, producer: tuple[int, int] | None) -> bool:
@@ -347,7 +347,7 @@ def _asks_for(one: _Open, record: Record, producer: tuple[int, int] | None) -> b
     if partition in one.taken or (producer and producer != (body["producerId"], body["producerEpoch"])):
         return False
     asked = request.offsets.get(partition), request.attached.get(partition)
-    return asked == ((record.value or {})["offset"], _attached(record))
+    return asked == ((record.fields or {})["offset"], _attached(record))
 
 
 def _promised(one: _Open, response: dict[str, Any]) -> list[Write]:

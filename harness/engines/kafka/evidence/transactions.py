@@ -87,16 +87,16 @@ class TransactionCoordinators(Coordinators[_Values]):
             self._journal.add(ev.TxnResponse, request.node, request.key, value, error)
 
     def _replayed(self, records: Iterator[Record]) -> _Values:
-        last = {record.owner: record.value for record in records if record.kind == TRANSACTION}
+        last = {record.owner: record.fields for record in records if record.kind == TRANSACTION}
         return {key: value for key, value in last.items() if value is not None}
 
     def _written(self, load: Load[_Values], write: Write, records: Sequence[Record]) -> None:
         for record in (one for one in records if one.kind == TRANSACTION):
             key, before = record.owner, load.state.pop(record.owner, {})
-            if record.value is not None:
-                load.state[key] = record.value
-            stored = record.value or before
-            state = DEAD if record.value is None else _STATES[stored["TransactionStatus"]]
+            if record.fields is not None:
+                load.state[key] = record.fields
+            stored = record.fields or before
+            state = DEAD if record.fields is None else _STATES[stored["TransactionStatus"]]
             producer = stored.get("ProducerId", -1), stored.get("ProducerEpoch", -1)
             requests = (one for listed in self._open.get(load.replica.node, {}).values() for one in listed)
             waiting = [one for one in requests if one.event.key == key]
@@ -106,7 +106,7 @@ class TransactionCoordinators(Coordinators[_Values]):
                 one.write = one.write or write
             value = {
                 "state": state,
-                "partitions": _partitions_in(record.value or {}),
+                "partitions": _partitions_in(record.fields or {}),
                 "why": _why(state, producer[0], [one.event for one in own], [one.event for one in waiting]),
                 "timeout_us": stored.get("TransactionTimeoutMs", 0) * 1_000,
                 "partition": load.replica.partition.key,

@@ -53,7 +53,9 @@ def _layout(fields: list[dict[str, Any]], version: int, structs: list[dict[str, 
         members = _layout(inner, version, structs)
         is_nullable = is_array or not inner or within(version, field.get("nullableVersions", "none"))
         kind = STRUCT if inner else kind
-        layout.append(Field(field["name"], kind, members, is_array, is_nullable, tag, _default(field), number))
+        layout.append(
+            Field(field["name"], kind, members, is_array, is_nullable, tag=tag, default=_default(field), number=number)
+        )
     return tuple(layout)
 
 

@@ -33,7 +33,10 @@ def quotes(lines: Sequence[LogLine], scope: Scope, steps: Sequence[Step], names:
         text = _in_one_line(line)
         if named := sum(bool(pattern.search(text)) for pattern in patterns):
             score = named + 2 / frequency[_statement(line)] - distance_us / _NEAR_US / 2
-            score += text.startswith(("WARN", "ERROR")) - (len(text) > _MOST_LETTERS)
+            if text.startswith(("WARN", "ERROR")):
+                score += 1
+            if len(text) > _MOST_LETTERS:
+                score -= 1
             scored.append((-score, position, number))
     chosen: dict[str, tuple[int, int]] = {}
     for _, position, number in sorted(scored):

@@ -139,3 +139,12 @@ def test_a_remote_segment_omits_only_transactions_that_its_copier_never_had(star
         history.about("remote-read", 1, segment, leader_epoch=0)
     history.about("stable-read", 1, READ | {"from_offset": start, "aborted": []}, leader_epoch=0)
     assert bool(broken_rules(history.header, history.events, StableOffsets)) is is_wrong
+
+
+@pytest.mark.parametrize(("start", "is_wrong"), [(5, False), (4, True)])
+def test_an_aborted_transaction_ends_with_its_marker_if_its_records_are_deleted(start: int, is_wrong: bool) -> None:
+    history = written()
+    history.about("log-start", 1, {"log_start_offset": start, "reason": "delete-records"}, leader_epoch=0)
+    history.about("log-compacted", 1, {"end_offset": 6, "removed": [5]})
+    history.about("stable-read", 1, READ | {"from_offset": start, "aborted": []}, leader_epoch=0)
+    assert bool(broken_rules(history.header, history.events, StableOffsets)) is is_wrong
