@@ -249,6 +249,7 @@ class Markers(TransactionChecker):
                     event,
                     (decision.event.index,),
                     cause=self.cause_in([partition], [key], decision.event),
+                    details=Details(keys=(partition,)),
                 )
 
     def _has_log(self, partition: str) -> bool:

@@ -76,10 +76,13 @@ def _has_replicas(history_index: HistoryIndex, key: str) -> bool:
     return is_partition(key) and (bool(is_observed) or key in history_index.metadata.now.changed)
 
 
-def _keys_of_transactions(states: Sequence[ev.TxnStateWritten]) -> list[str]:
-    """Return the transactional ids of these transaction states, and the partitions of the last states."""
+def _keys_of_transactions(states: Sequence[ev.TxnStateWritten], named: Sequence[str]) -> list[str]:
+    """Return the transactional ids of these transaction states, and the partitions of the last states.
+
+    named: the partitions that a violation about a transactional id names. The transaction's others then play no part.
+    """
     partitions = [partition for state in states[-_LAST_STATES:] for partition in state.partitions]
-    return [state.key for state in states] + partitions
+    return [state.key for state in states] + ([one for one in partitions if one in named] or partitions)
 
 
 def _involved_keys(history_index: HistoryIndex, own: list[str], details: Details) -> list[str]:
@@ -157,7 +160,8 @@ class Scope:
         own = self._own_keys(history_index, violation.key, details)
         transactions = self._transaction_states(history_index, own, details)
         self.producers = {state.producer_id for state in transactions}
-        own += _keys_of_transactions(transactions)
+        is_of_id = any(state.key == violation.key for state in transactions)
+        own += _keys_of_transactions(transactions, details.keys if is_of_id else ())
         involved = _involved_keys(history_index, own, details)
         self.keys = list(dict.fromkeys([*own, *involved]))
         self.further = set(involved).difference(own) if own else set()
