@@ -123,7 +123,10 @@ def test_the_steps_of_a_torn_transaction_name_its_missing_marker() -> None:
     result = run(bug_reproduction("KAFKA-20734").run)
     torn = next(one for one in report_of(result).violations if one.rule == "TxnAtomicity")
     remarks = [remark for step in Causes(result.header, result.events).steps(torn) for remark in step.remarks]
-    assert re.findall(r"got no marker in (\S+)", " ".join(remarks)) == ["payments-0"]
+    assert [remark for remark in remarks if "got no marker" in remark] == [
+        "its records had got no marker in payments-0",
+        "it ended p0-1, whose transaction had committed at 3.207 s and got no marker in payments-0",
+    ]
 
 
 @pytest.mark.slow
