@@ -144,7 +144,7 @@ class Failures(BaseChecker):
         kinds = OfPartition | OfGroup | OfMember | OfController | ev.MetadataRead | ev.TransactionalOperation
         for call in self.state.calls.of(*kinds.__args__):
             acks = call.asked.acks if isinstance(call.asked, ev.Produce) else ev.ACKS_ALL
-            if call.answer.type != INVOKE and acks != 0:
+            if call.answer.type != INVOKE and acks != 0 and not self._was_overtaken(call):
                 series[call.asked.f, key_of(call.asked), call.client, acks].append(call)
         for (f, key, client, _), calls in series.items():
             self.compared(LASTING)
@@ -167,6 +167,13 @@ class Failures(BaseChecker):
             longer_us = round(float(self.header.producer_properties.get("linger.ms", 0)) * 1_000)
         explained = partial(self._explanations.of_requests, calls, is_of_member)
         return self._stalls(what, key_of(asked), attempts, explained, longer_us)
+
+    def _was_overtaken(self, call: Call[ev.KafkaOperation]) -> bool:
+        write, end = call.asked, call.answer
+        if not (isinstance(write, ev.Produce) and end.error == "TIMED_OUT" and len(write.records) > 1):
+            return False
+        self.compared(LASTING)
+        return self.is_exempt(LASTING, exemptions.overtaken_batch(self.state, write, end), end, began=write)
 
     def _has_failed(self, call: Call[ev.KafkaOperation]) -> bool:
         """A group that never has a member has no reason to refuse a commit, except for its ACLs."""

@@ -134,6 +134,11 @@ RULE_TESTS = (
         "test_a_transaction_stays_open_only_in_a_deleted_topic",
         lambda: ("starts batch commits recreates", []),
     ),
+    RuleTest(
+        "specification/test_failures.py",
+        "test_only_a_leader_without_state_for_the_producer_explains_an_overtaken_batch",
+        lambda: (8, "b", []),
+    ),
     RuleTest("specification/test_mistakes.py", "test_nor_does_it_at_the_end_of_the_recovery", lambda: ("poll",)),
     RuleTest(
         "replication/test_logs_and_isr.py",

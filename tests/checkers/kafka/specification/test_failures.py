@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from real_history import KEY, ClientHistory
 
-from fencepost.histories.event import FAIL, INVOKE
+from fencepost.histories.event import FAIL, INFO, INVOKE
 
 LASTING = ["NoLastingFailure"]
 WRITE = {"records": ["a"], "acks": -1}
@@ -40,6 +40,26 @@ def test_two_failures_far_apart_may_be_chance() -> None:
     history = fail(started(), 1)
     history.wait(20)
     assert rules(fail(history, 1)) == []
+
+
+@pytest.mark.parametrize(("known", "taken", "expected"), [(8, "b", []), (7, "b", LASTING), (8, "a", LASTING)])
+def test_only_a_leader_without_state_for_the_producer_explains_an_overtaken_batch(
+    known: int, taken: str, expected: list[str]
+) -> None:
+    history, write = started(), {"records": ["a", "b"], "acks": -1, "idempotent": True}
+
+    def append(offset: int, record: str, producer: int, sequence: int) -> None:
+        value = {"base_offset": offset, "records": [record], "role": "leader", "producer": [producer, 0, sequence]}
+        history.recorder.observe(
+            history.now_us, "log-append", 1, KEY, {**value, "topic_id": "t"}, None, {"leader_epoch": 0}
+        )
+
+    append(0, "earlier", known, 0)
+    history.write(INVOKE, "produce", KEY, write)
+    append(1, taken, 7, 1)
+    history.wait(10)
+    history.write(INFO, "produce", KEY, write, error="TIMED_OUT")
+    assert rules(history) == expected
 
 
 def test_in_real_time_a_lasting_failure_is_only_a_note() -> None:
