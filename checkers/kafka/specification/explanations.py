@@ -7,6 +7,7 @@ from fencepost.checkers.kafka.specification.objects import Acls, Offset
 from fencepost.checkers.kafka.specification.settings import settings_of
 from fencepost.checkers.state.client_calls import Call
 from fencepost.checkers.state.disturbances import Span
+from fencepost.checkers.state.partition_ledger import LeaderStart
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE
@@ -144,7 +145,21 @@ class Explanations:
         logs = (
             log for key, log in self._state.ledger.named.items() if {key, topic_of(key)} & {name, TRANSACTIONS_TOPIC}
         )
-        return [Span(loss.start.event.time_us, NEVER) for log in logs for loss in log.losses()]
+        return [Span(self._open_since_us(log.key, loss.start), NEVER) for log in logs for loss in log.losses()]
+
+    def _open_since_us(self, key: str, start: LeaderStart) -> int:
+        """Return when the oldest transaction began that has no marker in a new leader's log, or else its start."""
+        first: dict[int, int] = {}
+        for append in self._state.timeline.all(ev.LogAppend, key=key):
+            held = start.entries[append.base_offset : append.base_offset + 1]
+            is_held = append.index < start.event.index and any(one.record in append.records for one in held)
+            if append.role != "leader" or append.producer is None or not is_held:
+                continue
+            if append.marker:
+                first.pop(append.producer[0], None)
+            elif append.is_of_transaction:
+                first.setdefault(append.producer[0], append.time_us)
+        return min([start.event.time_us, *first.values()])
 
     def _other_members(self, group: str | None, client: int | None) -> Iterator[Span]:
         """A member may wait for that of another client, which can be busy for max.poll.interval.ms."""

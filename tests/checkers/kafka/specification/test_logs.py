@@ -1,7 +1,13 @@
 """A listed end offset lies between the writes before it and those after it."""
 
 import pytest
+from checked_history import results_of
 from real_history import KEY, ClientHistory
+from tolerance_pairs.records import Log
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.specification.explanations import Explanations
+from fencepost.checkers.kafka.specification.logs import KeptLogs
 
 
 @pytest.mark.parametrize(("listed", "is_wrong"), [(0, True), (1, False), (2, True)])
@@ -11,3 +17,26 @@ def test_the_end_offset_is_that_of_the_next_record(listed: int, is_wrong: bool) 
     history.ask("list-offsets", KEY, {"timestamp": "latest"}, {"offset": listed})
     history.produce("b", 1)
     assert [one.rule for one in history.results()["kept-logs"].violations] == ["LatestOffsetCommitted"] * is_wrong
+
+
+@pytest.mark.parametrize(("kept", "since"), [(1, "log-append"), (2, "leader-start")])
+def test_a_transaction_is_open_since_its_batch_only_if_a_new_leader_lacks_its_marker(kept: int, since: str) -> None:
+    history, spans = Log(transactions=True, scheduled_operations=1, recovery_us={"brokers": 1}), []
+    history.commit(history.change((1, 2)))
+    first, own = len(history.events), {"producer": [7, 0, 0], "transactional": True}
+    for number, (record, kind) in enumerate([("a", own), ("COMMIT 7/0", {**own, "marker": ["COMMIT", 0]}), ("b", {})]):
+        for node in (1, 2, 3) if number < kept else (1, 2):
+            batch = {"base_offset": 2 + number, "records": [record], "role": "leader" if node == 1 else "follower"}
+            history.about("log-append", node, {**batch, **kind}, leader_epoch=0)
+            history.ends[node] += 1
+    history.reaches(1, 0, 5, (1, 2))
+    history.elects(3, 1)
+
+    class Watching(KeptLogs):
+        def finish(self) -> Result:
+            spans.extend(Explanations(self.header, self.state).open_transactions(KEY))
+            return super().finish()
+
+    results_of(history.header, history.events, Watching)
+    expected = next(event for event in history.events[first:] if event.f == since)
+    assert {span.from_us for span in spans} == {expected.time_us}
