@@ -150,7 +150,7 @@ def tight_timing(state: SharedState, has_slack: bool = True) -> Exemptions:
 
 
 def left_to_other_rule(about: Subject, request: Event) -> Exemptions:
-    """A listed error whose condition another rule checks is not judged again."""
+    """A listed error whose condition another rule checks is not checked again."""
     yield Exemption(causes.OTHER_RULE, about, request.index, END_OF_RUN)
 
 
@@ -417,7 +417,7 @@ def other_topic_id(
     """The consumer protocol assigns by topic id, so two members may own the partitions of two topics of one name."""
     ids = {gain.topic_ids.get(topic) for gain in (earlier, later)}
     may_differ = len(ids) > 1
-    if None in ids:  # A classic member is told no ids. It can have any that the coordinator has had since its epoch.
+    if None in ids:  # A classic member receives no ids. It can have any that the coordinator has had since its epoch.
         changes = state.timeline.all(ev.ConsumerGroupChanged, key=later.key)
         since = (one.topics for one in changes if one.group_epoch >= min(earlier.generation, later.generation))
         ids.update(topics[topic][0] for topics in since if topic in topics)

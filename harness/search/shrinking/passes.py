@@ -308,7 +308,7 @@ def drop_nodes(shrinker: Shrinker) -> None:
 
 
 def drop_nodes_in_any_timing(shrinker: Shrinker) -> None:
-    """Like `drop_nodes`, with several seeds. With a node less, real Kafka places all replicas anew."""
+    """Like `drop_nodes`, with several seeds. With a node less, real Kafka places all replicas again."""
     seeds, shrinker.seeds = shrinker.seeds, _SEEDS_TRIED
     drop_nodes(shrinker)
     shrinker.seeds = seeds

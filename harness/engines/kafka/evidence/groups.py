@@ -1,7 +1,7 @@
 """What a group coordinator does: its records in the order of its log, and its requests and responses.
 
 A record does not name its request. A commit gets the member of the open requests that have its offset, or none if
-those differ. A classic generation is recorded when the group's leader is told of it, or when it is stored.
+those differ. A classic generation is recorded when the group's leader receives it, or when it is stored.
 """
 
 from collections.abc import Iterator, Sequence
