@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Collection
 from dataclasses import dataclass, field
+from typing import NamedTuple, Self
 
 from fencepost.harness.application.skipping.page import WAKE_SIGNAL, Page, ThreadEntry
 
@@ -41,6 +42,29 @@ def _cpu_ns(task_id: int, kind: int) -> int:
         return time.clock_gettime_ns(~task_id << 3 | kind)
     except OSError:
         return 0
+
+
+class _Stat(NamedTuple):
+    """The fields of proc_pid_stat(5) that tell whose a process is.
+
+    is_loading: it is in the middle of exec, with new memory but no code yet.
+    layout: the addresses of its code and stack, which exec changes.
+    """
+
+    parent: int
+    group: int
+    session: int
+    is_loading: bool
+    layout: tuple[int, int, int]
+
+    @classmethod
+    def of(cls, pid: int) -> Self | None:
+        """Read them; None if the process is gone."""
+        if not (fields := read_proc(f"{pid}/stat").rpartition(b") ")[2].split()):
+            return None
+        parent, group, session = map(int, fields[1:4])
+        memory, _, _, code, code_end, stack = map(int, fields[20:26])
+        return cls(parent, group, session, fields[0] in _BUSY and memory > 0 and code == 0, (code, code_end, stack))
 
 
 class Thread:
@@ -152,11 +176,14 @@ class RunThreads:
         return os.pread(self._load, 128, 0).rpartition(b" ")[2]
 
     def find(self) -> bool:
-        """Scan /proc for the run's threads, except the caller. Return whether they have changed. Raises OSError."""
+        """Scan /proc for the run's threads, except the caller. Raises OSError.
+
+        Return whether they have changed, or a new process may yet turn out to be one of them.
+        """
         pids, before = _ids_in("/proc"), set(self._all)
         self._other_processes &= pids
-        for pid in sorted(pids - self._other_processes - self.programs.keys() - self._databases.keys()):
-            self._sort_in(pid)
+        new = sorted(pids - self._other_processes - self.programs.keys() - self._databases.keys())
+        undecided = [pid for pid in new if not self._sort_in(pid)]
         self._serving = None
         for processes in (self.programs, self._databases):
             for process in list(processes.values()):
@@ -166,7 +193,7 @@ class RunThreads:
         self._set_threads(self._own, _ids_in("/proc/self/task") - self._other_threads - {threading.get_native_id()})
         self._of_programs = [thread for process in self.programs.values() for thread in process.threads.values()]
         if before == {*self._of_programs, *self._own.threads.values()}:
-            return False
+            return bool(undecided)
         self._all = [*self._of_programs, *self._own.threads.values()]
         return True
 
@@ -230,18 +257,23 @@ class RunThreads:
         self._all.remove(thread)
         self._all.insert(0, thread)
 
-    def _sort_in(self, pid: int) -> None:
-        """Decide whether a new process belongs to the run. If that is not clear yet, the next `find` tries again."""
-        if not (fields := read_proc(f"{pid}/stat").rpartition(b") ")[2].split()):
-            return
-        parent, group, session = map(int, fields[1:4])
-        is_related = parent == self._own.pid or not self.programs.keys().isdisjoint((parent, group, session))
-        if parent in self._databases:
+    def _sort_in(self, pid: int) -> bool:
+        """Decide whether a new process belongs to the run. Return False if the next `find` must try again."""
+        if (stat := _Stat.of(pid)) is None:
+            return True
+        if stat.parent in self._databases:
             self._databases[pid] = WatchedProcess(pid, ThreadEntry())
-        elif is_related or self._mark in (variables := read_proc(f"{pid}/environ")).split(b"\0"):
+        elif (
+            stat.parent == self._own.pid
+            or not self.programs.keys().isdisjoint((stat.parent, stat.group, stat.session))
+            or self._mark in read_proc(f"{pid}/environ").split(b"\0")
+        ):
             self.programs[pid] = WatchedProcess(pid, self._page.tasks[pid])
-        elif variables or fields[0] not in _BUSY:  # in the middle of exec it has none
+        elif stat.is_loading or (later := _Stat.of(pid)) is None or later.layout != stat.layout:
+            return False  # an environment that is read during exec is empty, or cut short
+        else:
             self._other_processes.add(pid)
+        return True
 
     def _set_threads(self, process: WatchedProcess, tids: set[int]) -> None:
         for tid in process.threads.keys() - tids:

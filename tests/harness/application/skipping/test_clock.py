@@ -21,7 +21,7 @@ from skipped_waits import needs_skipping
 from fencepost.harness.application.skipping.clock import SkippingClock
 from fencepost.harness.application.skipping.page import new_page
 from fencepost.harness.application.skipping.support import library, why_unsupported
-from fencepost.harness.application.skipping.threads import RunThreads
+from fencepost.harness.application.skipping.threads import RunThreads, read_proc
 
 pytestmark = needs_skipping
 SOURCE = Path(__file__).with_name("ways_to_wait.c")
@@ -123,6 +123,31 @@ def test_a_program_without_the_library_keeps_the_real_rate(line: str) -> None:
     ran = run(["sh", "-c", line])
     assert "sleep cannot use the clock" in ran.reasons
     assert ran.clock_s < JUMP_S
+
+
+@pytest.mark.parametrize("is_loading", [True, False], ids=["during exec", "just before its end"])
+def test_a_process_whose_environment_was_read_during_exec_is_looked_at_again(
+    monkeypatch: pytest.MonkeyPatch, is_loading: bool
+) -> None:
+    page, file = new_page()
+    os.close(file)
+    with closing(RunThreads(page, b"MARK=1")) as threads:
+        threads.find()
+        orphan = "MARK=1 setsid -f sh -c 'echo $$; exec >&-; read line'"
+        reading, writing = os.pipe()
+        with open(writing, "wb"), open(reading, "rb") as stdin:
+            pid = int(subprocess.check_output(["sh", "-c", orphan], stdin=stdin))
+            name, _, rest = read_proc(f"{pid}/stat").rpartition(b") ")
+            fields = rest.split()
+            fields[0], fields[23] = b"R", b"0" if is_loading else b"4096"  # the state, and where the code begins
+            early = {f"{pid}/stat": b") ".join([name, b" ".join(fields)]), f"{pid}/environ": b""}
+            monkeypatch.setattr(
+                "fencepost.harness.application.skipping.threads.read_proc",
+                lambda path: early.pop(path) if path in early else read_proc(path),
+            )
+            assert (threads.find(), pid in threads.programs) == (True, False)
+            threads.find()
+            assert pid in threads.programs
 
 
 def test_the_clock_jumps_again_when_that_program_has_ended() -> None:
