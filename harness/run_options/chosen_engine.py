@@ -14,8 +14,7 @@ from fencepost.harness.kafka_code.choice import KafkaCode, is_version
 from fencepost.harness.run_options.chosen_model import with_chosen_code
 from fencepost.harness.run_options.given import NO_BUG, SimulationOptions
 from fencepost.harness.run_options.real_releases import RELEASES, with_patch
-from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec
-from fencepost.harness.simulation.schedules.virtual_obstacles import (
+from fencepost.harness.simulation.obstacles.virtual_obstacles import (
     refuse_obstacles,
     settings_of_model,
     some_of,
@@ -24,6 +23,7 @@ from fencepost.harness.simulation.schedules.virtual_obstacles import (
     without_settings,
     written_part,
 )
+from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule, is_spec
 from fencepost.harness.simulation.spec.as_released import as_released, exact_release, repaired
 from fencepost.harness.simulation.spec.spec import RunSpec, has_own_files, modelled_release
 from fencepost.harness.simulation.spec.whole_kafka import DEFAULT_RATE, MAX_RATE, WholeKafka
@@ -31,8 +31,8 @@ from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import ABSOLUTE
 
-#: The defaults of `fencepost real kafka --virtual-time`.
-REAL_RATE, REAL_DURATION_US, REAL_THEME_DURATION_US = 100, 60_000_000, 120_000_000
+#: The default of `fencepost real kafka --virtual-time` for a cluster that the user describes.
+REAL_RATE = 100
 
 
 class ChosenKafka(NamedTuple):
@@ -151,8 +151,10 @@ def on_whole_kafka(
         if spec.workload is not None and not kafka.has_generated_load:
             raise InputError("--rate: it adds to a generated workload, but the schedule has its own; leave --rate out")
         spec = replace(spec, workload=None) if spec.workload is not None else spec
-    usual_rate = earlier.rate if earlier else REAL_RATE if options.has_real_defaults else DEFAULT_RATE
+    has_real_defaults = options.has_real_defaults and not spec.draws_cluster
+    usual_rate = earlier.rate if earlier else REAL_RATE if has_real_defaults else DEFAULT_RATE
     kafka = replace(kafka, rate=usual_rate if options.rate is None else options.rate)
+    kafka = replace(kafka, has_given_duration=options.duration is not None)
     if earlier is None:
         spec, remarks = _from_model(replace(spec, kafka_code=None) if chosen.code else spec, kafka, schedule)
         notes += remarks
@@ -162,7 +164,7 @@ def on_whole_kafka(
         if kafka.release != earlier.release and (lacked := settings_of_model(spec)):
             spec = without_settings(spec, lacked)
             notes.append(f"left out, because Kafka {kafka.release} lacks them: {some_of(lacked)}")
-    if options.has_real_defaults and options.schedule is None:
+    if has_real_defaults and options.schedule is None:
         spec = _with_real_defaults(spec, options)
     spec = spec.with_kafka_code(chosen.code)
     refuse_obstacles(spec, source)
@@ -219,10 +221,8 @@ def _following(spec: RunSpec, kafka: WholeKafka, schedule: GivenSchedule) -> tup
 
 def _with_real_defaults(spec: RunSpec, options: SimulationOptions) -> RunSpec:
     """With Kafka's own timeouts, generated faults need more time, and logs would never roll."""
-    from fencepost.harness.engines.kafka.features import BUSY_LOGS, with_default_settings
+    from fencepost.harness.engines.kafka.generated_settings import BUSY_LOGS, LONG_DURATION_US, with_default_settings
 
-    assert spec.whole_kafka is not None
     if spec.faults is None and options.duration is None:
-        kafka = replace(spec.whole_kafka, theme_duration_us=REAL_THEME_DURATION_US)
-        spec = replace(spec, duration_us=REAL_DURATION_US, whole_kafka=kafka)
-    return spec if spec.draws_cluster or has_own_files(spec) else with_default_settings(spec, BUSY_LOGS)
+        spec = replace(spec, duration_us=LONG_DURATION_US)
+    return spec if has_own_files(spec) else with_default_settings(spec, BUSY_LOGS)

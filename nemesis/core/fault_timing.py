@@ -30,7 +30,8 @@ class FaultTiming:
     group_protocol: `classic` or `consumer` if the run sets how its consumers rebalance or commit, otherwise empty.
     broker_request_timeout_us: after this time, a broker retries a request to another broker.
     coordinators_percent: the share of the general schedules that hit only coordinators and their clients.
-    unreached: the failpoints and types of message that the run's settings rule out.
+    unreached: the failpoints and types of message that the run's settings or its engine rule out.
+    lacked_kinds: the kinds of fault that its engine cannot inject.
     stressed: the protocols of the run's features.
     length_percent: the run's duration, in percent of the default one.
     """
@@ -50,6 +51,7 @@ class FaultTiming:
     broker_request_timeout_us: int = 3_000_000
     coordinators_percent: int = 0
     unreached: tuple[str, ...] = ()
+    lacked_kinds: tuple[str, ...] = ()
     stressed: tuple[Stressed, ...] = ()
     length_percent: int = 100
 

@@ -264,7 +264,8 @@ def episodes_of_missing(
 ) -> list[Fault]:
     """Return an episode for each of these kinds that the faults lack. A run must inject each kind that is named."""
     drawn = {fault.kind for fault in faults if fault.begin_us < timing.end_us}
-    wanted = (members_of(name, [kind for kind in kinds_of(timing.side) if kind not in excluded]) for name in kinds)
+    offered = [kind for kind in kinds_of(timing.side) if kind not in (*excluded, *timing.lacked_kinds)]
+    wanted = (members_of(name, offered) for name in kinds)
     swarms = [Swarm.of_all(rng, timing, (registry.TIMED,), members) for members in wanted if drawn.isdisjoint(members)]
     return [fault for swarm in swarms for fault in swarm.scattered(1)]
 
@@ -279,7 +280,7 @@ def further_kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:
 def _kinds(timing: FaultTiming, selection: str) -> tuple[str, ...]:
     """Return the selected kinds. In a migration, a mix has those of the targeted side and those of the operator."""
     if not timing.is_migration:
-        return selected_kinds(selection, timing.side)
+        return tuple(kind for kind in selected_kinds(selection, timing.side) if kind not in timing.lacked_kinds)
     if selection in (ALL, GENERAL):
         return (*kinds_of(timing.side), *(name for name, kind in KINDS.items() if kind.modes == ("migration",)))
     return selected_kinds(selection, timing.side if selection == CORE else "migration")

@@ -4,7 +4,7 @@ The runtime is `fencepost.harness.jvm`. Python stays in charge: it injects the f
 between those moments it lets the JVM's time pass. The nemesis's side of a cluster is shared with `real`.
 
 - `engine` says what it can do, and `run` performs one spec. `setup` has that spec's settings as Kafka takes them.
-- `features`, `generation` and `operations` complete a spec from its seed. `following` fits it to a simulated failure.
+- `generated_settings` and `generation` complete a spec from its seed. `following` fits it to a simulated failure.
 - `jvms` compiles the Java programs and keeps a JVM from one run to the next. `clock` and `hosts` drive it.
 - `programs`, `members`, `log_directories` and `cluster` start the servers. `observer` polls them, and `points` lets
   faults wait for their messages.

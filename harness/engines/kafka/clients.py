@@ -1,12 +1,11 @@
 """All clients of a run in virtual time. Each is a process of its own, so the faults of processes hit it too.
 
-A written workload has one lane for each queue of a client, which keeps its order. In a generated one, a client has a
-lane for its consumer and its transactions, one for administration, and one for the writes to each partition. So a
-blocked operation stops no other writes. Everything is read back when the lanes have finished and the cluster has
-recovered.
+A client has one lane for each of its queues, which keeps their order. After the faults, a generated workload goes on
+until the cluster has recovered, and then tests each service. Everything is read back when the lanes have finished.
 """
 
 from collections.abc import Mapping, Sequence
+from itertools import takewhile
 
 from fencepost.harness.engines.kafka.client_process import ClientProcess
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
@@ -15,9 +14,9 @@ from fencepost.harness.engines.kafka.lanes import Lane
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.real.kafka.clients.final_reads import is_final_read, may_read_back, reads_of_written
 from fencepost.harness.simulation.execution.further_reads import outdated_reads
-from fencepost.harness.simulation.spec.topics import TOPICS
+from fencepost.harness.simulation.spec.timing import recovery_us
 from fencepost.harness.simulation.spec.whole_kafka import Creation
-from fencepost.harness.simulation.workload.clients import partitions_of
+from fencepost.harness.simulation.workload.clients import brought_forward, without_load
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.transaction_steps import SendPositions
@@ -25,12 +24,9 @@ from fencepost.histories.workload import Op
 from fencepost.model.client.classification import FINAL_READS
 from fencepost.model.client.operation import READ_COMMITTED
 
-_OF_CONSUMER = ("poll", "subscribe", "unsubscribe", "commit-offsets", "init-transactions", "txn")
 _OF_READS = ("f", "key", "topic", "partition", "group", "partitions", "isolation_level")
-_PARTITIONS = partitions_of(TOPICS)
-#: The lanes of a client. Those of `_PARTITIONS` follow, and then those of the named queues.
-_MAIN, _ADMINISTRATION, _READS, _OTHER_TOPICS = range(4)
-_LANES = 4 + len(_PARTITIONS)
+#: The lanes of a client. Those of the named queues follow.
+_MAIN, _READS, _LANES = range(3)
 _CHECK_US = 250_000
 #: An internal topic is created so long before the simulation had it, by this lane of the operators.
 _AHEAD_US, _OF_INTERNAL_TOPICS = 150_000, 0
@@ -50,6 +46,7 @@ class VirtualClients:
         self._processes = [ClientProcess(cluster, cluster.host(node), max(timeouts_us)) for node in cluster.client_ids]
         self._lanes: dict[tuple[int, int], Lane] = {}
         self._queues = sorted({operation.queue for operation in operations if operation.queue})
+        self._after_heal: list[Op] = []
         self._reads: list[Op] = []
         self._has_read = False
         self.have_ended = False
@@ -59,23 +56,41 @@ class VirtualClients:
             self._cluster.start_node(node)
 
     def start(self) -> None:
-        by_lane: dict[Lane, list[Op]] = {}
+        begun = []
         for operation in self._operations:
-            if self._is_written and operation.f in FINAL_READS and operation.at_us >= self._spec.duration_us:
+            is_late = operation.at_us >= self._spec.duration_us
+            if is_late and (operation.f in FINAL_READS or (not self._is_written and is_final_read(operation))):
                 self._reads.append(_as_simulated(operation) | Op(insist=True))
-            elif self._is_written or operation.queue:
-                kind = _LANES + self._queues.index(operation.queue) if operation.queue else _MAIN
-                by_lane.setdefault(self._lane(operation.client, kind), []).append(_as_simulated(operation))
-            elif is_final_read(operation) or operation.f in FINAL_READS:
-                self._reads.append(operation)
+            elif is_late and not self._is_written:
+                self._after_heal.append(operation)
             else:
-                by_lane.setdefault(self._lane(operation.client, _lane_of(operation)), []).append(operation)
-        for lane, operations in by_lane.items():
-            lane.add(operations)
+                begun.append(operation)
+        self._hand_out(begun)
         if (followed := self._cluster.setup.kafka.followed) is not None:
             # A broker would make these requests, so they are no operations of the history.
             creations = [_creation_of(topic, self._cluster.setup) for topic in followed.internal_topics]
             self._cluster.operators_process.new_lane(_OF_INTERNAL_TOPICS, 1, is_recorded=False).add(creations)
+
+    def _hand_out(self, operations: Sequence[Op]) -> None:
+        by_lane: dict[Lane, list[Op]] = {}
+        for operation in operations:
+            kind = _LANES + self._queues.index(operation.queue) if operation.queue else _MAIN
+            by_lane.setdefault(self._lane(operation.client, kind), []).append(self._limited(_as_simulated(operation)))
+        for lane, of_lane in by_lane.items():
+            lane.add(of_lane)
+
+    def _limited(self, operation: Op) -> Op:
+        """A generated operation that has waited behind a blocked one until after the heal is skipped."""
+        if (
+            self._is_written
+            or operation.retry
+            or operation.insist
+            or operation.quiet == "service"
+            or operation.latest_us
+        ):
+            return operation
+        patience_us = self._cluster.setup.config.client.request_timeout_us
+        return operation | Op(latest_us=max(operation.at_us, self._spec.duration_us) + patience_us)
 
     def _lane(self, client: int, kind: int) -> Lane:
         """A process id tells its client, as in the simulation: it is the remainder by the number of clients."""
@@ -88,12 +103,27 @@ class VirtualClients:
     # --- the final reads ----------------------------------------------------------------------------------------------
 
     def begin_recovery(self) -> None:
-        self._await_recovery(self._clock.now_us + self._cluster.setup.recovery_us // 2)
+        self._go_on_until_recovered(self._clock.now_us + self._cluster.setup.recovery_us // 2)
+
+    def _go_on_until_recovered(self, overdue_us: int) -> None:
+        """Keep up the load, and then bring the service tests forward. Groups first get time to remove dead members."""
+        now_us, config = self._clock.now_us, self._cluster.setup.config
+        is_settled = now_us >= self._spec.duration_us + recovery_us(self._spec.mode, config)["groups"]
+        if self._after_heal and not (is_settled and may_read_back(self._cluster)):
+            load = list(
+                takewhile(lambda one: one.quiet != "service" and one.at_us < now_us + _CHECK_US, self._after_heal)
+            )
+            del self._after_heal[: len(load)]
+            self._hand_out(load)
+            self._clock.schedule(_CHECK_US, self._go_on_until_recovered, overdue_us)
+            return
+        (tests,) = brought_forward([without_load(self._after_heal, 0)], 0, config.client.session_timeout_us // 3)
+        self._hand_out([test | Op(at_us=now_us + test.at_us) if test.quiet == "service" else test for test in tests])
+        self._await_recovery(overdue_us)
 
     @property
     def _are_idle(self) -> bool:
-        """A write to a deleted topic takes its whole timeout, and nobody waits for that."""
-        return all(lane.is_idle for (_, kind), lane in self._lanes.items() if kind != _OTHER_TOPICS)
+        return all(lane.is_idle for lane in self._lanes.values())
 
     def _await_recovery(self, overdue_us: int) -> None:
         if (self._are_idle and may_read_back(self._cluster)) or self._clock.now_us >= overdue_us:
@@ -123,8 +153,8 @@ class VirtualClients:
             self._read([*outdated_reads(earlier, self._cluster.recorder.events), *self._further_reads()])
 
     def _is_due(self, read: Op, readable: Sequence[str]) -> bool:
-        """A written workload may have deleted a topic that it reads in the end."""
-        return not (self._is_written and read.topic) or f"{read.topic}-{read.partition}" in readable
+        """The workload may have deleted a topic that it reads in the end."""
+        return not read.topic or f"{read.topic}-{read.partition}" in readable
 
     def _listed(self) -> list[str]:
         return sorted({key for keys in self._cluster.observer.listed.values() for key in keys})
@@ -177,13 +207,6 @@ def _with_settings(operation: Op, of_topics: Mapping[str, str]) -> Op:
     if operation.f != "create-topic" or not of_topics:
         return operation
     return operation | Op(configs={**of_topics, **operation.configs})
-
-
-def _lane_of(operation: Op) -> int:
-    if operation.f != "produce":
-        return _MAIN if operation.f in _OF_CONSUMER else _ADMINISTRATION
-    partition = operation.topic, operation.partition
-    return _OTHER_TOPICS + (1 + _PARTITIONS.index(partition) if partition in _PARTITIONS else 0)
 
 
 def _as_simulated(operation: Op) -> Op:

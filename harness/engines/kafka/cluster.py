@@ -23,7 +23,7 @@ from fencepost.harness.real.kafka import servers
 from fencepost.harness.real.kafka.observation.cluster import goal_holds
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.harness.real.zookeeper import servers as zookeeper
-from fencepost.harness.simulation.schedules.virtual_obstacles import unsupported_in
+from fencepost.harness.simulation.obstacles.virtual_obstacles import unsupported_in
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.header import OPERATORS_PROCESS
 from fencepost.histories.vocabulary import ServerFault, UnregisterBroker

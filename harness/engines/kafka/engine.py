@@ -8,7 +8,7 @@ from fencepost.harness.engines.kafka.generation import completed
 from fencepost.harness.engines.kafka.run import KafkaRun
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.schedules.virtual_obstacles import (
+from fencepost.harness.simulation.obstacles.virtual_obstacles import (
     virtual_obstacles,
     without_obstacles,
 )

@@ -12,7 +12,7 @@ from fencepost.harness.engines.kafka.observer import OBSERVER_HOST
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.jvm.virtual_jvm import Syncing
 from fencepost.harness.real.kafka.servers import CONTROLLER_PORT
-from fencepost.harness.simulation.schedules.virtual_points import COUNTERPARTS, FOLLOWER_FETCH, MESSAGES_OF, RAFT_FETCH
+from fencepost.harness.simulation.obstacles.virtual_points import COUNTERPARTS, FOLLOWER_FETCH, MESSAGES_OF, RAFT_FETCH
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC

@@ -19,11 +19,10 @@ _STEP_US = 500_000
 def principals_of(spec: RunSpec) -> list[str]:
     """Return the clients' principals; none if all are super users.
 
-    They are, where the authorizer denies what no ACL allows, unless a written workload creates ACLs.
+    They are, where the authorizer denies what no ACL allows, unless the workload creates ACLs.
     """
     settings = given_settings(spec)
-    is_written = spec.whole_kafka is not None and not spec.whole_kafka.has_generated_load
-    has_acls = is_written and spec.workload is not None and any(one.f == "create-acl" for one in spec.operations)
+    has_acls = any(one.f == "create-acl" for one in spec.operations)
     has_users = settings.get(AUTHORIZER) and (settings.get(IS_OPEN, "").lower() == "true" or has_acls)
     return [f"User:client{index}" for index in range(spec.shape.clients)] if has_users else []
 

@@ -16,11 +16,14 @@ from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
 from fencepost.harness.engines.kafka.first_difference import Side
 from fencepost.harness.engines.kafka.jvms import NO_AGENT, borrowed_jvm, heap_mb_for, options_for
 from fencepost.harness.engines.kafka.message_list import begin_message_list, listed_messages
-from fencepost.harness.engines.kafka.operations import workload_header
 from fencepost.harness.engines.kafka.patch import MeasuredBuild
+from fencepost.harness.engines.kafka.principals import principals_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.jvm.virtual_jvm import FileSystem
 from fencepost.harness.kafka_code.findings import CodeFindings
+from fencepost.harness.real.kafka.clients.choice import ClientChoice
+from fencepost.harness.real.kafka.connection.consumer_settings import SUPPORTED
+from fencepost.harness.real.kafka.servers import known
 from fencepost.harness.real.run.execution import execute, logs_of, recorded_history, start_servers
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.analysis.history_index import HistoryIndex
@@ -30,7 +33,8 @@ from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.signals import deferred
 from fencepost.harness.simulation.execution.plugin_use import check_plugins, plugins_in_header
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.operations.reading import workload_in_header
+from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY
@@ -115,7 +119,7 @@ class KafkaRun(EngineRun):
             properties=setup.properties,
             producer_properties=setup.given_producer,
         )
-        header = evidence.updated(header).updated(workload_header(setup))
+        header = evidence.updated(header).updated(_header_of_clients(setup))
         return header if self.build is None else header.updated(self.build.end(cluster))
 
     @property
@@ -156,6 +160,17 @@ class KafkaRun(EngineRun):
             fingerprint=hash_of_code(self._class_path, self._setup.kafka.is_local_build),
         )
         return finish(make, self.header, self.events, results=self.results)
+
+
+def _header_of_clients(setup: VirtualSetup) -> Header:
+    operations = setup.spec.operations
+    header = ClientChoice(uses_transactions(setup.spec), known(setup.consumer, SUPPORTED)).header
+    if principals := principals_of(setup.spec):
+        header.principals = principals
+    if any(operation.auto_commit for operation in operations):
+        header.consumer_properties = {**header.consumer_properties, "enable.auto.commit": "true"}
+    written = workload_in_header(operations)
+    return header.updated(Header(asked_operations=written.asked_operations, optional_writes=written.optional_writes))
 
 
 def _file_system_of(spec: RunSpec) -> FileSystem:

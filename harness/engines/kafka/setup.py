@@ -8,12 +8,11 @@ from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTE
 from fencepost.harness.real.kafka.node_settings import FEW_THREADS, NEEDED, given_settings, replaced_in
 from fencepost.harness.real.kafka.pace import TIME_UNITS, Pace
 from fencepost.harness.real.kafka.servers import known
-from fencepost.harness.simulation.schedules.virtual_obstacles import OF_STORAGE
+from fencepost.harness.simulation.obstacles.virtual_obstacles import OF_STORAGE
 from fencepost.harness.simulation.spec.further_settings import Reason
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED, given_producer_properties
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files, uses_transactions
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files
 from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
-from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
 from fencepost.model.configuration.known import client_fields, server_fields
 from fencepost.model.configuration.modelled import ClientConfig
@@ -101,13 +100,10 @@ class VirtualSetup:
 
     @cached_property
     def consumer(self) -> dict[str, str]:
-        """The settings of the consumers. Those of a generated pipeline read only committed records."""
+        """The settings of the consumers."""
         spec = self.spec
-        is_committed = uses_transactions(spec) and (self.kafka.has_generated_load or spec.workload is None)
-        level = {"isolation.level": READ_COMMITTED} if is_committed else {}
-        level |= known(spec.consumer_properties, ["isolation.level"])
         settings = {"max.partition.fetch.bytes": str(FETCH_BYTES)} | _client_settings(self.config.client)
-        return settings | level | dict(spec.further.consumers)
+        return settings | dict(spec.further.consumers)
 
     @property
     def recovery_us(self) -> int:

@@ -25,8 +25,8 @@ from fencepost.harness.property.defaults import TOPICS
 from fencepost.harness.property.examples import note_run
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
 from fencepost.harness.property.strategies.operations import ClientOperation
+from fencepost.harness.simulation.obstacles.virtual_obstacles import refuse_obstacles, without_obstacles
 from fencepost.harness.simulation.schedules.schedule_file import is_spec
-from fencepost.harness.simulation.schedules.virtual_obstacles import refuse_obstacles, without_obstacles
 from fencepost.harness.simulation.spec.operations.reading import read_written
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.timing import phases

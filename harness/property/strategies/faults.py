@@ -27,8 +27,8 @@ from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.strategies.random_source import SEEDS, HypothesisRandomSource, part_of
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
 from fencepost.harness.simulation.execution.execution import fault_timing_of
-from fencepost.harness.simulation.schedules.virtual_obstacles import unsupported_in
-from fencepost.harness.simulation.schedules.virtual_points import has_counterpart
+from fencepost.harness.simulation.obstacles.virtual_obstacles import unsupported_in
+from fencepost.harness.simulation.obstacles.virtual_points import has_counterpart
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.timing import phases
 from fencepost.histories.errors import InputError

@@ -7,7 +7,7 @@ settings.
 
 from dataclasses import replace
 
-from fencepost.harness.simulation.schedules.real_obstacles import ELIGIBLE_LEADERS, UNUSED_FEATURES, stretch_factor
+from fencepost.harness.simulation.obstacles.real_obstacles import ELIGIBLE_LEADERS, UNUSED_FEATURES, stretch_factor
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.effective import EffectiveConfig

@@ -13,7 +13,7 @@ from fencepost.harness.real.hosts.server_host import ServerHost
 from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES
 from fencepost.harness.real.kafka.node_settings import FEW_THREADS, NEEDED
 from fencepost.harness.real.run.cluster import RealCluster
-from fencepost.harness.simulation.schedules.real_obstacles import NOT_ON_BROKERS
+from fencepost.harness.simulation.obstacles.real_obstacles import NOT_ON_BROKERS
 from fencepost.harness.simulation.spec.further_settings import Reason
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError

@@ -18,7 +18,7 @@ from fencepost.harness.real.network.links import Links
 from fencepost.harness.real.run.clock import RunClock
 from fencepost.harness.real.run.recorder import RunRecorder
 from fencepost.harness.real.run.redaction import redacted
-from fencepost.harness.simulation.schedules.real_obstacles import NOT_ON_SERVERS
+from fencepost.harness.simulation.obstacles.real_obstacles import NOT_ON_SERVERS
 from fencepost.histories.group_partitions import ABSOLUTE, CoordinatorHash
 from fencepost.histories.workload import Op
 

@@ -17,10 +17,10 @@ from fencepost.harness.results.runs.replay import stored_spec
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.obstacles.virtual_obstacles import virtual_obstacles, without_obstacles
 from fencepost.harness.simulation.plugins.plugin import plugin_options
 from fencepost.harness.simulation.schedules.bug_reproductions import without_bugs
 from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
-from fencepost.harness.simulation.schedules.virtual_obstacles import virtual_obstacles, without_obstacles
 from fencepost.harness.simulation.spec.as_released import as_released, exact_release
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories import vocabulary as ev

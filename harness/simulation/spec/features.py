@@ -63,6 +63,14 @@ class Feature(Enum):
     REGEX_SUBSCRIPTIONS = auto()
 
 
+#: Whole Kafka has no such clients, store or setting, and its work takes no time.
+ONLY_IN_MODEL = (
+    Feature.SHARE_GROUPS,
+    Feature.TIERED_STORAGE,
+    Feature.OFFSETS_IN_ZOOKEEPER,
+    Feature.OLD_FETCHERS,
+    Feature.SLOW_WORK,
+)
 _IN_EVERY_MODE = {
     Feature.PARTIAL_FAILURES: 6,
     Feature.RETENTION: 6,

@@ -54,6 +54,7 @@ from fencepost.harness.simulation.spec.spec import (
     ON_ZOOKEEPER,
     RunSpec,
     config_of,
+    features_in,
     has_kafkas_coordinator,
     has_role_episodes,
     theme_in,
@@ -180,8 +181,6 @@ def with_generated_cluster(spec: RunSpec, keeps_release: bool = False) -> RunSpe
 
     keeps_release: the seed does not choose the newest release.
     """
-    if spec.whole_kafka is not None:  # that engine has its own generator
-        return spec
     if not spec.draws_cluster and uses_transactions(spec) and not _asks_for_transactions(spec):
         return _with_transactions_of_theme(spec)
     # Given faults, operations, racks and assignments refer to the nodes of one particular cluster.
@@ -193,7 +192,7 @@ def with_generated_cluster(spec: RunSpec, keeps_release: bool = False) -> RunSpe
     brokers = rng.weighted(_BROKERS)
     combined = rng.chance(1, 8) and theme_in(spec) is None  # each controller is a broker too
     shape = Shape(brokers=brokers, clients=spec.shape.clients, combined=combined and spec.mode == "kraft")
-    features = features_of(spec.mode, spec.seed)
+    features = features_in(spec)
     if Feature.LARGE_QUORUM in features:
         shape = _with_large_quorum(shape, spec)
     if Feature.RACKS in features:
@@ -239,19 +238,19 @@ def _has_own_consumers(spec: RunSpec) -> bool:
 
 def expires_offsets(spec: RunSpec) -> bool:
     """Return whether committed offsets can expire in a generated cluster. A pipeline would then repeat its input."""
-    return Feature.OFFSET_EXPIRY in features_of(spec.mode, spec.seed) and not uses_transactions(spec)
+    return Feature.OFFSET_EXPIRY in features_in(spec) and not uses_transactions(spec)
 
 
 def _is_fragile(spec: RunSpec) -> bool:
     # These may cause an outage, which Kafka does not survive with such settings.
     if functions_in(spec.plugins, "fault") or theme_in(spec) or has_role_episodes(spec):
         return False
-    return Feature.FRAGILE_SETTINGS in features_of(spec.mode, spec.seed) and spec.draw_from == ALL
+    return Feature.FRAGILE_SETTINGS in features_in(spec) and spec.draw_from == ALL
 
 
 def _with_opt_in_faults(spec: RunSpec, needed: dict[str, str]) -> RunSpec:
     """Return the spec with the kinds of fault of its seed's features, and the settings that those need."""
-    features = set(features_of(spec.mode, spec.seed)) - {Feature.TIERED_STORAGE}
+    features = set(features_in(spec)) - {Feature.TIERED_STORAGE}
     if uses_tiered_topics(spec):  # --workload overrides the seed
         features.add(Feature.TIERED_STORAGE)
     kinds = kinds_of_features(spec.mode, features)
@@ -289,7 +288,7 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
     servers |= _feature_settings(spec, needed)
     consumers = random_settings(rng, CONSUMER_RANGES, one_in)
     ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
-    if spec.mode in ON_ZOOKEEPER and Feature.SLOW_WORK in features_of(spec.mode, spec.seed):
+    if spec.mode in ON_ZOOKEEPER and Feature.SLOW_WORK in features_in(spec):
         ensemble |= random_settings(rng, ENSEMBLE_WORK_RANGES, 1)
     if spec.mode == "zk" and has_role_episodes(spec):
         ensemble |= random_settings(Stream(spec.seed, "snapshots"), ENSEMBLE_SNAPSHOT_RANGES, 1)
@@ -298,7 +297,7 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         fixed = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
         has_both_protocols = spec.mode == "kraft" and needed.get(GROUP_PROTOCOLS) != CLASSIC
         consumers, coordinators = _with_group_settings(spec, has_both_protocols, consumers, fixed)
-        if Feature.LATE_REQUESTS in features_of(spec.mode, spec.seed) and consumers.keys() & {_PROTOCOL, _STRATEGY}:
+        if Feature.LATE_REQUESTS in features_in(spec) and consumers.keys() & {_PROTOCOL, _STRATEGY}:
             impatient = random_settings(Stream(spec.seed, "impatience"), IMPATIENT_CONSUMER_RANGES, 1)
             consumers |= {
                 name: value for name, value in {**impatient, _AUTO_COMMIT: "true"}.items() if name not in fixed
@@ -361,7 +360,7 @@ def _rare_settings(spec: RunSpec) -> dict[str, str]:
         servers["log.cleanup.policy"] = rng.choice(("delete", "compact"))
     if uses_share_groups(spec):
         servers |= random_values(rng, {**group_defaults("share"), **SHARE_VALUES}, 4)
-    if Feature.CLOCK_LEAP in features_of(spec.mode, spec.seed):
+    if Feature.CLOCK_LEAP in features_in(spec):
         servers |= random_values(rng, COARSE_VALUES, 2)
         servers |= dict.fromkeys(("offsets.retention.check.interval.ms", "log.retention.check.interval.ms"), "500")
         if uses_transactions(spec):
@@ -372,7 +371,7 @@ def _rare_settings(spec: RunSpec) -> dict[str, str]:
 
 
 def _feature_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, str]:
-    features = features_of(spec.mode, spec.seed)
+    features = features_in(spec)
     servers = {name: value for one, (name, value) in _SWITCHES.items() if one in features and name not in needed}
     if Feature.SMALL_LIMITS in features:
         servers |= random_settings(Stream(spec.seed, "limits"), SMALL_RANGES, 1, needed)

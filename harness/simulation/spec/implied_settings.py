@@ -2,11 +2,12 @@
 
 from collections.abc import Iterable
 
-from fencepost.harness.simulation.spec.features import Feature, features_of
+from fencepost.harness.simulation.spec.features import Feature
 from fencepost.harness.simulation.spec.spec import (
     RunSpec,
     config_of,
     fault_kinds,
+    features_in,
     uses_tiered_topics,
     with_required_quorum,
 )
@@ -23,9 +24,7 @@ def implied_settings(spec: RunSpec) -> list[str]:
         notes += dynamic_quorum_notes(fault_kinds(spec))
     entries = spec.draw_from.split(",")
     # A seed that chooses tiered topics adds the faults of their store to `all`.
-    is_of_seed = (
-        ALL in entries and not spec.draws_cluster and Feature.TIERED_STORAGE in features_of(spec.mode, spec.seed)
-    )
+    is_of_seed = ALL in entries and not spec.draws_cluster and Feature.TIERED_STORAGE in features_in(spec)
     if uses_tiered_topics(spec) and not spec.workload_kind and not is_of_seed:
         named = [kind for kind in entries if kind in STORE_KINDS]
         notes += [f"the topics are tiered (KIP-405), because the fault {kind} needs that" for kind in named[:1]]

@@ -17,7 +17,7 @@ from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.simulation.plugins.faults import with_prefixes
 from fencepost.harness.simulation.plugins.parts import RunInfo
 from fencepost.harness.simulation.plugins.plugin import Plugin, change_names, load_plugins, plugin_options, with_given
-from fencepost.harness.simulation.spec.features import Feature, features_of
+from fencepost.harness.simulation.spec.features import ONLY_IN_MODEL, Feature, features_of
 from fencepost.harness.simulation.spec.further_settings import FurtherSettings
 from fencepost.harness.simulation.spec.operations.kinds import OF_SHARE_GROUPS, TRANSACTIONAL
 from fencepost.harness.simulation.spec.operations.reading import read_operations
@@ -393,6 +393,12 @@ def names_own_workload(spec: RunSpec) -> bool:
     return spec.workload_kind not in ("", *WORKLOADS)
 
 
+def features_in(spec: RunSpec) -> list[Feature]:
+    """Return the features of the spec's seed that its engine has. They apply if the seed chooses the cluster."""
+    lacked = () if spec.whole_kafka is None else ONLY_IN_MODEL
+    return [feature for feature in features_of(spec.mode, spec.seed) if feature not in lacked]
+
+
 def theme_in(spec: RunSpec) -> Theme | None:
     """Return the theme of the spec's seed, if it generates the faults and the workload, and the cluster allows that."""
     is_generated = spec.faults is None and spec.workload is None and spec.procedure is None
@@ -420,7 +426,7 @@ def uses_transactions(spec: RunSpec) -> bool:
     if spec.producer_properties.get("transactional.id"):
         return True
     # Nobody has asked for transactions, so the seed decides. The consumers before Kafka 0.9 cannot have any.
-    is_chosen = spec.draws_cluster and Feature.TRANSACTIONS in features_of(spec.mode, spec.seed)
+    is_chosen = spec.draws_cluster and Feature.TRANSACTIONS in features_in(spec)
     if not spec.draws_cluster and theme_in(spec) == Theme.PRODUCER:
         # The user's own files and producers need not be fit for transactions.
         is_chosen = spec.profile == "campaign" and not spec.producer_properties and not spec.workload_kind
@@ -438,7 +444,7 @@ def uses_share_groups(spec: RunSpec) -> bool:
         return any(operation.f in OF_SHARE_GROUPS for operation in spec.operations)
     if spec.workload_kind:
         return spec.workload_kind == SHARE
-    is_chosen = spec.draws_cluster and Feature.SHARE_GROUPS in features_of(spec.mode, spec.seed)
+    is_chosen = spec.draws_cluster and Feature.SHARE_GROUPS in features_in(spec)
     if has_kafkas_coordinator(spec):
         return False
     return is_chosen and (spec.release is None or spec.release.has_share_groups)
@@ -455,7 +461,7 @@ def uses_tiered_topics(spec: RunSpec) -> bool:
         return spec.workload_kind == TIERED
     if spec.mode == "kraft" and any(kind in STORE_KINDS for kind in spec.draw_from.split(",")):
         return True
-    return spec.draws_cluster and Feature.TIERED_STORAGE in features_of(spec.mode, spec.seed)
+    return spec.draws_cluster and Feature.TIERED_STORAGE in features_in(spec)
 
 
 def _with_tiered_storage(spec: RunSpec, servers: dict[str, str]) -> dict[str, str]:

@@ -121,9 +121,9 @@ class WholeKafka:
     release: Kafka's exact version, which the model may lack.
     is_local_build: the servers are those of a folder. A stored run may be someone else's, so it does not name that.
     home: that folder, if the user has named it. Otherwise it is KAFKA_HOME.
-    rate: the writes and reads per second that a generated workload adds.
-    theme_duration_us: a seed with a theme gets this fault period instead of the spec's. Not stored.
-    has_generated_load: the operations are this engine's own. A blocked one then stops no other partition's writes.
+    rate: the writes per second, of various sizes, that a generated workload adds.
+    has_given_duration: the user has set the fault period, so no seed has a longer one. Not stored.
+    has_generated_load: the seed has generated the operations. Those of a blocked client may be skipped.
     has_generated_faults: they may replace all first voters, so each node also knows the addresses of later ones.
     inspection: not stored.
     """
@@ -132,7 +132,7 @@ class WholeKafka:
     is_local_build: bool = False
     home: Path | None = None
     rate: int = DEFAULT_RATE
-    theme_duration_us: int | None = None
+    has_given_duration: bool = False
     has_generated_load: bool = False
     has_generated_faults: bool = False
     followed: Followed | None = None

@@ -11,11 +11,11 @@ settings at random. The user's settings must be tested as they are, risks includ
 correct cluster fail.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
-from fencepost.harness.simulation.spec.features import Feature, features_of, stressed_by
+from fencepost.harness.simulation.spec.features import Feature, stressed_by
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED, expires_offsets, given_producer_properties
 from fencepost.harness.simulation.spec.schedule_checks import plain_schedule
 from fencepost.harness.simulation.spec.spec import (
@@ -23,6 +23,7 @@ from fencepost.harness.simulation.spec.spec import (
     TRANSACTIONS,
     RunSpec,
     default_duration_us,
+    features_in,
     has_kafkas_coordinator,
     names_own_workload,
     uses_share_groups,
@@ -31,6 +32,12 @@ from fencepost.harness.simulation.spec.spec import (
 )
 from fencepost.harness.simulation.spec.timing import Phases, phases
 from fencepost.harness.simulation.spec.topics import PARTITIONS, TOPICS
+from fencepost.harness.simulation.workload.abilities import (
+    fitted_faults,
+    fitted_operations,
+    lacked_kinds,
+    lacked_points,
+)
 from fencepost.harness.simulation.workload.careful_clients import with_epoch_per_transaction, without_idempotence
 from fencepost.harness.simulation.workload.changed_settings import SettingChanges
 from fencepost.harness.simulation.workload.clients import (
@@ -120,14 +127,11 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         if uses_tiered_topics(spec) and spec.draws_cluster and ALL in kinds.split(","):
             generated = with_outage(generated, Stream(spec.seed, "outage"), timing, named_kinds(kinds))
         has_features = spec.draws_cluster and ALL in spec.draw_from.split(",")
-        if (
-            has_features
-            and config.client.uses_consumer_protocol
-            and Feature.LATE_REQUESTS in features_of(spec.mode, spec.seed)
-        ):
+        if has_features and config.client.uses_consumer_protocol and Feature.LATE_REQUESTS in features_in(spec):
             # Partitions move between members only while their coordinator works.
             generated = faults_after(generated, (timing.begin_us + timing.end_us) // 2, named_kinds(kinds))
         added = _faults_of_features(spec, timing) if has_features else []
+        generated, added = fitted_faults(generated, spec), fitted_faults(added, spec)
         added += generate_plugin_faults(spec, timing)
         if (opening := opening_of(spec, config, _whole_timing(spec, config, times))) and opening.faults:
             # An episode that hits the cluster's first start would spoil the theme.
@@ -150,7 +154,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
 
 
 def _faults_of_features(spec: RunSpec, timing: FaultTiming) -> list[Fault]:
-    features, faults = features_of(spec.mode, spec.seed), list[Fault]()
+    features, faults = features_in(spec), list[Fault]()
     if Feature.CLOCK_LEAP in features:
         rng = Stream(spec.seed, "clock leap")
         # To a little before a minute or an hour is over.
@@ -161,17 +165,10 @@ def _faults_of_features(spec: RunSpec, timing: FaultTiming) -> list[Fault]:
             faults += _clock_leap(spec, at_us, min(_LEAPS_US))
     if Feature.LATE_REQUESTS in features:
         faults += generate_late_requests(Stream(spec.seed, "late requests"), _until_quiet(spec, timing))
-    return faults + episodes_of_features(features, spec.seed, _until_quiet(spec, timing))
-
-
-def episodes_of_features(features: Collection[Feature], seed: int, timing: FaultTiming) -> list[Fault]:
-    """Return the faults of those features that are episodes, such as nodes that return in another order."""
-    return [
-        fault
-        for feature, episodes in _EPISODES.items()
-        if feature in features
-        for fault in generate_episodes(Stream(seed, feature.name), timing, episodes)
-    ]
+    for feature, episodes in _EPISODES.items():
+        if feature in features:
+            faults += generate_episodes(Stream(spec.seed, feature.name), _until_quiet(spec, timing), episodes)
+    return faults
 
 
 def _until_quiet(spec: RunSpec, timing: FaultTiming) -> FaultTiming:
@@ -231,10 +228,10 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
                 [*workload, *added], stream("emptied group"), spec.shape, config.kafka, leaps_us, times
             )
         workload = sorted([*workload, *added], key=lambda operation: operation.at_us)
-        if Feature.LATE_REQUESTS in features_of(spec.mode, spec.seed) and _tests_rebalances(config):
+        if Feature.LATE_REQUESTS in features_in(spec) and _tests_rebalances(config):
             # Only a late commit of a member that still exists can pass for a current one.
             workload = with_lasting_members(workload, stream("lasting members"), spec.shape.clients, config, times)
-        if Feature.SMALL_LIMITS in features_of(spec.mode, spec.seed):
+        if Feature.SMALL_LIMITS in features_in(spec):
             limit = Op(max_bytes=config.kafka.replica_fetch_max_bytes)
             workload = [
                 operation | limit if operation.f == "poll" and operation.quiet is None else operation
@@ -265,15 +262,15 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
         workload = with_opening(workload, opening)
     workload = with_final_reads(workload, spec.shape.clients, times)
     may_use_regex = has_random_cluster and config.client.uses_consumer_protocol
-    if may_use_regex and Feature.REGEX_SUBSCRIPTIONS in features_of(spec.mode, spec.seed):
+    if may_use_regex and Feature.REGEX_SUBSCRIPTIONS in features_in(spec):
         workload = with_regex(workload, stream("regex"), may_have_several=not has_kafkas_coordinator(spec))
-    return suited_to_settings(workload, spec, config)
+    return fitted_operations(suited_to_settings(workload, spec, config), spec)
 
 
 def _setting_changes(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Operations:
     rng = Stream(spec.seed, "changed settings")
     changes = SettingChanges(rng, spec.shape, times)
-    operations = changes.of_logs() if Feature.CHANGED_SETTINGS in features_of(spec.mode, spec.seed) else []
+    operations = changes.of_logs() if Feature.CHANGED_SETTINGS in features_in(spec) else []
     if uses_transactions(spec):
         operations += changes.restored_retention(operations)
     if config.client.uses_consumer_protocol and rng.chance(1, 2):
@@ -407,8 +404,9 @@ def _whole_timing(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Faul
         group_protocol=config.client.group_protocol.lower() if _tests_rebalances(config) else "",
         broker_request_timeout_us=kafka.request_timeout_us,
         coordinators_percent=_coordinators_percent(spec, config),
-        stressed=stressed_by(features_of(spec.mode, spec.seed)) if has_generated_cluster(spec) else (),
-        unreached=_impossible_triggers(config, times),
+        stressed=stressed_by(features_in(spec)) if has_generated_cluster(spec) else (),
+        unreached=(*_impossible_triggers(config, times), *lacked_points(spec)),
+        lacked_kinds=lacked_kinds(spec),
         length_percent=100 * spec.duration_us // default_duration_us(spec),
     )
 

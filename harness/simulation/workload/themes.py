@@ -4,6 +4,7 @@ from dataclasses import replace
 from operator import attrgetter
 
 from fencepost.harness.simulation.spec.spec import RunSpec, has_role_episodes, theme_in, uses_transactions
+from fencepost.harness.simulation.workload.abilities import fitted_faults, fitted_operations
 from fencepost.harness.simulation.workload.calm_stretch import calm_opening, has_calm_stretch
 from fencepost.harness.simulation.workload.clients import Operations
 from fencepost.harness.simulation.workload.role_changes import role_opening
@@ -24,6 +25,16 @@ _OF_SERVERS = {
 
 def opening_of(spec: RunSpec, config: EffectiveConfig, timing: FaultTiming) -> Opening | None:
     """Return the seed's theme, role episodes or calm stretch. None without one, or if the run rules it out."""
+    if (opening := _planned(spec, config, timing)) is None:
+        return None
+    faults, operations = fitted_faults(opening.faults, spec), fitted_operations(opening.operations, spec)
+    if theme_in(spec) and (len(faults), len(operations)) != (len(opening.faults), len(opening.operations)):
+        return None  # a theme is a script, which is of no use without one of its steps
+    opening.faults, opening.operations = faults, operations
+    return opening
+
+
+def _planned(spec: RunSpec, config: EffectiveConfig, timing: FaultTiming) -> Opening | None:
     if has_calm_stretch(spec):
         return calm_opening(spec, config, timing)
     if has_role_episodes(spec):

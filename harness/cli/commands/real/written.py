@@ -16,10 +16,10 @@ from fencepost.harness.run_options.given import DEFAULT_SEED, ClusterOptions, Si
 from fencepost.harness.run_options.run_spec import build_spec
 from fencepost.harness.run_options.stored_run import changes_from
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.simulation.obstacles.real_obstacles import for_real_brokers, real_obstacles
+from fencepost.harness.simulation.obstacles.virtual_obstacles import some_of
 from fencepost.harness.simulation.schedules import bug_reproductions
-from fencepost.harness.simulation.schedules.real_obstacles import for_real_brokers, real_obstacles
 from fencepost.harness.simulation.schedules.schedule_file import examples, is_spec
-from fencepost.harness.simulation.schedules.virtual_obstacles import some_of
 from fencepost.harness.simulation.spec.generated_cluster import given_producer_properties, given_properties
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec_reading import spec_from_data

@@ -21,7 +21,7 @@ from fencepost.harness.real.kafka.connection.consumer_settings import (
 )
 from fencepost.harness.real.kafka.connection.tls import allows_tls_1_2
 from fencepost.harness.runtime.extras import install_hint
-from fencepost.harness.simulation.schedules.real_obstacles import LEAST_CLIENTS
+from fencepost.harness.simulation.obstacles.real_obstacles import LEAST_CLIENTS
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.model.client.operation import READ_COMMITTED

@@ -4,7 +4,6 @@ A run has a warm-up, a period of faults that ends with the heal, a quiet period,
 generates each client's operations from the seed. The load is extra writes at a fixed rate, which have `sizes`.
 """
 
-from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
@@ -21,7 +20,6 @@ from fencepost.harness.real.kafka.clients.workload import (
 from fencepost.harness.real.kafka.connection.codecs import installed_codecs
 from fencepost.harness.real.kafka.connection.consumer_settings import ISOLATION
 from fencepost.harness.real.run.spec import RealRunSpec
-from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec.timing import Phases
 from fencepost.harness.simulation.workload.clients import Operations, generate_workload, sent_as_configured
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -47,10 +45,9 @@ class WorkloadPlan:
     as_configured: producers use the user's settings.
     share_lock_us: how long the brokers lock a record for a member of a share group.
     has_own_servers: Fencepost has started the cluster.
-    codecs: the compressions that the clients have. The default is those of kafka-python.
     """
 
-    spec: RealRunSpec | RunSpec
+    spec: RealRunSpec
     shape: Shape
     config: EffectiveConfig
     topic_config: dict[str, str]
@@ -60,15 +57,13 @@ class WorkloadPlan:
     choice: ClientChoice = field(default_factory=ClientChoice)
     share_lock_us: int = 0
     has_own_servers: bool = False
-    codecs: Sequence[str] = field(default_factory=installed_codecs)
-    warm_up_us: int = WARM_UP_US
 
     @property
     def times(self) -> Phases:
         """The phases of the run."""
         heal_us = self.spec.duration_us
         final_us = heal_us + _QUIET_US
-        return Phases(min(self.warm_up_us, heal_us // 2), heal_us, final_us, final_us)
+        return Phases(min(WARM_UP_US, heal_us // 2), heal_us, final_us, final_us)
 
     @property
     def load_header(self) -> Header:
@@ -125,7 +120,7 @@ class WorkloadPlan:
                     self.config.producer,
                     self.times.faults_us,
                     self.spec.duration_us,
-                    self.codecs,
+                    installed_codecs(),
                 ),
             )
         return renamed(generated, self.prefix) if self.prefix else generated

@@ -101,20 +101,25 @@ def load(
     """Yield one client's share of the extra load: one operation every `pause_us`."""
     rng = Stream(seed, f"load {client}")
     for number, at_us in enumerate(range(begin_us + rng.below(pause_us), end_us, pause_us)):
-        operation = Op(at_us=at_us, client=client, latest_us=at_us + _LATE_US)
         if number % _POLL_CYCLE < 2:
-            yield operation | Op(("poll", "commit-offsets")[number % _POLL_CYCLE]) | membership(client)
+            due = Op(at_us=at_us, client=client, latest_us=at_us + _LATE_US)
+            yield due | Op(("poll", "commit-offsets")[number % _POLL_CYCLE]) | membership(client)
         else:
-            most_bytes = rng.choice(_FILLER_BYTES)
-            yield operation | Op(
-                "produce",
-                topic=rng.choice(TOPICS),
-                partition=rng.below(PARTITIONS),
-                sizes=[rng.between(0, most_bytes) for _ in range(rng.choice(_RECORDS))],
-                codec=codecs[(seed + client) % len(codecs)],
-                acks=producer.required_acks,
-                idempotent=producer.enable_idempotence,
-            )
+            yield sized_write(rng, at_us, client, producer, codecs[(seed + client) % len(codecs)])
+
+
+def sized_write(rng: Stream, at_us: int, client: int, producer: ClientConfig, codec: str) -> Op:
+    """Return a write of a few records of random sizes. It is skipped if its client is far behind."""
+    most_bytes = rng.choice(_FILLER_BYTES)
+    return Op(at_us=at_us, client=client, latest_us=at_us + _LATE_US) | Op(
+        "produce",
+        topic=rng.choice(TOPICS),
+        partition=rng.below(PARTITIONS),
+        sizes=[rng.between(0, most_bytes) for _ in range(rng.choice(_RECORDS))],
+        codec=codec,
+        acks=producer.required_acks,
+        idempotent=producer.enable_idempotence,
+    )
 
 
 def delayed(operations: Iterable[Op], by_us: int) -> Operations:

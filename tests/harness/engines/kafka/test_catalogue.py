@@ -18,8 +18,8 @@ from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.results.runs.on_real_brokers import release_for
+from fencepost.harness.simulation.obstacles.virtual_obstacles import virtual_obstacles
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, bug_reproduction
-from fencepost.harness.simulation.schedules.virtual_obstacles import virtual_obstacles
 from fencepost.histories.modes import Mode
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.released import flaws_of

@@ -20,8 +20,8 @@ from fencepost.harness.results.runs.on_real_brokers import (
     release_for,
     simulated_failure,
 )
+from fencepost.harness.simulation.obstacles.virtual_obstacles import virtual_obstacles
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.simulation.schedules.virtual_obstacles import virtual_obstacles
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec.whole_kafka import Followed, WholeKafka
 from fencepost.harness.simulation.spec_reading import spec_from_data

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.harness.simulation.schedules.virtual_obstacles import operation_obstacles
+from fencepost.harness.simulation.obstacles.virtual_obstacles import operation_obstacles
 from fencepost.histories.workload import Op
 
 

@@ -15,8 +15,8 @@ import pytest
 from prerequisites import providing
 
 from fencepost.harness.java.distributions import java_command, kafka_class_path
+from fencepost.harness.simulation.obstacles.real_obstacles import real_obstacles
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.simulation.schedules.real_obstacles import real_obstacles
 from fencepost.model.bugs.catalogue import all_bugs
 
 pytestmark = [pytest.mark.conformance, pytest.mark.needs("namespaces")]

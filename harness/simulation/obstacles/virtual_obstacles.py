@@ -3,19 +3,20 @@
 What a user has written is refused with these names. What a seed or a strategy has generated is left out.
 """
 
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 
-from fencepost.harness.simulation.plugins.plugin import change_names
-from fencepost.harness.simulation.schedules.real_obstacles import (
+from fencepost.harness.simulation.obstacles.real_obstacles import (
     CLIENT_PROTOCOL,
     FIELDS,
     LEAST_CLIENTS,
     ignored_fields,
     ignored_settings,
 )
-from fencepost.harness.simulation.schedules.virtual_points import has_counterpart
+from fencepost.harness.simulation.obstacles.virtual_points import has_counterpart
+from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec.operations.kinds import OF_JAVA
 from fencepost.harness.simulation.spec.spec import (
@@ -61,10 +62,9 @@ _ACL = ("key", "principal", "operation", "permission")
 _MEMBER = ("protocol", "assignor", "auto_commit", "by_regex", "second_consumer")
 #: The servers take these, although no operation uses them.
 _OF_FEATURES = ("authorizer.", "super.users", "allow.everyone.", "share.", "group.share.", "log.local.", "remote.log.m")
-#: Only the model's generator has these values of --faults.
-_MODEL_MIXES = (CATASTROPHIC, "general")
 #: The limits of the servers' settings, by the ends of their names.
 _MOST = {"num.partitions": 10_000, ".threads": 1_000, ".fetchers": 1_000, ".threads.per.data.dir": 1_000}
+_LEAST = re.compile(r"\[(\d+),\.\.\.")
 _MOST_NAMED, _MOST_OPERATIONS = 4, 1_000_000
 _VOTER = ("key", "directory", "describe_first")
 _FURTHER = {
@@ -120,7 +120,7 @@ def virtual_obstacles(spec: RunSpec) -> list[str]:
         *([f"--workload {spec.workload_kind}"] if is_generating else []),
         *(["tiered topics"] if spec.workload is not None and uses_tiered_topics(spec) else []),
         *(["consumers before Kafka 0.9"] if spec.consumer_config else []),
-        *(f"--faults {name}" for name in spec.draw_from.split(",") if spec.faults is None and name in _MODEL_MIXES),
+        *([f"--faults {CATASTROPHIC}"] if spec.faults is None and CATASTROPHIC in spec.draw_from.split(",") else []),
         *(f"the fault {kind}" for kind in kinds if kind in unsupported_in(spec.mode)),
         *(name for fault in spec.schedule for name in fault_obstacles(fault, spec.mode)),
         *(name for operation in operations for name in operation_obstacles(operation)),
@@ -238,6 +238,15 @@ def _out_of_range(spec: RunSpec) -> Iterator[str]:
                 check_defined(Property(name, text, ""), known[name])
         except PropertyError:
             yield name
+
+
+def within_range(name: str, text: str, spec: RunSpec) -> str:
+    """Return the value of a broker's or a topic's setting, or the release's minimum if it is a smaller size or time."""
+    release = spec.release.name if spec.release else RELEASES[-1]
+    known = definitions("broker", release).get(name) or definitions("topic", release).get(name)
+    least = known and _LEAST.match(known.valid)
+    # A workload also sends wrong values on purpose, such as negative ones.
+    return least[1] if least and 0 < (whole_number(text) or 0) < int(least[1]) else text
 
 
 def fault_obstacles(fault: Fault, mode: Mode) -> Iterator[str]:

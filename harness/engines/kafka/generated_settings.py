@@ -1,0 +1,95 @@
+"""The cluster that a seed chooses for whole Kafka: the model's, with Kafka's limits, and the tasks that only Kafka has.
+
+Most seeds have the model's timeouts, a tenth of Kafka's, which fit many faults into a short run. Some have Kafka's own.
+"""
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES
+from fencepost.harness.real.kafka.pace import Pace
+from fencepost.harness.real.kafka.servers import known
+from fencepost.harness.simulation.obstacles.virtual_obstacles import settings_of_model, within_range, without_settings
+from fencepost.harness.simulation.spec.further_settings import FurtherSettings
+from fencepost.harness.simulation.spec.generated_cluster import GENERATED, with_generated_cluster
+from fencepost.harness.simulation.spec.setting_ranges import Ranges, random_settings
+from fencepost.harness.simulation.spec.spec import RunSpec, default_duration_us, theme_in
+from fencepost.model.configuration.effective import KAFKA_TIMEOUTS, SHORTENED_BY
+from fencepost.model.configuration.known import server_fields
+from fencepost.model.kernel.randomness import Stream
+
+#: With Kafka's own timeouts, a fault period of this length has about as many failovers as a third of a short one.
+LONG_DURATION_US = 60_000_000
+#: One of this many seeds has Kafka's own timeouts, unless it has a theme. It costs as much as three others.
+_LONG_ONE_IN = 8
+#: The words by which the name of a setting shows that it is a timeout, or belongs to one.
+_OF_TIMEOUTS = ("imeout", "heartbeat", "backoff.m", "wait.m", "lag.time", "max.poll.interval", "tickTime", "Limit")
+#: The brokers' periodic tasks that the model lacks. They would otherwise run once in a run, or never.
+_TASK_RANGES: Ranges = {
+    "log.flush.offset.checkpoint.interval.ms": (500, 8000),
+    "log.flush.start.offset.checkpoint.interval.ms": (500, 8000),
+    "log.segment.delete.delay.ms": (50, 4000),
+}
+#: Once a minute, each node deletes the segments of the metadata log that a snapshot covers.
+_SHORT_METADATA_LOG = {"metadata.log.segment.ms": "3000", "metadata.max.retention.ms": "1"}
+#: Segments roll and fetches fill within a run.
+BUSY_LOGS = {"log.segment.bytes": "1048576", "log.roll.ms": "5000", "replica.fetch.max.bytes": str(FETCH_BYTES)}
+
+
+def with_cluster_of_seed(spec: RunSpec) -> RunSpec:
+    """Return the spec with the nodes and settings of its seed, as far as it leaves those open."""
+    chosen = with_generated_cluster(spec)
+    if not spec.draws_cluster or chosen is spec:
+        return chosen
+    generated = [name for name, source in chosen.sources.items() if source == GENERATED]
+    chosen = without_settings(chosen, [name for name in settings_of_model(chosen) if name in generated])
+    if _is_long(spec):
+        chosen = _with_kafkas_timeouts(chosen, generated)
+    fitted = {name: within_range(name, text, spec) for name, text in chosen.properties.items() if name in generated}
+    rng = Stream(spec.seed, "servers")
+    tasks = random_settings(rng, _TASK_RANGES, 2) | (_SHORT_METADATA_LOG if rng.chance(1, 2) else {})
+    tasks = {name: text for name, text in tasks.items() if spec.mode == "kraft" or name not in _SHORT_METADATA_LOG}
+    return with_default_settings(replace(chosen, properties=chosen.properties | fitted), tasks)
+
+
+def _is_long(spec: RunSpec) -> bool:
+    """A seed with a theme would need several minutes."""
+    assert spec.whole_kafka is not None
+    is_open = not spec.whole_kafka.has_given_duration and spec.duration_us == default_duration_us(spec)
+    rounds, turn = divmod(spec.seed, _LONG_ONE_IN)
+    is_chosen = Stream(rounds, "timeouts").below(_LONG_ONE_IN) == turn
+    return is_open and is_chosen and spec.profile == "campaign" and theme_in(spec) is None
+
+
+def _with_kafkas_timeouts(spec: RunSpec, generated: list[str]) -> RunSpec:
+    """Leave out the seed's timeouts. Its other times, such as the retention, keep their ratio to the timeouts."""
+    timeouts = [name for name in generated if any(word in name for word in _OF_TIMEOUTS) and "cleaner" not in name]
+    spec, pace = without_settings(spec, timeouts), Pace(spec, is_virtual=True)
+    pace.factor = SHORTENED_BY
+    longer = {name: pace.setting(name, text) for name, text in spec.properties.items() if name.endswith(".ms")}
+    return replace(
+        spec,
+        profile=KAFKA_TIMEOUTS,
+        duration_us=LONG_DURATION_US,
+        properties=spec.properties | {name: text for name, text in longer.items() if name in generated},
+        zookeeper_properties={name: text for name, text in spec.zookeeper_properties.items() if name not in timeouts},
+    )
+
+
+def with_default_settings(spec: RunSpec, servers: Mapping[str, str]) -> RunSpec:
+    """Return the spec with these settings of the servers as generated ones, unless it has them already."""
+    given = {**spec.properties, **spec.further.servers}
+    # Kafka ignores log.roll.hours if log.roll.ms is set.
+    added = {
+        n: text
+        for n, text in servers.items()
+        if n not in given and (n, "log.roll.hours" in given) != ("log.roll.ms", True)
+    }
+    modelled = known(added, server_fields())
+    further = {name: text for name, text in added.items() if name not in modelled}
+    return replace(
+        spec,
+        properties=modelled | spec.properties,
+        sources=dict.fromkeys(modelled, GENERATED) | spec.sources,
+        further=spec.further | FurtherSettings(servers=further),
+    )
