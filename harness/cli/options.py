@@ -120,7 +120,7 @@ REAL_KAFKA = (
         "Run whole, unmodified Kafka in virtual time in place of the model. It needs JDK 25, and seconds for a run.",
     ),
     Option(
-        "--rate", IntRange(0, 10), "With --real-kafka: writes and reads per second, beside the other operations.", "10"
+        "--rate", IntRange(0, 10), "With --real-kafka: writes of various sizes per second, beside the others.", "10"
     ),
     Option("--kafka-home", PATH, "With --real-kafka: use this distribution or built source tree.", "KAFKA_HOME"),
 )

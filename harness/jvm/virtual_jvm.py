@@ -143,9 +143,9 @@ class StaticParts(NamedTuple):
     learning_classes: Sequence[str] = ()
 
 
-def name_of(host: int) -> str:
-    """Return the name by which simulated programs reach a host."""
-    return f"node-{host}"
+def name_of(host: int, place: int = 0) -> str:
+    """Return the name that always resolves to a host, or the one that it has only at its place after so many moves."""
+    return f"node-{host}.place-{place}" if place else f"node-{host}"
 
 
 class VirtualJvm:
@@ -404,6 +404,10 @@ class VirtualJvm:
     def change_address(self, host: int) -> None:
         """Let the next process start at another address, behind the same name."""
         self._send("host", host, "change-address")
+
+    def move(self, host: int) -> None:
+        """Change the address too, and let the name of the host's next place resolve, in place of the last one's."""
+        self._send("host", host, "move")
 
     def terminate(self, host: int) -> None:
         """Send SIGTERM, which runs the shutdown hooks."""

@@ -493,7 +493,8 @@ def _profile(options: SimulationOptions, schedule: GivenSchedule | None) -> str:
     times are never scaled.
     """
     if not options.has_own_cluster:
-        return (options.chosen_profile if _describes_cluster(options) else None) or "campaign"
+        is_seeds_choice = schedule is None and not _describes_cluster(options)
+        return (None if is_seeds_choice else options.chosen_profile) or "campaign"
     if options.chosen_profile is None and schedule is not None:
         stored = schedule.data.get("profile") if is_spec(schedule.data) else None
         return AS_CONFIGURED if schedule.written or stored == AS_CONFIGURED else SHORTENED

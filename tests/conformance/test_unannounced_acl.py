@@ -11,7 +11,6 @@ from prerequisites import providing
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.real.kafka.pace import Pace
-from fencepost.harness.simulation.schedules import virtual_obstacles
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK
 from fencepost.histories.history import read_history
@@ -54,7 +53,6 @@ def test_a_broker_accepts_a_write_that_a_retried_acl_denies(
     monkeypatch.chdir(tmp_path)
     usual = Pace.server_settings
     monkeypatch.setattr(Pace, "server_settings", lambda pace: usual(pace) | AUTHORIZER)
-    monkeypatch.setattr(virtual_obstacles, "_needs_authorizer", lambda _: False)
     Path("acl.json").write_text(json.dumps({"mode": "zk", "duration": "16s", "faults": faults, "workload": WORKLOAD}))
     options = ("--virtual-time", "--kafka-version", "3.9.1", "--seed", "1", "--schedule", "acl.json", "--json")
     try:

@@ -10,6 +10,7 @@ from fencepost.checkers.state.event_index import EventIndex
 from fencepost.harness.engines.kafka.client_process import ClientProcess
 from fencepost.harness.engines.kafka.evidence.collector import TAP_HOST, EvidenceCollector
 from fencepost.harness.engines.kafka.evidence.coordinator_records import CoordinatorSchemas
+from fencepost.harness.engines.kafka.evidence.zookeeper_sessions import Session
 from fencepost.harness.engines.kafka.exceptions import server_faults
 from fencepost.harness.engines.kafka.hangs import Examination, likeliest_cause, stacks_by_node
 from fencepost.harness.engines.kafka.members import MemberCluster
@@ -54,7 +55,7 @@ class VirtualCluster(MemberCluster):
             )
             self.listeners[TAP_HOST] = self.evidence.take_message
             self.evidence.watch(jvm)
-        self.points = Points(self)
+        self.points = Points(self, self.observer.zookeeper_states)
         self.operators_process = ClientProcess(self, self.host(_OPERATORS_HOST))
         self._operators = self.operators_process.new_lane(OPERATORS_PROCESS, 1)
         self._operators.on_end = self._settle_request
@@ -97,7 +98,7 @@ class VirtualCluster(MemberCluster):
 
     def _voter(self, node: int) -> tuple[int, str, str]:
         """Return a controller's id, directory id and host, as a voter set has them."""
-        return node, self.directory_of(node), self.host(node).address
+        return node, self.directory_of(node), self._listening_name(node)
 
     def _start_ensemble(self) -> None:
         zookeeper.write_files([self.host(node) for node in self.zookeepers], _ZOOKEEPER, self.setup.zookeeper)
@@ -212,6 +213,18 @@ class VirtualCluster(MemberCluster):
 
     def reset_socket(self, socket: SentMessage) -> bool:
         return self.points.reset(socket)
+
+    def expire_session(self, node_id: int) -> bool:
+        """Begin to end a broker's session. The fault counts as injected only once a server has confirmed the end."""
+        if self.evidence is None or (session := self.evidence.session_of(node_id)) is None:
+            return False
+        self.clock.schedule(0, self._begin_expiry, session, len(self.recorder.events))
+        return True
+
+    def _begin_expiry(self, session: Session, fault: int) -> None:
+        """fault: the index of its event, which is recorded right after `expire_session`."""
+        self.recorder.amend_fault(fault, "the session had ended already, or no server answered")
+        self.observer.expire(session, partial(self.recorder.amend_fault, fault, None))
 
     def delete_controller(self) -> bool:
         return self.observer.delete_controller()

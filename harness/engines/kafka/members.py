@@ -1,5 +1,6 @@
 """The servers of a cluster in virtual time: their settings and log directories, and how they join it."""
 
+from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -9,9 +10,10 @@ from fencepost.harness.engines.kafka.principals import principals_of, with_princ
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.java.properties import write_properties
-from fencepost.harness.jvm.virtual_jvm import VirtualJvm
+from fencepost.harness.jvm.virtual_jvm import VirtualJvm, name_of
 from fencepost.harness.real.kafka import servers
 from fencepost.harness.real.zookeeper.servers import CLIENT_PORT
+from fencepost.histories.vocabulary import RaftVoters
 
 _COMING_VOTERS = 4
 
@@ -38,6 +40,7 @@ class MemberCluster(ProgramCluster):
         self._is_dynamic = setup.config.kafka.quorum_dynamic and not self.zookeepers
         self._storage: Path | None = None
         self._directories: dict[int, LogDirectories] = {}
+        self._moves = Counter[int]()
 
     # --- settings and formatting --------------------------------------------------------------------------------------
 
@@ -51,8 +54,13 @@ class MemberCluster(ProgramCluster):
         identity = servers.kraft_identity(self, node)
         if self._is_dynamic:
             del identity["controller.quorum.voters"]
+            identity["listeners"] = identity["listeners"].replace(name_of(node), self._listening_name(node))
             identity["controller.quorum.bootstrap.servers"] = ",".join(map(self._controller_address, self._bootstrap()))
         return identity
+
+    def _listening_name(self, node: int) -> str:
+        """The lists of bootstrap servers keep the first name, which follows a server when it moves."""
+        return name_of(node, self._moves[node])
 
     def _bootstrap(self) -> list[int]:
         """Generated faults can replace all first voters. A node finds no leader if its list has none of the others."""
@@ -111,6 +119,19 @@ class MemberCluster(ProgramCluster):
         self.start_node(node)
         self.observer.watch(node)
         return node
+
+    def move_controller(self, node_id: int) -> None:
+        self.kill(node_id)
+        self._moves[node_id] += 1
+        self.clock.jvm.move(node_id)
+        self._write_settings(node_id)
+        self.start_node(node_id)
+
+    def is_found(self, node_id: int) -> bool:
+        """Return whether the voter set in the leader's log has the node's present name."""
+        sets = (one for one in reversed(self.recorder.events) if isinstance(one, RaftVoters))
+        newest = next((one.voters for one in sets if one.node == self.observer.controller), ())
+        return not self._moves[node_id] or any(voter[2] == self._listening_name(node_id) for voter in newest)
 
     def voters(self) -> dict[int, str]:
         return self.observer.voters if self._is_dynamic else {}

@@ -1,9 +1,10 @@
 """Records what the Java observer (`java/observer/Observer.java`) reports of the servers."""
 
 import json
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 from typing import Any
 
+from fencepost.harness.engines.kafka.evidence.zookeeper_sessions import Session
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.real.kafka.observation.metadata import ObservedMetadata, PartitionReport
 from fencepost.harness.real.kafka.servers import BROKER_PORT, CONTROLLER_PORT
@@ -40,6 +41,8 @@ class VirtualObserver(ObservedMetadata):
         self._controller_epoch = 0
         #: The answers to Fencepost's requests, by their kind.
         self._answers: dict[str, Mapping[str, Any]] = {}
+        #: What to call when each session has been ended.
+        self._expiring: dict[int, Callable[[], None]] = {}
         cluster.programs[OBSERVER_HOST] = cluster.programs[CONTROLLER_READER_HOST] = self
 
     def command(self) -> list[str]:
@@ -91,6 +94,8 @@ class VirtualObserver(ObservedMetadata):
             case "controller":
                 if message["epoch"] > self._controller_epoch:  # a server that lags may still show an earlier one
                     self.controller, self._controller_epoch = node, message["epoch"]
+            case "session-ended":
+                self._expiring.pop(message["session"], lambda: None)()
             case "probed":
                 self.probed.add((node, message["request"]))
             case "failed":
@@ -118,6 +123,12 @@ class VirtualObserver(ObservedMetadata):
         """Delete /controller, and return whether that has succeeded. Virtual time passes meanwhile."""
         answer = self._ask(CONTROLLER_READER_HOST, {}, "controller-deleted")
         return answer is not None and answer["error"] is None
+
+    def expire(self, session: Session, on_end: Callable[[], None]) -> None:
+        """Take a session over and close it, as an operator would. `on_end` is called if that has ended it."""
+        self._expiring[session.id] = on_end
+        request = {"session": session.id, "password": session.password.hex()}
+        self._cluster.clock.jvm.tell(CONTROLLER_READER_HOST, json.dumps(request))
 
     def describe(self, broker: int) -> Mapping[str, Any] | None:
         """Return the value of a `broker-described`, or None without an answer. Virtual time passes meanwhile."""

@@ -12,7 +12,13 @@ from fencepost.harness.engines.kafka.observer import OBSERVER_HOST
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.jvm.virtual_jvm import Syncing
 from fencepost.harness.real.kafka.servers import CONTROLLER_PORT
-from fencepost.harness.simulation.obstacles.virtual_points import COUNTERPARTS, FOLLOWER_FETCH, MESSAGES_OF, RAFT_FETCH
+from fencepost.harness.simulation.obstacles.virtual_points import (
+    AFTER_STATE,
+    COUNTERPARTS,
+    FOLLOWER_FETCH,
+    MESSAGES_OF,
+    RAFT_FETCH,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -61,10 +67,12 @@ class SentMessage(NamedTuple):
 class Points:
     """The points of one run.
 
+    zookeeper_states: those that the observer has last seen.
     faults: the run's schedule.
     """
 
-    def __init__(self, cluster: ProgramCluster) -> None:
+    def __init__(self, cluster: ProgramCluster, zookeeper_states: Mapping[int, str]) -> None:
+        self._zookeeper_states = zookeeper_states
         self.faults: Sequence[Fault] = ()
         self._cluster, self._jvm = cluster, cluster.clock.jvm
         #: An awaited general point -> the points that it stands for, each with its hook.
@@ -130,7 +138,19 @@ class Points:
 
     def _reach(self, general: str, node: int, peer: int | None = None, socket: SentMessage | None = None) -> None:
         for point, hook in self._awaited.get(general, ()):
-            hook(point, node, peer, socket)
+            if self._is_at(node, point):
+                hook(point, node, peer, socket)
+
+    def _is_at(self, node: int, point: str) -> bool:
+        """Return whether a node has the role of this point. ZooKeeper's leader syncs a proposal as it sends it."""
+        match point:
+            case "zookeeper.proposed":
+                return self._zookeeper_states.get(node) == "leading"
+            case "zookeeper.proposal-acknowledged":
+                return self._zookeeper_states.get(node) == "following"
+            case "transaction.verifying":
+                return node in self._cluster.brokers
+        return True
 
     # --- what the JVM reports -----------------------------------------------------------------------------------------
 
@@ -187,6 +207,8 @@ class Points:
                 return (event.role == "follower") == (point == "broker.follower-appended")
             case ev.HighWatermark(), "broker.high-watermark":  # a new leader shows its first one without an advance
                 return event.role == "leader" and event.high_watermark > self._high_watermarks.get(event.key, 0)
+            case ev.TxnStateWritten(), _ if not is_general(point):
+                return AFTER_STATE[event.why] == point
             case ev.LogAppend(), "coordinator.appended":
                 return event.role != "follower" and topic_of(event.key) == OFFSETS_TOPIC
         return True

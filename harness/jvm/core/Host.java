@@ -19,6 +19,8 @@ public final class Host {
     public final Disk disk;
     /** How far its wall clock is ahead. */
     public long clockOffsetNs;
+    /** How often it has got a new name. */
+    int place;
     SimulatedProcess process;
     private FileOutputStream log;
     private boolean isInLine;
@@ -71,6 +73,12 @@ public final class Host {
     /** Lets the next process start at another address. From then on, nothing answers at the present one. */
     public void changeAddress() {
         isMoving = true;
+    }
+
+    /** Changes its address, and the name with its place. */
+    public void move() {
+        changeAddress();
+        place++;
     }
 
     /** Starts a process. `onExit` gets its exit code, unless it is killed. */

@@ -4,11 +4,15 @@ import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /** The hooks of host names, and one process's cache of them. DNS itself answers at once, and is never out of date. */
 public final class Resolver {
     /** A host's id follows. */
     static final String PREFIX = "node-";
+    /** A name with a place, such as node-101.place-2, exists only while the host is there. */
+    private static final Pattern NAME = Pattern.compile(PREFIX + "([1-9]\\d{0,4})(?:\\.place-(\\d{1,9}))?");
     /** The default of networkaddress.cache.ttl. */
     private static final long CACHED_NS = 30_000_000_000L;
 
@@ -29,8 +33,12 @@ public final class Resolver {
 
     private static InetAddress lookUp(String name) throws UnknownHostException {
         if (name.equalsIgnoreCase("localhost")) return InetAddress.getLoopbackAddress();
-        if (!name.matches(PREFIX + "[1-9]\\d{0,4}")) throw new UnknownHostException(name + ": Name or service not known");
-        return Simulation.host(Integer.parseInt(name.substring(PREFIX.length()))).address();
+        Matcher parts = NAME.matcher(name);
+        Host host = parts.matches() ? Simulation.host(Integer.parseInt(parts.group(1))) : null;
+        if (host == null || (parts.group(2) != null && Integer.parseInt(parts.group(2)) != host.place)) {
+            throw new UnknownHostException(name + ": Name or service not known");
+        }
+        return host.address();
     }
 
     /** An address without a name stands for itself. */

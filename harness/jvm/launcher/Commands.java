@@ -137,6 +137,7 @@ final class Commands {
             case "write-back" -> host.disk.writeBack();
             case "power-off" -> host.powerOff();
             case "change-address" -> host.changeAddress();
+            case "move" -> host.move();
             case "lose-unsynced" -> host.disk.loseUnsynced();
             case "fail-disk" -> host.disk.failure = Disk.Failure.valueOf(arguments[0]);
             case "repair-disk" -> host.disk.failure = null;

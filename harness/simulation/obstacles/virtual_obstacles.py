@@ -57,7 +57,7 @@ OF_OTHER_MODE = "the cluster runs in another mode"
 OF_STORAGE = (DYNAMIC_QUORUM, LOG_DIRECTORIES, "fencepost.metadata.log.directory")
 
 #: Servers in real time do not get these.
-_WITH_KAFKA = ("hold-message", "reset-at-message", "add-partition")
+_WITH_KAFKA = ("hold-message", "reset-at-message", "add-partition", "move-controller", "expire-session")
 _ACL = ("key", "principal", "operation", "permission")
 _MEMBER = ("protocol", "assignor", "auto_commit", "by_regex", "second_consumer")
 #: The servers take these, although no operation uses them.
@@ -101,8 +101,6 @@ def unsupported_in(mode: Mode) -> Mapping[str, str]:
     modelled = (kind for kind in kinds_with(Trait.SIMULATION_ONLY) if kind not in _WITH_KAFKA)
     return {
         **dict.fromkeys(modelled, "only the simulation can inject this fault"),
-        "move-controller": "a server keeps its name in virtual time; `kill` with new_address=true changes its address",
-        "expire-session": "ending a broker's session needs the session's password",
         **{name: OF_OTHER_MODE for name, kind in KINDS.items() if mode not in kind.modes},
     }
 

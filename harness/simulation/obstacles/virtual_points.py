@@ -49,6 +49,16 @@ MESSAGES_OF: Mapping[str, tuple[str, str]] = {
 }
 #: Kafka has one Fetch API, where the model tells the quorum's and the followers' from the consumers'.
 RAFT_FETCH, FOLLOWER_FETCH = _both("RaftFetch"), _both("FollowerFetch")
+#: The reasons for a transaction coordinator's write, each with the failpoint that follows it.
+AFTER_STATE: Mapping[str, str] = {
+    **dict.fromkeys(("init", "bump"), "transaction.epoch-appended"),
+    "add": "transaction.partitions-appended",
+    "end": "transaction.prepare-appended",
+    "markers": "transaction.complete-appended",
+    "fence": "transaction.fencing",
+    "timeout": "transaction.timed-out",
+    "expired": "transaction.expiring",
+}
 #: A failpoint -> the general point that shows the same moment, or the first sign of it. Some share an observation, and
 #: differ in its fields.
 COUNTERPARTS: Mapping[str, str] = {
@@ -68,6 +78,14 @@ COUNTERPARTS: Mapping[str, str] = {
     "broker.isr-proposed": "sent:AlterPartitionRequest",
     "broker.isr-committed": "received:AlterPartitionResponse",
     "controller.registered-broker": "sent:BrokerRegistrationResponse",
+    "zookeeper.proposed": "syncing:log",
+    "zookeeper.proposal-acknowledged": "synced:log",
+    "coordinator.commit-appended": "observed:offset-commit-accepted",
+    "transaction.offsets-appended": "observed:txn-offsets-accepted",
+    "coordinator.rebalanced": "observed:group-generation",
+    "coordinator.assignment-appended": "observed:group-assignment",
+    "transaction.verifying": "sent:AddPartitionsToTxnRequest",
+    **dict.fromkeys(AFTER_STATE.values(), "observed:txn-state-written"),
     "producer.ending": "sent:EndTxnRequest",
     "transaction.decided": "sent:WriteTxnMarkersRequest",
     "transaction.markers-answered": "received:WriteTxnMarkersResponse",

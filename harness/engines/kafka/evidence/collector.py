@@ -30,7 +30,7 @@ from fencepost.harness.engines.kafka.evidence.served_metadata import METADATA, M
 from fencepost.harness.engines.kafka.evidence.transactions import TransactionCoordinators
 from fencepost.harness.engines.kafka.evidence.wire_trace import MOST_MOMENTS, Seen, WireTrace
 from fencepost.harness.engines.kafka.evidence.zookeeper import Ensemble
-from fencepost.harness.engines.kafka.evidence.zookeeper_sessions import ZooKeeperSessions
+from fencepost.harness.engines.kafka.evidence.zookeeper_sessions import Session, ZooKeeperSessions
 from fencepost.harness.engines.kafka.principals import CLIENTS_PORT
 from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged, VirtualJvm
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
@@ -124,6 +124,11 @@ class EvidenceCollector:
     def metadata(self) -> MetadataView:
         """The committed metadata so far."""
         return self._journal.metadata
+
+    def session_of(self, broker: int) -> Session | None:
+        """Return the newest ZooKeeper session of a broker's process, unless it has learned of its expiry."""
+        session = self._sessions.newest.get(broker)
+        return session if session and session.id and self._ensemble.sessions.get(session.id) == broker else None
 
     def header(self) -> Header:
         """Return what the history's header says of the evidence, after the run."""

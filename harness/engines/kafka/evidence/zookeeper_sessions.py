@@ -15,6 +15,13 @@ _GET_DATA, _GET_CHILDREN, _CHECK, _MULTI = 4, 12, 13, 14
 _NO_NODE, _BAD_VERSION = -101, -103
 
 
+class Session(NamedTuple):
+    """What a client needs to resume a session."""
+
+    id: int
+    password: bytes
+
+
 class _Request(NamedTuple):
     """The type and the path of a request, or of the first part of a multi."""
 
@@ -45,6 +52,8 @@ class ZooKeeperSessions:
     def __init__(self, journal: Journal, ensemble: Ensemble) -> None:
         self._journal, self._ensemble = journal, ensemble
         self._connections: dict[int, _Connection] = {}
+        #: By broker, the last one that a server has granted.
+        self.newest: dict[int, Session] = {}
         #: Both by controller epoch.
         self._listings: dict[int, _Listing] = {}
         self._last_lists: dict[int, dict[int, int]] = {}
@@ -65,7 +74,8 @@ class ZooKeeperSessions:
         else:
             connection.is_answered = True
             reader.long()  # the protocol's version and the timeout
-            self._ensemble.sessions[reader.long()] = broker
+            session = self.newest[broker] = Session(reader.long(), reader.buffer() or b"")
+            self._ensemble.sessions[session.id] = broker
 
     def _take_response(
         self, claim: ev.ControllerClaimed, server: int, request: _Request, error: int, reader: JuteReader

@@ -1,7 +1,7 @@
 """The effect on whole Kafka of each fault that only virtual time has. The runs share a JVM."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -38,9 +38,17 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
     return in_process(monkeypatch, capsys)
 
 
-def valid_run(fencepost: Command, *faults: object, **properties: Any) -> list[Event]:
+def valid_run(
+    fencepost: Command, *faults: object, mode: str = "kraft", workload: Sequence[object] = (), **properties: Any
+) -> list[Event]:
     simulation = {"properties": properties}
-    schedule = {"duration": "5s", "simulation": simulation, "faults": faults, "workload": WORKLOAD}
+    schedule = {
+        "mode": mode,
+        "duration": "5s",
+        "simulation": simulation,
+        "faults": faults,
+        "workload": [*WORKLOAD, *workload],
+    }
     Path("schedule.json").write_text(json.dumps(schedule))
     _, out, err = fencepost(
         "real", "kafka", "--virtual-time", "--json", "--schedule", "schedule.json", "--clients", "1"
@@ -89,6 +97,36 @@ def test_voters_are_added_and_removed(fencepost: Command) -> None:
     sets = [{voter[0] for voter in one.value["voters"]} for one in events if isinstance(one, ev.RaftVoters)]
     assert {101, 102, 103, 104} in sets
     assert {102, 103, 104} in sets
+
+
+def test_the_leader_learns_each_new_name_of_a_voter(fencepost: Command) -> None:
+    events = valid_run(fencepost, "move-controller node 102 at 500ms", "move-controller node 102 at 3s")
+    names = [voter[2] for one in events if isinstance(one, ev.RaftVoters) for voter in one.voters if voter[0] == 102]
+    assert list(dict.fromkeys(names)) == ["node-102", "node-102.place-1", "node-102.place-2"]
+
+
+def test_faults_wait_for_the_records_of_both_coordinators(fencepost: Command) -> None:
+    commit = {"at": "2s", "client": 0, "f": "commit-offsets", "group": "billing", "offsets": [["orders", 0, 1]]}
+    sent = {"at": "3s", "client": 0, "f": "txn", "key": "worker", "steps": [["send", "orders", 0]], "end": "commit"}
+    faults = (
+        "pause here at coordinator.commit-appended for 20ms",
+        "pause here at transaction.prepare-appended for 20ms",
+    )
+    events = valid_run(fencepost, *faults, workload=[commit, sent])
+    decided = next(one for one in events if isinstance(one, ev.TxnStateWritten) and one.why == "end")
+    written = [(one.node, one.time_us) for one in (first(events, "offset-commit-accepted"), decided)]
+    assert [(one.node, one.time_us) for one in events if one.f == "pause"] == written
+
+
+def test_a_session_is_ended_while_zookeepers_leader_proposes(fencepost: Command) -> None:
+    with providing("kafka"):
+        kafka_artifacts("3.9.1")
+    faults = ("expire-session broker 2 at 2s", "pause here at zookeeper.proposed for 20ms")
+    events = valid_run(fencepost, *faults, mode="zk")
+    ended, lists = first(events, "expire-session"), [one for one in events if isinstance(one, ev.BrokerList)]
+    epochs = dict.fromkeys(epoch for one in lists for broker, epoch in one.value["brokers"] if broker == 2)
+    assert (ended.error, len(epochs)) == (None, 2)
+    assert first(events, "pause").node > 200
 
 
 def test_a_new_broker_takes_over_a_replica(fencepost: Command) -> None:
@@ -149,7 +187,7 @@ def test_a_plain_partition_delivers_a_deletion_after_its_retry(fencepost: Comman
     ("fault", "words"),
     [
         ("kill here at transaction.log-read for 1s", "cannot follow at_point transaction.log-read"),
-        ("move-controller standby-controller", "cannot follow the fault move-controller"),
+        ("late-timers broker 1 for 1s by 500ms", "cannot follow the fault late-timers"),
         ("kill client 9 for 1s", "there are clients 0 to 5"),
     ],
 )

@@ -2,8 +2,10 @@ package fencepost.kafka;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import fencepost.launcher.Driver;
 import java.io.IOException;
+import java.util.HexFormat;
 import java.util.List;
 import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.Op;
@@ -11,8 +13,8 @@ import org.apache.zookeeper.OpResult;
 import org.apache.zookeeper.ZooKeeper;
 
 /**
- * Polls which broker has claimed /controller, and in which epoch. Its argument is the ensemble's connect string. Any
- * text from Fencepost makes it delete that znode.
+ * Polls which broker has claimed /controller, and in which epoch. Its argument is the ensemble's connect string. A
+ * message with a `session` and its `password` makes it end that session, and any other makes it delete that znode.
  */
 public final class ControllerReader {
     private static final int SESSION_MS = 3_000;
@@ -28,8 +30,13 @@ public final class ControllerReader {
         ControllerReader reader = new ControllerReader(arguments[0]);
         Observer.repeat(reader::poll);
         while (true) {
-            Driver.receive();
-            reader.delete();
+            JsonNode message = Messages.parse(Driver.receive());
+            if (message.has("session")) {
+                byte[] password = HexFormat.of().parseHex(message.get("password").asText());
+                new Thread(new SessionExpiry(arguments[0], message.get("session").asLong(), password)).start();
+            } else {
+                reader.delete();
+            }
         }
     }
 
