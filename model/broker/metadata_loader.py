@@ -4,8 +4,8 @@ Batches are applied in offset order on the loader's own thread. As in Kafka, all
 read form one delta, and a snapshot forms its own. A snapshot is published together with the batches queued around it.
 
 Nothing is published until the controller reports that the broker has caught up with its registration; the first
-publication then covers everything. Kafka publishes a little earlier, at the high watermark that it knows. From then on
-the broker also writes snapshots, unless a controller in the same process does.
+publication then covers everything. From then on the broker also writes snapshots, unless a controller in the same
+process does. Kafka publishes earlier, at the high watermark that it knows (FETCH-BEFORE-REGISTRATION).
 """
 
 from collections.abc import Callable
@@ -40,13 +40,16 @@ class MetadataLoader:
         image: MetadataImage,
         publisher: MetadataPublisher,
         delta_class: type[MetadataDelta] = MetadataDelta,
+        on_high_watermark: Callable[[], None] = lambda: None,
     ) -> None:
         self._node = node
         self._metadata_work_us = config.partition_metadata_work_us
         self._role_work_us = config.replica_role_work_us
         self._raft = raft
         self._publisher = publisher
-        self._publishing = self._busy = self._is_syncing = False
+        #: Called whenever the image has reached the leader's high watermark, until the first publication.
+        self._on_high_watermark = on_high_watermark
+        self._publishing = self.writes_snapshots = self._busy = self._is_syncing = False
         self._snapshots = SnapshotSchedule(node, config, raft)
         self._queue: list[tuple[Callable[..., None], tuple[Any, ...]]] = []
         self._stream = node.simulation.streams(f"queue {node.node_id}")
@@ -57,7 +60,7 @@ class MetadataLoader:
 
     def start_publishing(self) -> None:
         """Publish everything loaded so far, and every change from now on."""
-        self._publishing = True
+        self._publishing = self.writes_snapshots = True
         self._publish()
 
     # --- on the Raft thread ---------------------------------------------------------------------------------------
@@ -123,6 +126,8 @@ class MetadataLoader:
             work(*args)
         if self._publishing:
             self._publish()
+        elif (committed := self._raft.leader_high_watermark) is not None and self.image.next_offset >= committed:
+            self._on_high_watermark()
 
     def _apply_all(self, batches: list[RaftBatch]) -> None:
         delta = self._delta_class(self.image, self._node.node_id)
@@ -136,7 +141,7 @@ class MetadataLoader:
 
     def is_snapshot_due(self, batch: RaftBatch) -> bool:
         """Return whether to write a snapshot after this batch; never before the first publication (KAFKA-13968)."""
-        return self._snapshots.is_due_after(batch) and self._publishing
+        return self._snapshots.is_due_after(batch) and self.writes_snapshots
 
     def _apply(self, batch: RaftBatch, delta: MetadataDelta) -> None:
         offset = batch.base_offset

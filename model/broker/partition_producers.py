@@ -62,6 +62,13 @@ class PartitionProducers(PartitionIsr):
 
     # --- batches ------------------------------------------------------------------------------------------------------
 
+    def duplicate_of(self, batch: RecordBatch) -> RecordBatch | None:
+        """Return the first copy of a retried batch, if it is among the producer's last five.
+
+        Kafka forgets all but the last when it loads a snapshot (KAFKA-9199).
+        """
+        return self.log.producers.duplicate_of(batch)
+
     def batch_error(self, batch: RecordBatch, guard: VerificationGuard | None) -> str | None:
         """Return why a producer's batch that is no duplicate is refused, or None. Coordinators send no sequence."""
         if self.is_fenced(batch.producer_id, batch.producer_epoch):

@@ -76,7 +76,7 @@ class ProduceRequests:
             request.transactional_id is not None,
             request.payload,
         )
-        original = partition.log.producers.duplicate_of(batch)
+        original = partition.duplicate_of(batch)
         if original is None:
             error = partition.batch_error(batch, guard) if batch.producer_id >= 0 else None
             if error is not None or partition.log.write_fails():

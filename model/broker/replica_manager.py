@@ -195,12 +195,12 @@ class ReplicaManager(HostedPartitions, Component):
         if state.leader == self._node.node_id:
             partition.become_leader(state)
             if partition.leader_epoch > old_epoch:
-                self._forget_fetching(partition, old_leader)
+                self.forget_fetching(partition, old_leader)
                 self._drop_waiting_fetches(partition)
                 for listener in self.partition_listeners:
                     listener.on_become_leader(partition.topic, index, partition.leader_epoch)
         elif partition.become_follower(state):
-            self._forget_fetching(partition, old_leader)
+            self.forget_fetching(partition, old_leader)
             self._drop_waiting_fetches(partition)
             for listener in self.partition_listeners:
                 listener.on_resign(partition.topic, index, partition.leader_epoch)
@@ -255,7 +255,7 @@ class ReplicaManager(HostedPartitions, Component):
             return
         self.follower_fetches.note_change(name)
         partition = self.partitions.pop(name)
-        self._forget_fetching(partition, partition.leader_id)
+        self.forget_fetching(partition, partition.leader_id)
         self.remote_logs.stop(partition)
         partition.role = None
         partition.fail_waiting(self.missing_error(partition.topic, index))
@@ -286,7 +286,8 @@ class ReplicaManager(HostedPartitions, Component):
             self._fetchers[leader_id] = fetcher
         return fetcher
 
-    def _forget_fetching(self, partition: Partition, leader_id: int) -> None:
+    def forget_fetching(self, partition: Partition, leader_id: int) -> None:
+        """Stop fetching the partition from that leader, and ignore a response that is on its way."""
         fetcher = self._fetchers.get(leader_id)
         if fetcher is not None:
             fetcher.remove(partition)

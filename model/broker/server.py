@@ -59,8 +59,9 @@ class BrokerServer(KafkaApis):
         self._published_topics: dict[str, str] = {}
         self._admin_channel = ControllerChannel(node, config, raft, "forwarding", retry_us)
         self.share = ShareApis(node, config, composer, self)
+        publisher = RecordingPublisher(node, self.image, self)
         self.loader = composer(MetadataLoader)(
-            node, config, raft, self.image, RecordingPublisher(node, self.image, self), composer(MetadataDelta)
+            node, config, raft, self.image, publisher, composer(MetadataDelta), self.on_metadata_loaded
         )
         self.lifecycle = composer(BrokerLifecycle)(node, config, raft, self, self.metadata_offset)
 
@@ -133,12 +134,22 @@ class BrokerServer(KafkaApis):
         self.replica_manager.on_registered(broker_epoch)
         self.producer_ids.broker_epoch = broker_epoch
 
-    def on_caught_up(self) -> None:
-        """Load the logs, publish the metadata, start the replicas and open the listener."""
+    def on_metadata_loaded(self) -> None:
+        """Start no replica before the registration, because its fetches would have no broker epoch.
+
+        Kafka starts them here (FETCH-BEFORE-REGISTRATION).
+        """
+
+    def start_replicas(self) -> None:
+        """Load the logs, and publish the metadata for the first time."""
         self.replica_manager.logs.load()
         self.replica_manager.delete_stray_logs()
         self.loader.start_publishing()
         self.replica_manager.start()
+
+    def on_caught_up(self) -> None:
+        """Start the replicas and open the listener."""
+        self.start_replicas()
         if self._config.remote_storage_enable:
             self.replica_manager.remote_logs.start(self.create_internal_topic)
         observe_image(self._node, self.image)
@@ -165,9 +176,13 @@ class BrokerServer(KafkaApis):
             self._settings.publish({key[:2] for table, key in changes.keys if table == "configs"}, self.image)
         if "partitions" in tables:
             changed = [key for table, key in changes.keys if table == "partitions"]
-            self.replica_manager.apply_delta(changed, changes.removed_replicas)
+            self.take_roles(changed, changes.removed_replicas)
         if "topics" in tables:
             before, self._published_topics = self._published_topics, dict(self.image.topics)
             for topic, topic_id in before.items():
                 if self.image.topics.get(topic) != topic_id:
                     self.coordinator.on_topic_deleted(topic)
+
+    def take_roles(self, changed: list[tuple[str, int]], removed: set[tuple[str, int]]) -> None:
+        """Give the replicas of the changed (topic id, partition) pairs their roles."""
+        self.replica_manager.apply_delta(changed, removed)

@@ -2,6 +2,7 @@
 
 from fencepost.model.broker.lifecycle import BrokerLifecycle
 from fencepost.model.broker.replica_manager import ReplicaManager
+from fencepost.model.broker.server import BrokerServer
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug, Stake
 
@@ -18,6 +19,44 @@ class ExitsWithItsController(BrokerLifecycle):
 
     def must_outwait_predecessor(self) -> bool:
         return False
+
+
+class FetchesBeforeRegistration(BrokerServer):
+    """A broker starts its followers when it has loaded the metadata, even if it has no broker epoch yet.
+
+    Its leaderships and snapshots still wait. That Kafka's leaderships do not is another flaw (UNREGISTERED-LEADER).
+    """
+
+    #: The partitions that it has not begun to lead. None unless it has started early and has not caught up since.
+    _postponed: dict[tuple[str, int], None] | None = None
+
+    def on_metadata_loaded(self) -> None:
+        if self.lifecycle.broker_epoch < 0:
+            self._postponed = {}
+            super().start_replicas()
+            self.loader.writes_snapshots = False
+
+    def start_replicas(self) -> None:
+        postponed, self._postponed = self._postponed, None
+        if postponed is None:
+            super().start_replicas()
+        else:
+            self.take_roles(list(postponed), set())
+            self.loader.writes_snapshots = True
+
+    def take_roles(self, changed: list[tuple[str, int]], removed: set[tuple[str, int]]) -> None:
+        if self._postponed is None:
+            super().take_roles(changed, removed)
+            return
+        led = [
+            key for key in changed if (state := self.image.partitions.get(key)) and state.leader == self._node.node_id
+        ]
+        self._postponed |= dict.fromkeys(led)
+        super().take_roles([key for key in changed if key not in led], removed)
+        for partition in self.replica_manager.partitions.values():
+            if (partition.topic_id, partition.index) in led:
+                self.replica_manager.forget_fetching(partition, partition.leader_id)
+        self.replica_manager.delete_stray_logs()  # a postponed replica that is removed was never opened
 
 
 class InvertsStrayCheck(ReplicaManager):
@@ -56,6 +95,22 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a late registration locks a broker out until it restarts",
         workaround="restart the broker",
         stake=Stake.SERVICE,
+    ),
+    KnownBug(
+        "FETCH-BEFORE-REGISTRATION",
+        "kraft",
+        "A restarted broker fetches with broker epoch -1, which passes the checks of KIP-903. If the leader's "
+        "proposal is delayed, and the follower loses power meanwhile, it joins the ISR without its records, and can "
+        "be elected.",
+        "ReplicationControlManager.ineligibleReplicasForIsr and Partition.isBrokerEpochIsrEligible in 4.3.0; no pull "
+        "request found, JIRA was not searched",
+        ("UncleanReplicaExcluded", "LeaderCandidateCompleteness", "LeaderCompleteness", "NoAckedRecordLost"),
+        (FetchesBeforeRegistration,),
+        also=("StrongIsr",),
+        releases=Affected(first="3.5", seen=("3.9.1", "4.4.0"), read=("4.3.0",), caveat="only in virtual time"),
+        condition=Condition.UNSYNCED_REPLICAS,
+        harm="a restart, two late requests and a power loss put a replica without its records into the ISR",
+        stake=Stake.RECORDS,
     ),
     KnownBug(
         "KAFKA-13127",

@@ -7,6 +7,7 @@ from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.producer_state import ProducerEntry
 from fencepost.model.bugs.affected import Affected, Condition
 from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.client.producer import Producer
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
@@ -63,6 +64,25 @@ class RepeatedMarkerRefused(Partition):
         return False
 
 
+class SnapshotHasLastBatch(Partition):
+    """Of a producer's batches below the snapshot that was loaded, only the last is known, as in Kafka."""
+
+    def duplicate_of(self, batch: RecordBatch) -> RecordBatch | None:
+        original = super().duplicate_of(batch)
+        if original is None:
+            return None
+        batches = self.log.producers.entries[batch.producer_id].batches
+        is_forgotten = any(original.end_offset < later.end_offset <= self.log.snapshot_offset for later in batches)
+        return None if is_forgotten else original
+
+
+class ResendsInNewEpoch(Producer):
+    """A batch whose sequence is refused is sent again in a new epoch, even if an earlier attempt may have succeeded."""
+
+    def could_write_twice(self) -> bool:
+        return False
+
+
 class CompactsEpochStart(Compaction):
     """Compaction may remove the first batch of a leader epoch, as in Kafka."""
 
@@ -91,6 +111,22 @@ BUGS: tuple[KnownBug, ...] = (
         ("LsoIsRight",),
         workload="transactions",
         releases=Affected(note="Development versions of 0.11.0."),
+    ),
+    KnownBug(
+        "KAFKA-9199",
+        "any",
+        "A restarted replica remembers only the last batch of each producer. The retry of an earlier batch gets "
+        "OUT_OF_ORDER_SEQUENCE_NUMBER, and an idempotent producer writes its batches again with a new epoch. A "
+        "truncation can have the same effect.",
+        "ProducerStateManager.writeSnapshot in 4.3.0; KAFKA-18905 turns idempotence off in a system test because of it",
+        ("duplicate",),
+        (SnapshotHasLastBatch, ResendsInNewEpoch),
+        releases=Affected(
+            first="1.0", seen=("4.4.0",), read=("4.3.0",), is_reported=True, caveat="only in virtual time"
+        ),
+        harm="an idempotent producer writes records twice if a replica restarts before its retry",
+        workaround="max.in.flight.requests.per.connection=1",
+        stake=Stake.DELIVERY,
     ),
     KnownBug(
         "KAFKA-9144",

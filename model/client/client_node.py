@@ -28,7 +28,7 @@ class ClientNode(ClientProcess):
     def on_start(self) -> None:
         """Start with new producers and consumers, at the first operation that has not been invoked."""
         super().on_start()
-        self.producer = Producer(self)
+        self.producer = self.composer(Producer)(self)
         self._producers = [self.producer]
         self.consumer = self.make_consumer()
         self._second_consumer = self.make_consumer()
@@ -94,7 +94,7 @@ class ClientNode(ClientProcess):
     def _produce(self, operation: Operation) -> None:
         producer = next((one for one in self._producers if one.last is None or not one.last.is_open), None)
         if producer is None:
-            producer = Producer(self, len(self._producers))
+            producer = self.composer(Producer)(self, len(self._producers))
             self._producers.append(producer)
         producer.produce(operation)
 

@@ -7,7 +7,7 @@ An idempotent producer resends the same sequence within the same limits. If a ba
 bumps its epoch and restarts its sequences at 0, so that no later batch depends on that one. Once a batch of the new
 epoch is written, a late copy of the old batch is fenced (KIP-360). If the leader has lost earlier batches, the batch is
 also resent in the next epoch (TransactionManager.canRetry). Unlike Kafka's, this producer gives up instead if the
-batch has an indeterminate attempt, because a replica that is elected later may hold that copy.
+batch has an indeterminate attempt, because a replica that is elected later may hold that copy (KAFKA-9199).
 
 An idempotent producer may have several batches in flight, even to different leaders. A leader refuses a batch if it
 lacks the earlier ones; the batch is resent when these are acknowledged. A leader without any state for the producer
@@ -247,8 +247,12 @@ class Producer:
         """
         batches = self._batches
         if batch.sequence == self._next_sequence(operation) and not batches.in_flight:
-            if batches.are_in_doubt:
+            if self.could_write_twice():
                 return False
             self.bump_epoch()
             batches.begin_epoch()
         return True
+
+    def could_write_twice(self) -> bool:
+        """Return whether a log may have a batch already, so that it must not be sent in a new epoch."""
+        return self._batches.are_in_doubt

@@ -53,6 +53,7 @@ class Replica(Component):
     voters: the node ids of `voter_set`, ascending.
     state, epoch, leader_id, voted_id: the in-memory values. A resigned replica is still `leader_id` of its epoch.
     high_watermark: all records below it are known to be committed. None after a restart.
+    leader_high_watermark: that of the last fetch response, which can be beyond this log's end. None before the first.
     may_join: this replica can be added as a voter while it runs. True for controllers of a dynamic quorum.
     has_moved: the voter set has an outdated address for this replica.
     """
@@ -73,6 +74,7 @@ class Replica(Component):
         "config",
         "has_moved",
         "is_voter",
+        "leader_high_watermark",
         "log",
         "may_join",
         "membership",
@@ -113,6 +115,7 @@ class Replica(Component):
         self._state, self._leader_id, self._voted_id = UNATTACHED, None, None
         self._epoch = max(self._election_file.value.leader_epoch, self.log.last_epoch)
         self._high_watermark: int | None = None
+        self.leader_high_watermark: int | None = None
         self.witness = self.log.witness = self.log.snapshots.witness = RaftWitness(node, self, self._election_file)
         self._random = node.simulation.streams(f"raft {node.node_id}")
 

@@ -226,6 +226,7 @@ class FollowerRole(ReplicaCore):
         if leader_high_watermark is None:
             return
         end_offset = self.log.end_offset
+        self.leader_high_watermark = leader_high_watermark
         high_watermark = end_offset if end_offset < leader_high_watermark else leader_high_watermark
         if self.high_watermark is None or high_watermark > self.high_watermark:
             self._set_high_watermark(high_watermark)

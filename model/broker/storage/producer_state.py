@@ -2,8 +2,8 @@
 
 Every replica learns this from the batches that it appends. The leader's checks are in `partition_producers`.
 
-Not modelled: snapshots. After a truncation or a restart the replica replays its whole log. So it remembers five batches
-where Kafka's snapshot has only the last one, and an expired producer is back until the next expiry check.
+After a truncation or a restart the replica replays its whole log, where Kafka loads a snapshot. So an expired producer
+is back until the next expiry check.
 """
 
 from fencepost.model.protocol.records import RecordBatch

@@ -54,6 +54,7 @@ class ReplicaLog:
     remote_end_offset: the records below it are known to be copied there; -1 until a task has looked that up.
     latest_epoch: the newest epoch in the cache, -1 for an empty one.
     compacted_end: the end of the last compaction since the log was opened, truncated or reset.
+    snapshot_offset: that of the snapshot from which Kafka would last have loaded the producers.
     fetch_request: a follower's request for what follows this log. Every change of the log drops it.
     blocked: the fsyncs that block it, oldest first.
     witness: the `ReplicaWitness` of the partition that has opened it.
@@ -66,6 +67,7 @@ class ReplicaLog:
         "_file",
         "_flushed_end",
         "_node",
+        "_snapshots",
         "blocked",
         "compacted_end",
         "directory",
@@ -78,6 +80,7 @@ class ReplicaLog:
         "name",
         "producers",
         "remote_end_offset",
+        "snapshot_offset",
         "start_offset",
         "transactions",
         "witness",
@@ -97,6 +100,9 @@ class ReplicaLog:
         #: The size of the active segment, and the timestamp of its first batch.
         self._active_bytes = self._active_since_us = 0
         self._replay()
+        #: The offsets of Kafka's snapshots of producers, apart from those at the start of each segment.
+        self._snapshots = [self.end_offset]
+        self.snapshot_offset = self.end_offset
         #: The end offset at the last flush that has begun.
         self._flushed_end = 0
         self._checkpoint = node.disk.cell(EPOCH_CHECKPOINT + name, ())
@@ -282,11 +288,18 @@ class ReplicaLog:
         Kafka writes only the recovery points, even if the truncation has lowered the log start offset.
         """
         self._flushed_end = 0
+        self._load_snapshot()
         disk, directory = self._node.disk, self.directory
         directory.recovery_points.store(directory.current_recovery_points(disk))
         partition, starts = self.name.partition("/")[0], directory.log_starts
         if max(starts.value.get(partition, 0), starts.durable_value.get(partition, 0)) > self.local_start_offset:
             starts.store(directory.current_log_starts(disk))
+
+    def _load_snapshot(self) -> None:
+        """Note the newest snapshot within the log, and a new one at its end (UnifiedLog.rebuildProducerState)."""
+        kept = [offset for offset in self._snapshots if offset <= self.end_offset]
+        self.snapshot_offset = max([self._file.segment_start(self.end_offset), *kept])
+        self._snapshots = [*kept, self.end_offset]
 
     def replace_start(self, end_offset: int, batches: list[RecordBatch]) -> None:
         """Replace the batches below `end_offset` with their compacted form. The producers stay as they are."""

@@ -36,10 +36,12 @@ SHOWN = {
     "ELR-RAISED-MINIMUM": "LeaderCompleteness",
     "ELR-REMOVED-REPLICA": "EventuallyReadable",
     "ELR-STALE-INDEX": "ServerEventuallyReturns",
+    "FETCH-BEFORE-REGISTRATION": "NoAckedRecordLost",
     "GROUP-ELECTED-TWICE": "CommittedOffsetReadable",
     "INHERITED-LOG-START": "NoAckedRecordLost",
     "KAFKA-17754": "TxnAtomicity",
     "KAFKA-20734": "TxnAtomicity",
+    "KAFKA-9199": "duplicate",
     "LATE-FORWARDED-REQUEST": "TopicLastsUntilDeleted",
     "LATE-HEARTBEAT": "NoFencedBrokerInIsr",
     "LATE-REGISTRATION": "EventuallyUnfenced",
@@ -50,7 +52,9 @@ SHOWN = {
     "REMOVED-VOTER-ANSWERS": "NoUnexplainedExit",
     "REVIVED-SETTING": "NoAckedRecordLost",
 }
-#: The same for older releases.
+#: A flaw -> the index of the fault without which its schedule is a control run.
+CONTROLS = {"FETCH-BEFORE-REGISTRATION": 1, "KAFKA-9199": 1}
+#: The same as `SHOWN` for older releases.
 SHOWN_EARLIER = {"KAFKA-20839": "NoUnexplainedExit"}  # each controller finds no metadata.version
 #: The same for the schedule's own seed alone. The first is the harm of REMOVED-LEADER-STAYS, which follows its own.
 BROKEN_BY_OWN_SEED = {
@@ -174,3 +178,25 @@ def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: st
         assert rule in {violation["rule"] for violation in report["violations"]}
     else:
         assert {"invalid": "harm", "unknown": "agreed"}[report["verdict"]] in report["figures"]
+
+
+@pytest.mark.parametrize(
+    "engine",
+    [
+        pytest.param(("run", "--as-released"), id="model"),
+        pytest.param(
+            ("real", "kafka", "--virtual-time"), id="whole", marks=[pytest.mark.conformance, pytest.mark.needs("jdk25")]
+        ),
+    ],
+)
+@pytest.mark.parametrize("name", CONTROLS)
+def test_the_control_run_of_a_flaw_is_valid(fencepost: Command, name: str, engine: tuple[str, ...]) -> None:
+    if "real" in engine:
+        with providing("kafka"):
+            kafka_artifacts(NEWEST)
+    schedule = json.loads((FOLDER / f"{name}.json").read_text())
+    del schedule["faults"][CONTROLS[name]]
+    Path("control.json").write_text(json.dumps(schedule))
+    _, out, err = fencepost(*engine, "--json", "--schedule", "control.json", "--kafka-version", NEWEST, "--seed", "1")
+    assert out, err
+    assert json.loads(out)["verdict"] == "valid"
