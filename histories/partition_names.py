@@ -2,6 +2,9 @@
 
 from functools import lru_cache
 
+#: The model's ids begin with the topic's name, which has no colon.
+_STAND_IN = "zxid:"
+
 
 def split_partition(name: str) -> tuple[str, str]:
     """Return ("orders", "0") for "orders-0". The index stays text, because the name may be a user's mistake."""
@@ -33,3 +36,13 @@ def topic_of(name: str) -> str:
 def index_of(name: str) -> int:
     """Return 0 for "orders-0". Raises ValueError if the name has no index."""
     return int(split_partition(name)[1])
+
+
+def stand_in_id(zxid: int) -> str:
+    """Return what identifies a topic without an id, as before Kafka 2.8: the zxid of its creation."""
+    return f"{_STAND_IN}{zxid:x}"
+
+
+def is_stand_in_id(topic_id: str) -> bool:
+    """Return whether `stand_in_id` has made it. No message or file of Kafka has such an id."""
+    return topic_id.startswith(_STAND_IN)

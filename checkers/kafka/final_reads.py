@@ -24,7 +24,7 @@ def why_records_unread(header: Header, state: SharedState, partition: str) -> Re
     is_announced = header.final_reads is None or partition in header.final_reads
     if header.claims is None or not is_announced:
         return NO_FINAL_READ
-    return _why_unavailable(header, state, partition)
+    return why_unavailable(header, state, partition)
 
 
 def why_offset_unread(header: Header, state: SharedState, group: str, partition: str) -> Reason | None:
@@ -32,13 +32,14 @@ def why_offset_unread(header: Header, state: SharedState, group: str, partition:
     is_announced = header.final_offsets is None or partition in header.final_offsets.get(group, ())
     if header.claims is None or not is_announced:
         return NO_FINAL_READ
-    return _why_unavailable(header, state, state.metadata.home(OFFSETS_TOPIC, group))
+    return why_unavailable(header, state, state.metadata.home(OFFSETS_TOPIC, group))
 
 
-def _why_unavailable(header: Header, state: SharedState, partition: str) -> Reason | None:
+def why_unavailable(header: Header, state: SharedState, partition: str) -> Reason | None:
     """Return why the nodes that survive the faults cannot serve a partition, or None if they can."""
     survivors = Survivors(header, state)
-    cause = survivors.seen_unavailable(partition) if header.is_real_kafka else survivors.unreadable(partition)
+    is_polled = header.is_real_kafka and not header.is_tapped
+    cause = survivors.seen_unavailable(partition) if is_polled else survivors.unreadable(partition)
     if cause.reason is not None:
         return cause.reason
     # Ask whether a catastrophic fault would explain missing records of this partition after the last event.

@@ -20,6 +20,7 @@ from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header, TimingName
 from fencepost.histories.partition_names import topic_id_of, topic_of
@@ -50,6 +51,12 @@ FLUSH_MESSAGES = TopicSetting("flush.messages", "log.flush.interval.messages")
 FLUSH_TIME = TopicSetting(
     "flush.ms", "log.flush.interval.ms", ("log_flush_interval_us", "log_flush_scheduler_interval_us")
 )
+#: In the order of their precedence.
+_RETENTION_UNITS_US = {
+    "log.retention.ms": 1_000,
+    "log.retention.minutes": 60_000_000,
+    "log.retention.hours": 3_600_000_000,
+}
 
 #: All dynamic settings of one topic, broker or group.
 _Version = Mapping[str, str]
@@ -102,6 +109,7 @@ class BrokerSettings(EventRouter):
         self._changed_offset = -1
         #: In a procedure, each broker's own file.
         self._files: dict[int, ev.NodeConfigured] = {}
+        self._asked_to_delete: set[str] = set()
         #: The answers of `numbers` since the last change. Each append asks.
         self._answers: dict[tuple[int, str, str, int], list[int]] = {}
 
@@ -144,6 +152,9 @@ class BrokerSettings(EventRouter):
         own = self._files[broker].timing if broker in self._files else {}
         in_file = (own.get(name, self._header.timing.get(name)) for name in static)
         static_us = next((time_us for time_us in in_file if time_us is not None), None)
+        if static is RETENTION_TIME.timing and self._header.is_tapped:  # Its header has only the properties.
+            given = ((self._header.properties.get(name), unit_us) for name, unit_us in _RETENTION_UNITS_US.items())
+            static_us = next((int(text) * unit_us for text, unit_us in given if text is not None), None)
         times_us = (static_us if value is None else int(value) * 1000 for value in values_ms)
         return [time_us for time_us in times_us if time_us is not None]
 
@@ -168,7 +179,8 @@ class BrokerSettings(EventRouter):
         own = [receipt for receipt in receipts if receipt.event > created]
         values = self._values(broker, self._committed.get(topic_id, []), own, setting.name, since)
         # An older history does not show when a deletion made a broker fall back to its default retention.
-        return values if self.has_receipts or setting is MIN_ISR else [*values, None]
+        is_kept = self._header.is_tapped and topic_of(partition) not in self._asked_to_delete
+        return values if self.has_receipts or setting is MIN_ISR or is_kept else [*values, None]
 
     def _of_resource(
         self, broker: int, kind: Literal["broker", "group"], owner: str, name: str, since: int
@@ -254,6 +266,11 @@ class BrokerSettings(EventRouter):
             receipts.append(_Receipt(event.index, (receipts[-1].versions[0], {})))
         elif receipts:
             receipts.clear()
+        self._answers.clear()
+
+    @handles(INVOKE)
+    def _on_deletion_asked(self, event: ev.DeleteTopic) -> None:
+        self._asked_to_delete.add(event.key)
         self._answers.clear()
 
     @handles()

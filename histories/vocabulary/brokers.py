@@ -181,12 +181,16 @@ class LogStart(LogPosition, f="log-start"):
     leader's log start offset, and `fault` for the fault `retention`. It is `remote` if a leader has found no remote
     segment below the new offset. `age_us` is the age of the newest deleted batch, by the broker's wall clock.
     `kept_bytes` is the size of the remaining log, on disk and in the remote store. Real servers show none of the three.
+    On whole Kafka, the log's files give `batch_age_us` and `file_bytes` instead: the age of the newest timestamp in the
+    deleted batches by a correct clock, or null if the files had none, and the size of the remaining batches.
     """
 
     why: Literal["time", "size", "request", "leader", "fault", "pruning", "remote"] = SOME
     log_start_offset: int
     age_us: Measured[int | None] = None
     kept_bytes: Measured[int] = SOME
+    batch_age_us: int | None = None
+    file_bytes: int = 0
     leader_epoch: Epoch
 
 

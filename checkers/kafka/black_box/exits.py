@@ -5,7 +5,7 @@
 *NoUnexplainedExit.* These exits are expected, and a note names each:
 
 - The server's disk was failing, at most a minute before.
-- A broker gave up its start while a fault kept it from ZooKeeper or the quorum.
+- A broker gave up its start while a fault kept it from ZooKeeper or the quorum, or from one of its log directories.
 - A ZooKeeper-mode broker started while the session of its killed process could still hold its id.
 - A voter or ZooKeeper server exited after one of them had lost its disk, and before the heal.
 """
@@ -108,6 +108,10 @@ class Exits(BaseChecker):
         has_served = any(seen.told_by == broker for seen in timeline.later(start.index, ev.LeaderSeen))
         if has_served or broker not in self.header.brokers:
             return None
+        for fault in timeline.all(ev.Injected):
+            is_own = fault.error is None and broker in fault.nodes and has_trait(fault.f, Trait.FAILS_LOG_DIRECTORY)
+            if is_own and start.time_us < (timeline.fault_end_us(fault) or stop.time_us):
+                return "one of its log directories had failed before it loaded its logs"
         was_cut_off = self._connected_us > start.time_us
         if not self.header.zookeepers:
             limit_us = self._setting_us("initial.broker.registration.timeout.ms", 60_000)

@@ -19,11 +19,12 @@ from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka import record_rules as rules
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
+from fencepost.checkers.kafka.final_reads import why_unavailable
 from fencepost.checkers.kafka.guarantees import reads
 from fencepost.checkers.kafka.guarantees.balance import account_for_records
 from fencepost.checkers.kafka.guarantees.damage import Damage
 from fencepost.checkers.kafka.guarantees.duplicates import find_duplicates
-from fencepost.checkers.kafka.guarantees.losses import Losses, Missing, explain_losses, find_losses
+from fencepost.checkers.kafka.guarantees.losses import NOT_READ, Losses, Missing, explain_losses, find_losses
 from fencepost.checkers.kafka.guarantees.order import find_reordered
 from fencepost.checkers.kafka.guarantees.real import RealReader
 from fencepost.checkers.kafka.guarantees.simulation import SimulationReader
@@ -232,6 +233,8 @@ class ClientGuarantees(Guarantees):
         unchecked: dict[tuple[str, bool], list[str]] = {}
         for partition, found in losses.items():
             for why, number in found.unchecked.items():
+                if why == NOT_READ and self._is_offline(partition):
+                    continue  # `account_for_records` counts these records, with the reason.
                 unchecked.setdefault((why, partition.is_deleted), []).append(f"{number:,} of {partition.key}")
         for (why, is_deleted), numbers in unchecked.items():
             if is_deleted:
@@ -243,5 +246,18 @@ class ClientGuarantees(Guarantees):
         for gap in self.reader.gaps:
             self.gap(gap)
         has_sent = any(not send.is_transactional for partition in losses for send in partition.sends)
-        if self._is_real and has_sent and not self.has_gaps and not any(found.compared for found in losses.values()):
+        is_tested = any(
+            found.compared or self._has_expired(partition) or (found.unchecked and self._is_offline(partition))
+            for partition, found in losses.items()
+        )
+        if self._is_real and has_sent and not self.has_gaps and not is_tested:
             self.gap("no record was acknowledged before a final read, so no loss could have been seen")
+
+    def _has_expired(self, partition: Partition) -> bool:
+        """Whether records were deleted from its start, which OnlyExpiredPrefixDeleted has checked."""
+        return self.header.is_tapped and any(log.deleted for log in partition.finals)
+
+    def _is_offline(self, partition: Partition) -> bool:
+        """Whether a fault keeps clients from reading it, and the replicas' logs show what has become of its records."""
+        has_logs = self.header.is_tapped and not partition.is_deleted
+        return has_logs and why_unavailable(self.header, self.state, partition.key) is not None

@@ -46,7 +46,7 @@ class RealReader(OperationReader):
         super().__init__(header, state)
         #: The sends to topics that have not been deleted since.
         self._lasting: set[Send] = set()
-        #: The sends that DeleteRecords has removed.
+        #: The sends that DeleteRecords or retention has removed.
         self._deleted: set[Send] = set()
         self._leaders: dict[str, list[ev.LeaderStart | ev.LeaderSeen]] = {}
 
@@ -140,8 +140,20 @@ class RealReader(OperationReader):
             send
             for send in explained
             if send.is_acknowledged and send.answer and starts.was_deleted(send.answer, below[send], log.start_offset)
-        )
+        ).union(send for send in explained if self._has_expired(partition.key, send))
         self._deleted |= log.deleted
+
+    def _has_expired(self, key: str, send: Send) -> bool:
+        """Whether the replicas' logs, if the history has them, show that the record was deleted and not lost.
+
+        OnlyExpiredPrefixDeleted checks that deletion.
+        """
+        return any(
+            (deletion := ledger.expiry_of(entry.offset)) is not None
+            and deletion.batch_age_us is not None
+            and ledger.loss_of(entry) is None
+            for ledger, entry in self.state.ledger.written(key, send.records[0])
+        )
 
     def _check_completeness(self, partition: Partition) -> None:
         self._gap(len(self.unsent(partition.key)), f"read from {partition.key} that no client of this run sent there")

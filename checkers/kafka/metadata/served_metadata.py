@@ -25,7 +25,7 @@ from fencepost.checkers.state.metadata_view import NO_LEADER, MetadataView, Part
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.histories.partition_names import is_stand_in_id, key_of, topic_of
 from fencepost.histories.text.durations import seconds
 
 _NUMBER, _FLAGS = re.compile(r"[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d{1,3})?"), ("true", "false")
@@ -57,9 +57,13 @@ class ServedMetadata(BaseChecker):
     @handles()
     def _check_partition(self, served: ev.PartitionServed) -> None:
         self.compared(COMMITTED)
-        states = self.state.metadata.states.get(identity(served.key, served.topic_id), [])
-        if self._is_committed(served, states):
-            return
+        metadata = self.state.metadata
+        # A broker may still serve an earlier topic of that name, and without ids nothing shows which one.
+        stand_ins = [] if served.topic_id else list(filter(is_stand_in_id, metadata.ids_of(topic_of(served.key))))
+        for topic_id in stand_ins or [served.topic_id]:
+            states = metadata.states.get(identity(served.key, topic_id), [])
+            if self._is_committed(served, topic_id, states):
+                return
         words = _words(served.leader, served.leader_epoch, served.isr, served.replicas)
         last = states[-1][1] if states else None
         newest = f"The newest has {_words(last.leader, last.leader_epoch, last.isr, last.replicas)}" if last else ""
@@ -69,11 +73,11 @@ class ServedMetadata(BaseChecker):
         )
         self.report(COMMITTED, message.strip(), served, [index for index, _ in states[-1:]])
 
-    def _is_committed(self, served: ev.PartitionServed, states: Sequence[tuple[int, PartitionMetadata]]) -> bool:
+    def _is_committed(
+        self, served: ev.PartitionServed, topic_id: str, states: Sequence[tuple[int, PartitionMetadata]]
+    ) -> bool:
         is_zookeeper = self.header.mode == ZK
-        is_deleted = is_zookeeper and _may_be_deleted(
-            served.key, served.topic_id, self.state.metadata, self.state.requests
-        )
+        is_deleted = is_zookeeper and _may_be_deleted(served.key, topic_id, self.state.metadata, self.state.requests)
         if is_zookeeper and served.leader == NO_LEADER and (not served.isr or is_deleted):
             return True  # A new partition has no state yet, and one that is being deleted has lost it.
         fitting = [
@@ -117,7 +121,7 @@ def outdated(
             continue
         leader = state.leader if state and metadata.is_unfenced(state.leader) else NO_LEADER
         newest = state and (state.topic_id, _words(leader, state.leader_epoch, state.isr, state.replicas))
-        if (served := own and (own[0], _words(*own[1:]))) != newest:
+        if (served := own and (topic_id if is_stand_in_id(topic_id) else own[0], _words(*own[1:]))) != newest:
             has, should = (one[1] if one else "no state" for one in (served, newest))
             yield f"served {key} with {has}, but {should} is committed"
     for topic, settings in described.topics.items():

@@ -15,6 +15,10 @@ DeleteRecords explains a deletion only while one of its attempts is open. A real
 involved. The history has neither for a real client's batch. Its deletion is a violation if the broker's own figures
 forbid it, and otherwise counts as not checked.
 
+*OnlyExpiredPrefixDeleted.* Whole Kafka gives no reason for a deletion. Another replica's earlier deletion, a
+DeleteRecords, or the timestamps or the sizes of the batches in its files must permit it. Each value counts that was
+ever committed for the topic. Its high watermark is not known there.
+
 *DeletedRecordsStayDeleted.* Example: a client deletes the first 60 records, the broker restarts, and consumers read
 them again. After a crash that is no violation, because Kafka checkpoints the log start offset only periodically.
 
@@ -40,6 +44,7 @@ from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedge
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.settings import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_TIME
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.topic_lives import requests_in
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK
 from fencepost.histories.header import Header
@@ -83,6 +88,9 @@ RETURNS = Rule(
     layer=Layer.REPLICATION,
 )
 
+#: How long a real broker may take from its decision to the removal of a segment, with a slow disk.
+_DELETION_US = 10_000_000
+
 
 class Retention(BaseChecker):
     """Checks each deletion from the start of a log against the reason that the broker gives for it."""
@@ -90,6 +98,7 @@ class Retention(BaseChecker):
     name = "retention"
     claim = ClaimKind.REPLICATED_LOGS
     rules = (ONLY_EXPIRED, DELETED, STAY_DELETED, NO_REUSE, RETURNS)
+    tapped_rules = (ONLY_EXPIRED,)
     other_claims = MappingProxyType({RETURNS: ClaimKind.RECOVERY})
     due = MappingProxyType(
         {ONLY_EXPIRED: ev.LogStart, NO_REUSE: ev.LogStart, RETURNS: ev.LogReset, DELETED: ev.DeleteRecords}
@@ -123,8 +132,11 @@ class Retention(BaseChecker):
     @handles()
     def _on_deletion(self, event: ev.LogStart) -> None:
         log = self._log(event)
-        self._last[log] = event
         self.compared(ONLY_EXPIRED)
+        if self.header.is_tapped:
+            self._check_any_reason(event)
+            return
+        self._last[log] = event
         self.compared(NO_REUSE)
         if event.end_offset != log.end:
             self._report(NO_REUSE, event, f"its log then ended at {event.end_offset}, and not at {log.end} as before")
@@ -148,6 +160,35 @@ class Retention(BaseChecker):
             self._report(ONLY_EXPIRED, event, "only a share coordinator prunes its log, below what it still needs")
         elif event.why not in ("request", "remote", "pruning"):
             self._report(ONLY_EXPIRED, event, f"its reason ({event.why}) permits no deletion")
+
+    def _check_any_reason(self, event: ev.LogStart) -> None:
+        """Check a deletion that does not say why it was made."""
+        first = self.state.ledger.of(event).expiry_of(event.log_start_offset - 1)
+        if first is not event or self._may_be_requested(event):
+            return
+        if event.batch_age_us is None:
+            self.withdraw(ONLY_EXPIRED, NOT_OBSERVED)
+            return
+        # Retention reads the clock before it deletes, and a clock fault can end in between.
+        ahead_us = self.state.clocks.offsets(event.node, event.time_us - _DELETION_US, event.time_us).highest_us
+        by_time = self._objection(event, event.batch_age_us + ahead_us, is_by_size=False)
+        by_size = self._objection(event, event.file_bytes, is_by_size=True)
+        if by_time and by_size:
+            objections = "; ".join(dict.fromkeys((by_time, by_size)))
+            self._report(ONLY_EXPIRED, event, f"no client had asked for that offset; {objections}")
+
+    def _may_be_requested(self, event: ev.LogStart) -> bool:
+        """Whether a DeleteRecords can have reached this log. The history may show its effect much later."""
+        created = self.state.metadata.created.get(event.topic_id, 0)
+        for request in requests_in(self.state.timeline, ev.DeleteRecords, event.key):
+            assert isinstance(request.asked, ev.DeleteRecords)
+            offset = request.asked.offset
+            if offset < 0:  # It asks for the high watermark.
+                appends = self.state.timeline.earlier(request.last_effect, ev.LogAppend, key=event.key)
+                offset = max((one.base_offset + len(one.records) for one in appends), default=0)
+            if created < request.last_effect and event.log_start_offset <= offset:
+                return True
+        return False
 
     def _is_pruned(self, event: ev.LogStart) -> bool:
         """Whether the share coordinator has announced that it no longer needs the deleted records.
@@ -186,6 +227,9 @@ class Retention(BaseChecker):
 
     @handles()
     def _on_reset(self, event: ev.LogReset) -> None:
+        if self.header.is_tapped:  # Its recovery may begin at a start offset that only a checkpoint has.
+            self.skip(ONLY_EXPIRED, NOT_OBSERVED)
+            return
         self._last[self._log(event)] = event
         self.compared(ONLY_EXPIRED)
         self.compared(RETURNS)
@@ -221,25 +265,27 @@ class Retention(BaseChecker):
         return None if append is None else self.state.clocks.longest_age_us(append, event)
 
     def _check_setting(self, event: ev.LogStart, measured: int | None) -> None:
+        if objection := self._objection(event, _lower_figure(event, measured), is_by_size=event.why == "size"):
+            self._report(ONLY_EXPIRED, event, objection)
+        elif measured is None:
+            self.withdraw(ONLY_EXPIRED, NOT_OBSERVED)
+
+    def _objection(self, event: ev.LogStart, figure: int, is_by_size: bool) -> str | None:
+        """Return why retention forbids a deletion, or None. figure: the remaining bytes, or the age in microseconds."""
         settings = self.state.settings
         partition = self.state.ledger.of(event).name
-        figure = _lower_figure(event, measured)
-        is_by_size = event.why == "size"
         limit = _lowest_limit(
             settings.numbers(event.node, partition, RETENTION_BYTES if is_by_size else RETENTION_TIME)
         )
         if not any("delete" in policy for policy in settings.values(event.node, partition, CLEANUP_POLICY)):
-            self._report(ONLY_EXPIRED, event, "the topic's cleanup.policy does not include delete")
-        elif is_by_size and (limit is None or figure < limit):
+            return "the topic's cleanup.policy does not include delete"
+        if is_by_size and (limit is None or figure < limit):
             setting = "unlimited" if limit is None else f"{limit:,}"
-            self._report(ONLY_EXPIRED, event, f"only {figure:,} bytes were left, and retention.bytes is {setting}")
-        elif not is_by_size and (limit is None or figure <= limit):
+            return f"only {figure:,} bytes were left, and retention.bytes is {setting}"
+        if not is_by_size and (limit is None or figure <= limit):
             age = f"the newest of those records was only {seconds(figure)} old"
-            self._report(
-                ONLY_EXPIRED, event, f"{age}, and retention.ms is {'unlimited' if limit is None else seconds(limit)}"
-            )
-        elif measured is None:
-            self.withdraw(ONLY_EXPIRED, NOT_OBSERVED)
+            return f"{age}, and retention.ms is {'unlimited' if limit is None else seconds(limit)}"
+        return None
 
     def _report(self, rule: Rule, event: ev.LogStart | ev.LogReset, although: str) -> None:
         if self.is_new(rule, event.node, event.key):
@@ -339,7 +385,7 @@ class Retention(BaseChecker):
             self._check_setting(*self._deletions.pop(0))
         while self._by_fault:
             self._check_fault(self._by_fault.pop(0))
-        if (end := self.state.faults.end) is not None:
+        if (end := self.state.faults.end) is not None and not self.is_left_out(RETURNS):
             for name, state in self.state.metadata.partitions.items():
                 partition = self.state.ledger.partitions.get(name)
                 leader = None if partition is None else partition.leaders.get(state.leader)

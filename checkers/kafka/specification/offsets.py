@@ -9,10 +9,12 @@ Examples of violations:
 
 *CommittedOffsetReadable.* A transaction writes its offsets, unless it has asked to abort. A fetch without requireStable
 reads a copy, and so does a consumer of librdkafka unless it is at `read_committed`. On a real cluster, a final fetch is
-never stale, and the position after each poll is an indeterminate write of auto-commit.
+never stale, and the position after each poll is an indeterminate write of auto-commit. On whole Kafka, the requests of
+auto-commit and their responses are known from the messages.
 
 *CommittedOffsetReadable.* The verdict on a real cluster is UNKNOWN if a fetch omits a written offset. So it is if a
-final fetch shows an offset that may have expired, or may come from a commit whose offsets were not recorded.
+final fetch shows an offset that may have expired without a recorded tombstone, or may come from a commit whose offsets
+were not recorded.
 
 *PollContinuesAtPosition.* A consumer that does not report its rebalances may also begin at the group's offset. Only a
 record that the final read has got counts as skipped, or without one an acknowledged record. In a topic that was
@@ -27,8 +29,10 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.observations import NEVER, is_read_committed
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
+from fencepost.checkers.kafka.final_reads import why_unavailable
 from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
+from fencepost.checkers.kafka.registers.refusals import is_definite_refusal
 from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read, Write
 from fencepost.checkers.kafka.specification.objects import NO_OFFSET, Offset, Resumed, Stored
 from fencepost.checkers.kafka.specification.polls import Polls, Start
@@ -42,6 +46,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
@@ -76,7 +81,8 @@ class KeptOffsets(ObjectChecker):
         super().__init__(header, state)
         #: In a simulation, `CommittedOffsets` accounts for the commits.
         self._balance = CommitBalance(header, state)
-        self._commits_unseen = header.is_real_kafka and header.consumer_properties.get("enable.auto.commit") == "true"
+        self._has_auto_commit = header.is_real_kafka and header.consumer_properties.get("enable.auto.commit") == "true"
+        self._commits_unseen = self._has_auto_commit and not (header.is_tapped and header.offers(ev.GroupRequest.F))
         #: By group, the index of the first commit whose offsets the history lacks.
         self._unrecorded: dict[str | None, int] = {}
 
@@ -108,6 +114,8 @@ class KeptOffsets(ObjectChecker):
         if self._commits_unseen:
             for poll in calls.of(ev.Poll):
                 self._take_automatic_commit(poll)
+        elif self._has_auto_commit:
+            self._take_commit_requests()
         for subject, reads in self.reads.items():
             # The search need not try an indeterminate write that no read can have seen.
             writes = self.writes[subject]
@@ -139,6 +147,24 @@ class KeptOffsets(ObjectChecker):
                 stored = Stored(offset, self._deletion(topic_of(partition), call.asked))
                 write = Write("set", stored, call.asked, call.answer, is_certain=False)
                 self.writes[Offset(call.answer.group or "", partition)].append(write)
+
+    def _take_commit_requests(self) -> None:
+        """Take the members' requests that no open operation has sent. Those are the consumers' own."""
+        timeline, commits = self.state.timeline, self.state.calls.of(ev.CommitOffsets)
+        responses = {response.request: response for response in timeline.all(ev.GroupResponse)}
+        for request in timeline.all(ev.GroupRequest):
+            if request.api != "commit" or not request.member or any(_has_sent(call, request) for call in commits):
+                continue
+            response = responses.get(request.request)
+            if response is not None and is_definite_refusal(response):
+                continue
+            is_acknowledged = response is not None and response.error is None
+            for partition, offset in request.offsets.items():
+                if response is None or partition not in (response.refused or ()):
+                    due = min(self._expiry(request.key, request), self._deletion(topic_of(partition), request))
+                    words = f"an automatic commit of {offset} was acknowledged"
+                    write = Write("set", Stored(offset, due), request, response or request, words, is_acknowledged)
+                    self.writes[Offset(request.key, partition)].append(write)
 
     def _expiry(self, group: str, commit: Event) -> int:
         """Return the moment from which a commit may have expired (KIP-211)."""
@@ -295,7 +321,8 @@ class KeptOffsets(ObjectChecker):
             life = self.state.lives.lasting(topic_of(subject.key))
             kept = [one for one in writes if one.is_certain and life and one.began.index >= life.known_from]
             finals = [read for read in self.reads.get(subject, ()) if read.is_final and not read.doubt]
-            if kept and subject.consumer is None and not finals:
+            is_asked = any(isinstance(one.began, ev.KafkaOperation) for one in kept)
+            if is_asked and subject.consumer is None and not finals and not self._is_offline(subject.group):
                 self.gap(f"a write was not read back at the end: {subject}")
             elif kept and finals and self._may_have_expired(subject, kept[-1], finals[-1]):
                 self.gap(f"{subject} is {NO_OFFSET} at the end, and may have expired")
@@ -304,7 +331,15 @@ class KeptOffsets(ObjectChecker):
 
     def _may_have_expired(self, subject: Offset, commit: Write, final: Read) -> bool:
         is_gone = final.argument[0] == NO_OFFSET != commit.argument.offset
-        return is_gone and self._expiry(subject.group, commit.began) <= final.ended.index
+        # OffsetKeptForRetention, OffsetInUseNeverExpires and DeletionRequested check each tombstone.
+        tombstones = self.state.timeline.later(commit.began.index, ev.Tombstone, key=subject.group)
+        is_shown = any(one.of == subject.key and one.index < final.ended.index for one in tombstones)
+        return is_gone and not is_shown and self._expiry(subject.group, commit.began) <= final.ended.index
+
+    def _is_offline(self, group: str) -> bool:
+        """Whether a fault keeps the group without a coordinator. The balance then counts its commits as not read."""
+        home = self.state.metadata.home(OFFSETS_TOPIC, group)
+        return self.header.is_tapped and why_unavailable(self.header, self.state, home) is not None
 
     def _may_be_deleted(self, partition: str, invoked: int) -> bool:
         life = self.state.lives.lasting(topic_of(partition))
@@ -318,6 +353,14 @@ def _committed(call: Call[ev.CommitOffsets | ev.Txn]) -> Mapping[str, int] | Non
         return None if answer.type == INVOKE else {} if answer.end == "abort" else answer.offsets
     offsets = asked.offsets if answer.offsets is None else answer.offsets
     return offsets and {key: offset for key, offset in offsets.items() if key not in answer.refused}
+
+
+def _has_sent(call: Call[ev.CommitOffsets], request: ev.GroupRequest) -> bool:
+    asked = call.asked
+    return asked.index < request.index < call.answer.index and (asked.key, asked.offsets) == (
+        request.key,
+        request.offsets,
+    )
 
 
 def _may_show(read: Read, stored: Stored) -> bool:

@@ -15,7 +15,8 @@ expected outcome.
 
 *ExactlyOnceTransform.* A loss by design explains a finding if it took the input, what its transactions wrote, or the
 group's offset or owner of that partition. The loss of a later input explains a repetition, until the group has
-processed a record from after that loss.
+processed a record from after that loss. An input needs no output if a replica had deleted it before the group
+passed it.
 """
 
 from types import MappingProxyType
@@ -192,6 +193,7 @@ class ExactlyOnce(TransactionChecker):
             if offset < committed and (partition, offset) not in outputs
         ]
         deleted = self._with_deleted_output(partition, transactions)
+        deleted.update(offset for offset, _ in skipped if self._was_deleted_first(partition, offset, transactions))
         for unknown in [one for one in skipped if one[0] in deleted]:
             self.skip(EXACTLY_ONCE, causes.NOT_OBSERVED)
             skipped.remove(unknown)
@@ -213,6 +215,16 @@ class ExactlyOnce(TransactionChecker):
                 cause=cause,
                 details=Details(keys=(group,)),
             )
+
+    def _was_deleted_first(self, partition: str, offset: int, transactions: list[Transaction]) -> bool:
+        """Whether a replica had deleted an input before the group passed it, and no committing worker had polled it.
+
+        The worker then resets its position. The input is back if the next leader has not learnt of the deletion.
+        """
+        passing = _passing(transactions, partition, offset)
+        if not passing or self.state.expiry_of(partition, offset, passing[-1].completion.index) is None:
+            return False
+        return all(offset not in dict(poll.get(partition, ())) for poll in passing[-1].completion.polls)
 
     def _with_deleted_output(self, partition: str, transactions: list[Transaction]) -> set[int]:
         """Return the offsets of the inputs that may have had a committed output below a final read's log start.

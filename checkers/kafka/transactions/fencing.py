@@ -2,6 +2,9 @@
 
 *ProducerFencing.* Example: producer A has the id "billing". Producer B initialises that id from 5.0 s to 5.1 s. A calls
 commit at 5.3 s, and succeeds. A commit that A called before 5.1 s may succeed, because it may have been decided first.
+
+*ProducerFencing.* The id can expire `transactional.id.expiration.ms` after B's initialisation. If the coordinator's log
+has that tombstone and then a new start of the id, B fences A no longer.
 """
 
 from types import MappingProxyType
@@ -10,10 +13,13 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.transactions.base import FENCING, TransactionChecker
+from fencepost.checkers.state.transaction_logs import DEAD, EMPTY
 from fencepost.checkers.state.transactions import Call, Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.text.durations import seconds
+
+_KAFKAS_EXPIRATION_MS = 604_800_000
 
 
 class ReplacedProducers(TransactionChecker):
@@ -47,23 +53,37 @@ class ReplacedProducers(TransactionChecker):
         A transaction counts as open until `ending_us`, when its application asked to end it.
         """
         successors = self._successors()
-        return [
-            (each, successor)
-            for each in self.state.transactions.all
-            if (successor := successors.get((each.id, each.completion.producer))) is not None
-            and successor.completion.time_us < each.ending_us
-        ]
+        replaced = []
+        for each in self.state.transactions.all:
+            later = successors.get((each.id, each.completion.producer), ())
+            earlier = (one for one in later if one.completion.time_us < each.ending_us)
+            if (successor := next((one for one in earlier if not self._has_expired(one, each)), None)) is not None:
+                replaced.append((each, successor))
+        return replaced
 
-    def _successors(self) -> dict[tuple[str, str], Call[ev.InitTransactions]]:
-        """Return, for each (id, producer), the first initialisation of that id that began after its own had ended."""
+    def _successors(self) -> dict[tuple[str, str], list[Call[ev.InitTransactions]]]:
+        """Return, for each (id, producer), the initialisations of that id that began after its own had ended."""
         calls = self.state.transactions.initialised
-        found: dict[tuple[str, str], Call[ev.InitTransactions]] = {}
+        found: dict[tuple[str, str], list[Call[ev.InitTransactions]]] = {}
         for position, own in enumerate(calls):
-            for other in calls[position + 1 :]:
-                if other.completion.key == own.completion.key and other.invocation.index > own.completion.index:
-                    found[own.completion.key, own.completion.producer] = other
-                    break
+            key, ended = own.completion.key, own.completion.index
+            if later := [
+                one for one in calls[position + 1 :] if one.completion.key == key and one.invocation.index > ended
+            ]:
+                found[key, own.completion.producer] = later
         return found
+
+    def _has_expired(self, successor: Call[ev.InitTransactions], transaction: Transaction) -> bool:
+        """Whether the log has the successor's state, a timely tombstone and a new start, before a transaction's end."""
+        asked, end = successor.invocation, transaction.completion
+        written = iter(self.state.timeline.later(asked.index, ev.TxnStateWritten, key=transaction.id))
+        # Each search continues the one before.
+        own, dead, new = (next((one for one in written if one.state == state), None) for state in (EMPTY, DEAD, EMPTY))
+        if own is None or dead is None or new is None or new.index > end.index:
+            return False
+        error_us = self.state.coordinators_clock_error_us(dead.partition, own._replace(time_us=asked.time_us), dead)
+        limit_ms = int(self.header.properties.get("transactional.id.expiration.ms", _KAFKAS_EXPIRATION_MS))
+        return dead.time_us - asked.time_us + error_us >= limit_ms * 1_000
 
     def _report(self, transaction: Transaction, successor: Call[ev.InitTransactions]) -> None:
         self.report(

@@ -11,6 +11,7 @@ from fencepost.harness.engines.kafka.client_process import ClientProcess
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
 from fencepost.harness.engines.kafka.descriptions import record_descriptions
 from fencepost.harness.engines.kafka.lanes import Lane
+from fencepost.harness.engines.kafka.outages import Outages
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.real.kafka.clients.final_reads import is_final_read, may_read_back, reads_of_written
 from fencepost.harness.simulation.execution.further_reads import outdated_reads
@@ -18,6 +19,8 @@ from fencepost.harness.simulation.spec.timing import recovery_us
 from fencepost.harness.simulation.spec.whole_kafka import Creation
 from fencepost.harness.simulation.workload.clients import brought_forward, without_load
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.transaction_steps import SendPositions
 from fencepost.histories.workload import Op
@@ -48,6 +51,7 @@ class VirtualClients:
         self._queues = sorted({operation.queue for operation in operations if operation.queue})
         self._after_heal: list[Op] = []
         self._reads: list[Op] = []
+        self._outages = Outages(_header_of(cluster), cluster.recorder.events)
         self._has_read = False
         self.have_ended = False
 
@@ -98,6 +102,7 @@ class VirtualClients:
         if (client, kind) not in self._lanes:
             step = (_LANES + len(self._queues)) * clients
             self._lanes[client, kind] = self._processes[client].new_lane(kind * clients + client, step)
+            self._lanes[client, kind].may_fail = self._outages.may_fail
         return self._lanes[client, kind]
 
     # --- the final reads ----------------------------------------------------------------------------------------------
@@ -157,13 +162,17 @@ class VirtualClients:
         return not read.topic or f"{read.topic}-{read.partition}" in readable
 
     def _listed(self) -> list[str]:
-        return sorted({key for keys in self._cluster.observer.listed.values() for key in keys})
+        """Return the partitions that exist. A broker that stays down has last listed those of its time."""
+        cluster = self._cluster
+        listed = {key for node, keys in cluster.observer.listed.items() if cluster.is_running(node) for key in keys}
+        if cluster.evidence is not None:  # So has one that stays cut off.
+            listed.intersection_update(map(key_of, cluster.evidence.metadata.partitions))
+        return sorted(listed)
 
     def _readable(self) -> list[str]:
         """Return the partitions that exist, and that no lasting fault has taken away."""
-        cluster, has_lasting = self._cluster, any(fault.remains for fault in self._spec.schedule)
-        lost = [node for node in cluster.brokers if has_lasting and not cluster.is_working(node)]
-        return [key for key in self._listed() if cluster.observer.leaders.get(key) not in lost]
+        offline = self._outages.leaderless()
+        return [key for key in self._listed() if key not in offline]
 
     def _further_reads(self) -> list[Op]:
         """Return the reads of all that was written, unless the run has them already."""
@@ -190,6 +199,19 @@ class VirtualClients:
     def afterwards(self) -> None:
         record_descriptions(self._cluster)
         self._cluster.observer.send_stale_requests()
+
+
+def _header_of(cluster: VirtualCluster) -> Header:
+    """Return the entries of the history's header that decide what a lasting fault makes unavailable."""
+    return Header(
+        mode=cluster.setup.spec.mode,
+        controllers=list(cluster.controllers),
+        voters=list(cluster.first_voters),
+        brokers=list(cluster.brokers),
+        zookeepers=list(cluster.zookeepers),
+        coordinator_hash=cluster.coordinator_hash,
+        properties=cluster.setup.properties,
+    )
 
 
 def _creation_of(creation: Creation, setup: VirtualSetup) -> Op:

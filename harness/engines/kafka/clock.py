@@ -10,6 +10,8 @@ from fencepost.harness.real.run.clock import RunClock
 
 #: The JVM runs for at most this long at a time. Fencepost's answer to a message is therefore up to this late.
 _TURN_US = 50_000
+#: As in `Clocks.java`.
+_WALL_ORIGIN_US = 1_800_000_000_000_000
 
 
 class VirtualClock(RunClock):
@@ -36,6 +38,10 @@ class VirtualClock(RunClock):
     @property
     def elapsed_us(self) -> int:
         return 0 if self.origin_us is None else self._jvm_us - self.origin_us
+
+    def wall_us(self) -> int:
+        """Return what the wall clock of a host without a clock fault shows."""
+        return _WALL_ORIGIN_US + self._jvm_us
 
     def schedule(self, delay_us: int, callback: Callable[..., None], *arguments: Any) -> None:
         heapq.heappush(self._due, (self.elapsed_us + delay_us, next(self._numbers), callback, arguments))

@@ -51,7 +51,13 @@ class VirtualCluster(MemberCluster):
             schemas = MetadataSchemas(jar_of(class_path, "kafka-metadata"))
             of_coordinators = CoordinatorSchemas(*(jar_of(class_path, f"kafka-{name}") for name in _WITH_SCHEMAS))
             self.evidence = EvidenceCollector(
-                self.recorder, schemas, of_coordinators, self.controllers, self.zookeepers, self._voter
+                self.recorder,
+                schemas,
+                of_coordinators,
+                self.controllers,
+                self.zookeepers,
+                self._voter,
+                self.clock.wall_us,
             )
             self.listeners[TAP_HOST] = self.evidence.take_message
             self.evidence.watch(jvm)

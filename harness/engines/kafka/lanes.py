@@ -37,6 +37,7 @@ class Lane:
     number: its first process id. Each retirement adds `step` to the id.
     send: takes a message for the client's process.
     on_end: if it is set, it gets the error of each operation, or None, after the last attempt.
+    may_fail: whether a lasting fault explains a failure of an operation. It is then not repeated.
     is_abandoned: the run is over, so what its client's death interrupts has timed out.
     """
 
@@ -51,6 +52,7 @@ class Lane:
     ) -> None:
         self.number = self._process = number
         self.on_end: Callable[[Op, str | None], None] | None = None
+        self.may_fail: Callable[[Op], bool] = lambda _: False
         self.is_abandoned = False
         self._step, self._setup, self._clock, self._recorder, self._send = step, setup, clock, recorder, send
         self._waiting: deque[Op] = deque()
@@ -122,11 +124,11 @@ class Lane:
             at_us=now_us + max(_LEAST_BACKOFF_US, self._setup.config.client.retry_backoff_us)
         )
         if operation.until_output_after_us is not None:
-            return None if is_refusal(error) else again
+            return None if is_refusal(error) or self.may_fail(operation) else again
         if error is None or (operation.retry and is_decided(error)):
             return None
         if operation.insist:
-            return None if is_hopeless(operation, error) else again
+            return None if is_hopeless(operation, error) or self.may_fail(operation) else again
         if not operation.retry:
             return None
         until_us = operation.repeat_until_us or now_us + self._setup.config.client.default_api_timeout_us

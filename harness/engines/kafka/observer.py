@@ -4,11 +4,14 @@ import json
 from collections.abc import Callable, Container, Iterable, Mapping
 from typing import Any
 
+from fencepost.checkers.state.metadata_view import identity
+from fencepost.harness.engines.kafka.evidence.messages import NO_TOPIC_ID
 from fencepost.harness.engines.kafka.evidence.zookeeper_sessions import Session
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.real.kafka.observation.metadata import ObservedMetadata, PartitionReport
 from fencepost.harness.real.kafka.servers import BROKER_PORT, CONTROLLER_PORT
 from fencepost.harness.real.zookeeper.servers import CLIENT_PORT, ServerStates, status_in
+from fencepost.histories.partition_names import is_stand_in_id, topic_of
 from fencepost.nemesis.kinds.kind import servers as servers_of
 
 #: The hosts of the observer, and of the reader of /controller. No fault hits them.
@@ -111,7 +114,19 @@ class VirtualObserver(ObservedMetadata):
             self.listed[broker] = [report.key for report in reports]
             for report in reports:
                 if report.leader >= 0:
-                    self.take_partition(broker, report)
+                    self.take_partition(broker, self._identified(report))
+
+    def _identified(self, report: PartitionReport) -> PartitionReport:
+        """Name the topic of a report without an id: the newest that has had this leader, or else the newest of all."""
+        if report.topic_id != NO_TOPIC_ID or (evidence := self._cluster.evidence) is None:
+            return report
+        metadata, led = evidence.metadata, (report.leader, report.leader_epoch)
+        ids = list(filter(is_stand_in_id, metadata.ids_of(topic_of(report.key))))
+        for topic_id in reversed(ids):
+            states = metadata.states.get(identity(report.key, topic_id), ())
+            if any((state.leader, state.leader_epoch) == led for _, state in states):
+                return report._replace(topic_id=topic_id)
+        return report._replace(topic_id=ids[-1]) if ids else report
 
     def _ask(self, host: int, request: Mapping[str, Any], kind: str) -> Mapping[str, Any] | None:
         self._answers.pop(kind, None)

@@ -64,6 +64,20 @@ def test_only_a_fault_that_can_stop_this_server_explains_its_exit(kind, node, at
     assert history.checked_by(Exits).counts == ({} if is_explained else {"NoUnexplainedExit": 1})
 
 
+@pytest.mark.parametrize(
+    ("node", "start_s", "has_served", "is_explained"),
+    [(11, 1, False, True), (11, 1, True, False), (12, 1, False, False), (11, 3, False, False)],
+)
+def test_a_failed_log_directory_explains_an_exit_only_during_the_start(node, start_s, has_served, is_explained):
+    history = Servers()
+    history.fault("log-directory-failure", {"fault": 0, "nodes": [node], "duration_us": 2 * S, "partitions": []})
+    history.observe("node-started", 11, at_us=start_s * S)
+    if has_served:
+        history.reports([11, 12, 13])
+    history.exits(4, exit_code=1)
+    assert history.checked_by(Exits).counts == ({} if is_explained else {"NoUnexplainedExit": 1})
+
+
 def test_an_exit_is_shown_with_the_end_of_the_log():
     history = Servers()
     history.exits(1, exit_code=-6, log_tail=["one", "two"])

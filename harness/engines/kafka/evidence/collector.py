@@ -67,6 +67,7 @@ class EvidenceCollector:
 
     voters, zookeepers: the servers with which the cluster begins. It has only one kind.
     identity_of: returns a controller's present id, directory id and address.
+    wall_us: returns the time of a correct wall clock.
     keeps_messages: set it before the servers start, if `trace` will be called.
     """
 
@@ -78,8 +79,9 @@ class EvidenceCollector:
         voters: Sequence[int],
         zookeepers: Sequence[int],
         identity_of: Callable[[int], Voter],
+        wall_us: Callable[[], int],
     ) -> None:
-        journal = self._journal = Journal(recorder)
+        journal = self._journal = Journal(recorder, wall_us)
         self._recorder, self._zookeepers = recorder, zookeepers
         self.keeps_messages = False
         self._seen: list[Seen] = []

@@ -1,4 +1,8 @@
-"""Finds the log that a changed file belongs to. A partition's folder gets its topic id from `partition.metadata`."""
+"""Finds the log that a changed file belongs to. A partition's folder gets its topic id from `partition.metadata`.
+
+A topic without an id has no such file. Its folder belongs to the newest topic of that name, because a ZooKeeper-mode
+controller removes a topic only after all its replicas.
+"""
 
 import re
 import uuid
@@ -15,7 +19,7 @@ from fencepost.harness.engines.kafka.evidence.quorum import Quorum, RaftReplica
 from fencepost.harness.engines.kafka.evidence.replica_logs import Coordinator, Partition, Replica
 from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.partition_names import is_partition, topic_of
+from fencepost.histories.partition_names import is_partition, is_stand_in_id, topic_of
 
 #: The paths of the files whose content is needed.
 KAFKA_FILES = (
@@ -97,7 +101,12 @@ class LogFolders:
         else:
             folder = self._folders.setdefault((node, path), _Folder())
             folder.early.append((change, name, changed.number, _data_of(changed)))
+            if folder.replica is None and change is FileChange.OPENED:
+                self._identify(node, path, key, self._stand_in_id(key))
             self._pass_on(folder)
+
+    def _stand_in_id(self, key: str) -> str | None:
+        return next(filter(is_stand_in_id, self._journal.metadata.ids_of(topic_of(key))[-1:]), None)
 
     def _pass_on(self, folder: _Folder) -> None:
         if folder.replica is not None:
@@ -162,7 +171,7 @@ class LogFolders:
                 replica.files.read_again({})
                 del self._folders[node, path]
                 self._replicas.pop((node, key), None)
-            self._identify(node, path, key, topic_id)
+            self._identify(node, path, key, topic_id or (self._stand_in_id(key) if folder.exists() else None))
             if (replica := self._folders[node, path].replica) is not None:
                 replica.files.read_again(contents)
 

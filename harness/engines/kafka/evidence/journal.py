@@ -1,7 +1,7 @@
 """Records the events that the evidence shows, and keeps the committed metadata that they have shown."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, TypeVar, cast
 
 from fencepost.checkers.state.metadata_view import MetadataView
@@ -24,7 +24,8 @@ class Journal:
     refused: the stale requests that were refused, by their `FencedEpoch`.
     """
 
-    def __init__(self, recorder: Recorder) -> None:
+    def __init__(self, recorder: Recorder, wall_us: Callable[[], int]) -> None:
+        self._wall_us = wall_us
         self.metadata = MetadataView(Header(coordinator_hash=ABSOLUTE))
         self.refused = Counter[str]()
         self._recorder = recorder
@@ -36,6 +37,11 @@ class Journal:
     def next_index(self) -> int:
         """The index that the next event will have."""
         return len(self._recorder.events)
+
+    @property
+    def wall_us(self) -> int:
+        """What a wall clock shows that no fault has moved, since 1970."""
+        return self._wall_us()
 
     def add(self, kind: type[E], node: int, key: str | None, value: Any, error: str | None = None, **epochs: int) -> E:
         """Record an observation, and return it."""

@@ -111,8 +111,8 @@ class LogListener(Protocol):
     def synced(self) -> None:
         """Take note that more of the log may be durable."""
 
-    def start_raised(self) -> None:
-        """Take note that the first segments were deleted."""
+    def start_raised(self, deleted: Sequence[Batch]) -> None:
+        """Take note that the first segment was deleted, with these batches."""
 
     def restarted(self, old_end_offset: int) -> None:
         """Take note that the log is empty, and begins beyond its former end."""
@@ -231,4 +231,4 @@ class LogFiles:
         elif len(live) == 1 and live[0].base_offset > self.end_offset:
             self._restart(live[0].base_offset)
         elif segment.base_offset < live[0].base_offset:
-            self._listener.start_raised()
+            self._listener.start_raised(segment.batches)

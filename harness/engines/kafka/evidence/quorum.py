@@ -182,7 +182,7 @@ class RaftReplica:
     def synced(self) -> None:
         self._quorum.commit_majority(self)
 
-    def start_raised(self) -> None:
+    def start_raised(self, deleted: Sequence[Batch]) -> None:
         # Kafka deletes the segments before the older snapshots, so only those count that the log still follows.
         start, ends = self.files.start_offset, self.snapshots.values()
         earliest = min((end for end in ends if end >= start), default=max(ends, default=None))
@@ -200,7 +200,7 @@ class RaftReplica:
         )
 
     def restarted(self, old_end_offset: int) -> None:
-        self.start_raised()
+        self.start_raised(())
 
     def compacted(self, old: Sequence[Batch], new: Sequence[Batch]) -> None:
         raise AssertionError("Kafka never compacts its metadata log")

@@ -262,15 +262,26 @@ class Replica:
     def synced(self) -> None:
         """Do nothing: a power loss shows what was not synced."""
 
-    def start_raised(self) -> None:
-        self.raise_start(self.files.start_offset)
+    def start_raised(self, deleted: Sequence[Batch]) -> None:
+        self.raise_start(self.files.start_offset, deleted)
 
-    def raise_start(self, offset: int) -> None:
-        """Record the log start offset that its files or a response have shown, if that is new."""
-        if self._start_offset < offset <= self._end_offset:
-            self._start_offset = offset
-            self.partition.log_start = max(self.partition.log_start, (offset, self.node))
-            self.record(ev.LogStart, {**self._position(), "log_start_offset": offset}, leader_epoch=self.epoch)
+    def raise_start(self, offset: int, deleted: Sequence[Batch] = ()) -> None:
+        """Record the log start offset that its files or a response have shown, if that is new.
+
+        deleted: the batches below it that the files have no longer.
+        """
+        if not self._start_offset < offset <= self._end_offset:
+            return
+        batches = [one for one in (*deleted, *self.files.backwards()) if one.end_offset > self._start_offset]
+        stamps_ms = [one.header.max_timestamp_ms for one in batches if one.base_offset < offset]
+        value = {
+            "log_start_offset": offset,
+            "batch_age_us": self._journal.wall_us - max(stamps_ms) * 1_000 if stamps_ms else None,
+            "file_bytes": sum(len(one.data) for one in batches if one.end_offset > offset),
+        }
+        self._start_offset = offset
+        self.partition.log_start = max(self.partition.log_start, (offset, self.node))
+        self.record(ev.LogStart, {**self._position(), **value}, leader_epoch=self.epoch)
 
     def restarted(self, old_end_offset: int) -> None:
         self._start_offset = self._end_offset = self.files.end_offset

@@ -15,7 +15,7 @@ from fencepost.harness.engines.kafka.evidence.messages import (
 from fencepost.harness.engines.kafka.evidence.replica_logs import Partition, Replica, Source
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import FIRST_CLIENT_ID
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import is_stand_in_id, topic_of
 from fencepost.histories.seen_epochs import EpochKind, SeenEpoch
 
 _WITH_LEADER_EPOCH = ("Fetch", "OffsetForLeaderEpoch", "ListOffsets")
@@ -68,6 +68,11 @@ class ReplicaRoles:
     def _is_only_topic(self, topic: str) -> bool:
         return len(self._journal.metadata.ids_of(topic)) == 1
 
+    def _is_about(self, replica: Replica, exchange: Exchange, place: Place) -> bool:
+        """Whether a response without a topic id is from this log. If the topic has an id, other responses name it."""
+        has_no_id = is_stand_in_id(replica.partition.topic_id)
+        return self._is_asked(replica, exchange) if has_no_id else self._is_only_topic(place.topic)
+
     def _update_session(self, exchange: Exchange) -> None:
         for place, asked in parts_of(exchange.request):
             self._sessions.setdefault(exchange.connection, {})[place] = asked["currentLeaderEpoch"]
@@ -80,7 +85,7 @@ class ReplicaRoles:
         for replica, place, answer in self._parts(exchange.server, exchange, of_response=True):
             epoch, key, role = epochs.get(place, -1), replica.partition.key, replica.role
             self._journal.answered(exchange, answer["errorCode"], key, leader_epoch=epoch)
-            if answer["errorCode"] is not None or not (place.topic_id or self._is_only_topic(place.topic)):
+            if answer["errorCode"] is not None or not (place.topic_id or self._is_about(replica, exchange, place)):
                 continue
             if role is not None and role.index < exchange.read_index and role.leader_epoch > epoch >= 0:
                 seen = SeenEpoch(role.leader_epoch, role.index)

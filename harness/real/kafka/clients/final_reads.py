@@ -41,6 +41,8 @@ def reads_of_written(
             offsets.setdefault(event.group or "", set()).update(event.offsets)
         elif isinstance(event, ev.CommitOffsets):
             offsets.setdefault(event.key, set()).update(event.offsets or ())
+        elif isinstance(event, ev.OffsetCommitAccepted):  # Auto-commit is no operation of a client.
+            offsets.setdefault(event.key, set()).update(event.offsets)
     level = Op(isolation_level=isolation_level) if isolation_level else Op()
     for topic, index in (_place(key) for key in readable if key in written):
         yield Op("final-read", topic=topic, partition=index) | level

@@ -15,6 +15,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from fencepost.harness.real.zookeeper.transaction_log import ZnodeChange
+from fencepost.histories.partition_names import stand_in_id
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.metadata_records import MetadataRecords
 from fencepost.model.zookeeper.transactions import MultiTxn, SetDataTxn
@@ -38,10 +39,17 @@ class ZnodeRecords:
 
     def __init__(self) -> None:
         self._known = MetadataRecords()
+        #: The zxid with which each znode was created.
+        self._created: dict[str, int] = {}
 
     def of(self, changes: Sequence[ZnodeChange]) -> list[list[Any]]:
         """Return [offset, type, fields] of the records for the changes of one transaction."""
-        parts = [SetDataTxn(one.path, _znode(one.path, one.data), one.version) for one in changes]
+        parts = []
+        for change in changes:
+            created = self._created.setdefault(change.path, change.zxid)
+            if change.data is None:
+                del self._created[change.path]
+            parts.append(SetDataTxn(change.path, _znode(change.path, change.data, created), change.version))
         records = self._known.apply(changes[0].zxid, MultiTxn(tuple(parts)))
         return [[offset, type(record).__name__, json.loads(json.dumps(record._asdict()))] for offset, record in records]
 
@@ -56,7 +64,7 @@ def partition_state(path: str, data: bytes) -> znodes.PartitionStateZnode | None
     )
 
 
-def _znode(path: str, data: bytes | None) -> object:
+def _znode(path: str, data: bytes | None, created_zxid: int) -> object:
     """Parse a znode's JSON. Return None for a deletion, and for a znode that gives no record here."""
     folder, _, name = path.rpartition("/")
     if not data:
@@ -65,15 +73,17 @@ def _znode(path: str, data: bytes | None) -> object:
         return znodes.ConfigZnode(tuple(sorted(json.loads(data)["config"].items())))
     if folder == znodes.BROKER_IDS:
         return znodes.BrokerZnode(int(name), json.loads(data)["timestamp"])
-    return _topic(path, json.loads(data)) if folder == znodes.TOPICS else partition_state(path, data)
+    if folder == znodes.TOPICS:
+        return _topic(json.loads(data), stand_in_id(created_zxid))
+    return partition_state(path, data)
 
 
-def _topic(path: str, held: dict[str, Any]) -> znodes.TopicZnode:
+def _topic(held: dict[str, Any], stand_in: str) -> znodes.TopicZnode:
     replicas, adding, removing = (
         tuple(sorted((int(index), tuple(brokers)) for index, brokers in held.get(name, {}).items()))
         for name in ("partitions", "adding_replicas", "removing_replicas")
     )
     topic_id = held.get("topic_id")  # since 2.8
-    # Kafka writes the id in base64 without padding. In older releases the path stands for it.
-    known_id = str(uuid.UUID(bytes=urlsafe_b64decode(f"{topic_id}=="))) if topic_id else path
+    # Kafka writes the id in base64 without padding.
+    known_id = str(uuid.UUID(bytes=urlsafe_b64decode(f"{topic_id}=="))) if topic_id else stand_in
     return znodes.TopicZnode(known_id, replicas, adding, removing)

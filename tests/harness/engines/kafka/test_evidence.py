@@ -13,8 +13,10 @@ from fencepost.harness.engines.kafka.evidence.coordinator_records import Coordin
 from fencepost.harness.engines.kafka.evidence.messages import METADATA_TOPIC, Moment
 from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.real.kafka.observation.metadata_znodes import ZnodeRecords
 from fencepost.harness.real.run.clock import RunClock
 from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.real.zookeeper.transaction_log import ZnodeChange
 from fencepost.harness.results.analysis.causes.messages import error_of, words_of
 from fencepost.harness.results.analysis.sentences import records_words
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded
@@ -43,7 +45,7 @@ class Cluster:
         schemas = cast(MetadataSchemas, None)
         of_coordinators = cast(CoordinatorSchemas, None)
         self.evidence = EvidenceCollector(
-            self.recorder, schemas, of_coordinators, (101, 102, 103), (), lambda node: (node, "", "")
+            self.recorder, schemas, of_coordinators, (101, 102, 103), (), lambda node: (node, "", ""), lambda: 9_000_000
         )
         self._exchanges = 0
         state = {"topic_id": str(TOPIC_ID), "partition": 0, "leader": 1, "isr": [1, 2], "replicas": [1, 2]}
@@ -167,6 +169,26 @@ def test_retention_raises_the_start_and_a_follower_begins_again_there(cluster: C
     cluster.rename(2, 0, "", ".deleted")
     assert [(one.node, one.log_start_offset) for one in cluster.all(ev.LogStart)] == [(1, 2)]
     assert [(one.node, one.leader, one.log_start_offset) for one in cluster.all(ev.LogReset)] == [(2, 1, 2)]
+
+
+def test_a_deletion_has_the_age_of_its_newest_batch_and_the_size_of_the_rest(cluster: Cluster) -> None:
+    for offset, stamp_ms in enumerate((7_000, 5_000, 8_000)):
+        stamped = encoded(
+            BatchHeader(offset, leader_epoch=0, max_timestamp_ms=stamp_ms), [ClientRecord(0, 0, None, b"a")]
+        )
+        cluster.write(1, offset // 2 * 2, stamped)
+    cluster.rename(1, 0, "", ".deleted")
+    assert [(one.batch_age_us, one.file_bytes) for one in cluster.all(ev.LogStart)] == [(2_000_000, len(stamped))]
+
+
+def test_a_folder_without_a_topic_id_belongs_to_the_newest_topic_of_its_name(cluster: Cluster) -> None:
+    znodes, path = ZnodeRecords(), "/brokers/topics/old"
+    for zxid, data in enumerate((b'{"partitions": {"0": [1]}}', None, b'{"partitions": {"0": [1]}}'), 1):
+        records = znodes.of([ZnodeChange(zxid=zxid, path=path, data=data, version=0)])
+        cluster.evidence._journal.commit(101, records[-1][0] + 1, records)
+        change, file = (FileChange.OPENED, "/0.log") if data else (FileChange.MOVED, "")
+        cluster.evidence.take_file(FileChanged(0, 1, change, f"data/old-0{file}", 0, b""))
+    assert [one.topic_id for one in cluster.all(ev.LogOpened) if one.key == "old-0"] == ["zxid:1", "zxid:3"]
 
 
 @pytest.mark.parametrize(("timestamp", "starts"), [(-2, [(1, 2)]), (-1, [])])

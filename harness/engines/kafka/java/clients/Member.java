@@ -35,6 +35,7 @@ final class Member implements ConsumerRebalanceListener {
     private Map<String, Object> identity;
     private List<String> topics;
     private String name;
+    private boolean hasRegex;
     private boolean hasJoined;
     private boolean wantsRecords;
     /** An exception without an error code that was thrown between two operations. The next one reports it. */
@@ -63,13 +64,27 @@ final class Member implements ConsumerRebalanceListener {
             name = client.newName();
         }
         if (!operation.topics().equals(topics)) {
+            boolean wantsRegex = operation.flag("by_regex") && usesConsumerProtocol(operation);
+            // A consumer refuses to change between names and a pattern while it is subscribed.
+            if (isSubscribed() && wantsRegex != hasRegex) leave();
             topics = operation.topics();
+            hasRegex = wantsRegex;
             hasJoined = false;
-            if (operation.flag("by_regex") && usesConsumerProtocol(operation)) {
+            if (hasRegex) {
                 subscribeByRegex(String.join("|", topics));
             } else {
                 consumer.subscribe(topics, this);
             }
+        }
+    }
+
+    private void leave() throws Failure {
+        try {
+            topics = null;
+            consumer.unsubscribe();
+        } catch (KafkaException failure) {
+            close();
+            throw new Failure(failure, Certainty.IN_DOUBT);
         }
     }
 
@@ -95,6 +110,8 @@ final class Member implements ConsumerRebalanceListener {
         if (operation.text("instance") != null) wanted.put("group.instance.id", operation.text("instance"));
         if (operation.has("protocol")) wanted.put("group.protocol", operation.text("protocol"));
         if (operation.has("auto_commit")) wanted.put("enable.auto.commit", operation.flag("auto_commit"));
+        // A pipeline's offsets must commit or abort with its outputs.
+        if (operation.text("output") != null) wanted.put("enable.auto.commit", false);
         if (operation.has("assignor")) {
             wanted.put(usesConsumerProtocol(operation) ? "group.remote.assignor" : "partition.assignment.strategy", operation.text("assignor"));
         }
@@ -209,10 +226,9 @@ final class Member implements ConsumerRebalanceListener {
         return Messages.fields("assignment", namesOf(consumer.assignment()), "member", membership().memberId());
     }
 
-    Map<String, Object> unsubscribe(Operation operation) {
+    Map<String, Object> unsubscribe(Operation operation) throws Failure {
         if (operation.flag("keep")) {
-            topics = null;
-            consumer.unsubscribe();
+            leave();
         } else {
             close();
         }

@@ -10,7 +10,6 @@ import java.util.Map;
 import java.util.TreeMap;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
-import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 
@@ -97,7 +96,7 @@ final class Transaction {
         String id = lane.newRecord();
         List<Object> sent = Arrays.asList(partition.toString(), id, null);
         sends.add(sent);
-        attempt(() -> producer.send(new ProducerRecord<>(partition.topic(), partition.partition(), null, Values.of(id, 0)), (metadata, failure) -> {
+        attempt(() -> producer.send(Values.recordFor(partition, id, 0), (metadata, failure) -> {
             if (failure == null) {
                 sent.set(2, metadata.offset());
             } else if (error == null && end == null) {

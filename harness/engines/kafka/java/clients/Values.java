@@ -5,13 +5,20 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import java.util.Arrays;
 import java.util.List;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
 
-/** The values of records. The history has only a record's id, and the rest of its value follows from that. */
+/** The keys and values of records. The history has only a record's id, and the rest follows from that. */
 final class Values {
     private Values() {}
 
+    /** The id is the key too. A compacted topic refuses or drops a record without one, and keeps each with its own. */
+    static ProducerRecord<byte[], byte[]> recordFor(TopicPartition partition, String record, int fillerBytes) {
+        return new ProducerRecord<>(partition.topic(), partition.partition(), of(record, 0), of(record, fillerBytes));
+    }
+
     /** Returns the id, and then a filler that compresses to about half. */
-    static byte[] of(String record, int fillerBytes) {
+    private static byte[] of(String record, int fillerBytes) {
         if (fillerBytes == 0) return record.getBytes(ISO_8859_1);
         byte[] value = Arrays.copyOf((record + " ").getBytes(ISO_8859_1), record.length() + 1 + fillerBytes);
         long bits = 31L * record.hashCode() + fillerBytes;

@@ -41,9 +41,8 @@ final class Writes {
             if (index > 0 && operation.has("batches") && index % operation.number("count", 1) == 0) {
                 Thread.sleep(Duration.ofNanos(operation.number("linger_us", 0) * 1_000));
             }
-            byte[] value = Values.of(records.get(index), sizes.get(index));
             try {
-                sent.add(handOver(producer, new ProducerRecord<>(partition.topic(), partition.partition(), null, value)));
+                sent.add(handOver(producer, Values.recordFor(partition, records.get(index), sizes.get(index))));
             } catch (KafkaException | ExecutionException refused) {
                 throw new Failure(refused, sent.isEmpty() ? Certainty.NEVER_SENT : Certainty.IN_DOUBT);
             }

@@ -1,0 +1,178 @@
+"""The messages and files of whole Kafka decide what clients alone cannot show. Each case has one just outside it."""
+
+from typing import Any
+
+import pytest
+from checked_history import broken_rules, result_of
+from partition_history import KEY, PartitionHistory
+
+from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
+from fencepost.checkers.kafka.replication.retention import Retention
+from fencepost.checkers.kafka.specification.offsets import KeptOffsets
+from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
+from fencepost.checkers.kafka.transactions.fencing import ReplacedProducers
+from fencepost.harness.engines.kafka.outages import Outages
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import FAULT, INVOKE, OK
+from fencepost.histories.workload import Op
+
+SECOND_US = 1_000_000
+_SHOWN = (ev.LogAppend, ev.LogStart, ev.LogReset, ev.GroupRequest)
+_DEFAULTS = {"log.cleanup.policy": "delete", "log.retention.bytes": "-1", "log.retention.hours": "1"}
+
+
+def whole_kafka(properties: dict[str, str] | None = None, **header: Any) -> PartitionHistory:
+    """Broker 1 leads orders-0, and has acknowledged r0 to r3, which all brokers have."""
+    history = PartitionHistory(
+        target="kafka",
+        virtual_time=True,
+        observations=[kind.F for kind in _SHOWN],
+        properties=_DEFAULTS | (properties or {}),
+        **header,
+    )
+    history.leads(1, 0, (1, 2, 3))
+    records = ["r0", "r1", "r2", "r3"]
+    history.add(INVOKE, "produce", process=0, key=KEY, value=(asked := {"records": records, "acks": -1}))
+    history.everyone_writes(0, *records)
+    history.reaches(1, 0, 4, (1, 2, 3))
+    history.completes("produce", KEY, result={**asked, "base_offset": 0})
+    return history
+
+
+def deletes(history: PartitionHistory, start: int, node: int = 1, **figures: int | None) -> None:
+    facts = {"log_start_offset": start, "end_offset": 4, "high_watermark": start, "batch_age_us": 0, "file_bytes": 100}
+    history.about("log-start", node, facts | figures, leader_epoch=0)
+
+
+def reads(history: PartitionHistory, start: int) -> None:
+    records = [[offset, f"r{offset}"] for offset in range(start, 4)]
+    history.asks("final-read", KEY, {}, result={"records": records, "log_start_offset": start})
+
+
+@pytest.mark.parametrize(
+    ("of_brokers", "of_topic", "age_us", "is_allowed"),
+    [
+        ({}, {}, 3_600 * SECOND_US + 1, True),
+        ({}, {}, 3_600 * SECOND_US, False),
+        ({"log.retention.ms": "1000"}, {}, 2 * SECOND_US, True),
+        ({"log.retention.ms": "1000"}, {"retention.ms": "2000"}, 2 * SECOND_US, False),
+        ({}, {"retention.bytes": "100"}, 0, True),
+        ({}, {"retention.bytes": "101"}, 0, False),
+        ({"log.cleanup.policy": "compact"}, {"retention.bytes": "100"}, 0, False),
+    ],
+)
+def test_retention_is_checked_by_the_age_and_the_size_of_the_batches(of_brokers, of_topic, age_us, is_allowed):
+    history = whole_kafka(of_brokers)
+    topic = {"resource_type": "topic", "resource_name": "orders"}
+    creation = next(one for one in history.events if isinstance(one, ev.MetadataApplied) and len(one.records) == 2)
+    for name, value in of_topic.items():  # No version of the topic is without them.
+        creation.value["records"].append([history.offset, "ConfigRecord", {**topic, "name": name, "value": value}])
+    deletes(history, 2, batch_age_us=age_us)
+    assert broken_rules(history.header, history.events, Retention) == ["OnlyExpiredPrefixDeleted"] * (not is_allowed)
+
+
+@pytest.mark.parametrize(("asked", "leaders", "followers", "violations"), [(2, 2, 2, 0), (2, 3, 3, 1), (2, 2, 3, 1)])
+def test_a_deletion_may_follow_a_request_or_another_replica(asked, leaders, followers, violations):
+    history = whole_kafka()
+    history.add(INVOKE, "delete-records", process=1, key=KEY, value={"offset": asked})
+    deletes(history, leaders)
+    deletes(history, followers, node=2)
+    assert broken_rules(history.header, history.events, Retention) == ["OnlyExpiredPrefixDeleted"] * violations
+
+
+@pytest.mark.parametrize(("deleted", "age_us", "verdict"), [(2, 1, "valid"), (1, 1, "unknown"), (2, None, "unknown")])
+def test_a_record_below_the_log_start_has_expired_only_if_the_files_show_its_deletion(deleted, age_us, verdict):
+    history = whole_kafka({"log.retention.bytes": "100"})
+    deletes(history, deleted, batch_age_us=age_us)
+    reads(history, 2)
+    assert result_of(history.header, history.events, ClientGuarantees).verdict == verdict
+
+
+@pytest.mark.parametrize(("gone", "is_offline"), [([1], True), ([2], False)])
+def test_clients_and_checkers_agree_on_a_partition_that_a_fault_keeps_offline(gone, is_offline):
+    history = whole_kafka(claims=[])
+    history.commit(history.change((1,)))
+    history.add(FAULT, "heal", value={"quiet_us": SECOND_US, "outside": gone})
+    outages = Outages(history.header, history.events)
+    assert outages.leaderless() == ({KEY} if is_offline else set())
+    assert outages.may_fail(Op("final-read", topic="orders", partition=0)) is is_offline
+    assert bool(result_of(history.header, history.events, ClientGuarantees).gaps) is not is_offline
+
+
+def fetches(history: PartitionHistory, offset: int) -> str:
+    history.asks("final-offsets", "g", {"partitions": [KEY]}, result={"offsets": {KEY: offset}})
+    return result_of(history.header, history.events, KeptOffsets).verdict
+
+
+@pytest.mark.parametrize(
+    ("error", "fetched", "verdict"),
+    [
+        (None, 5, "valid"),
+        (None, 4, "invalid"),
+        (None, -1, "invalid"),
+        ("NOT_COORDINATOR", 5, "valid"),
+        ("NOT_COORDINATOR", -1, "valid"),
+        ("UNKNOWN_MEMBER_ID", 5, "invalid"),
+    ],
+)
+def test_automatic_commits_are_taken_from_the_messages(error, fetched, verdict):
+    history = whole_kafka(consumer_properties={"enable.auto.commit": "true"})
+    request = {"request": 0, "api": "commit", "member": "m", "instance": None, "offsets": {KEY: 5}}
+    history.observe("group-request", 1, "g", request)
+    history.add("observe", "group-response", node=1, key="g", value={"request": 0}, error=error)
+    assert fetches(history, fetched) == verdict
+
+
+@pytest.mark.parametrize(("expired", "verdict"), [(KEY, "valid"), ("orders-1", "unknown")])
+def test_a_tombstone_shows_that_an_offset_has_expired(expired, verdict):
+    history = whole_kafka({"offsets.retention.minutes": "0"})
+    history.asks("commit-offsets", "g", {"offsets": {KEY: 2}}, result={"offsets": {KEY: 2}})
+    tombstone = {"of": expired, "partition": "__consumer_offsets-0", "record_offset": 1}
+    history.observe("offset-expired", 1, "g", tombstone, coordinator_epoch=0)
+    assert fetches(history, -1) == verdict
+
+
+def transacts(history: PartitionHistory, **did: Any) -> None:
+    asked = {"producer": "a", "group": "g", "transform": "inputs" in did}
+    done = {"sends": [["out-0", "o", 0]], "polls": [], "offsets": {}, "inputs": {}, "end": "commit", "fatal": False}
+    history.asks("txn", "app", asked, result={**asked, **done, "end_us": 1_000 * len(history.events), **did})
+
+
+@pytest.mark.parametrize(
+    ("states", "expiration_ms", "is_fenced"),
+    [
+        (["Dead", "Empty"], 3, False),
+        (["Dead", "Empty"], 4, True),
+        (["Dead"], 3, True),
+        (["Empty", "Dead"], 3, True),
+    ],
+)
+def test_an_expired_id_fences_no_producer(states, expiration_ms, is_fenced):
+    history = whole_kafka({"transactional.id.expiration.ms": str(expiration_ms)}, transactions=True)
+
+    def writes(state: str) -> None:
+        value = {"state": state, "partitions": [], "why": "init", "partition": KEY}
+        epochs = {"coordinator_epoch": 0, "producer_id": 1, "producer_epoch": 0, "transaction_version": 1}
+        history.observe("txn-state-written", 1, "app", {**value, "timeout_us": 1, "record_offset": 0}, **epochs)
+
+    history.asks("init-transactions", "app", {"producer": "a"}, result={"producer": "a"})
+    history.add(INVOKE, "init-transactions", process=1, key="app", value={"producer": "b"})
+    writes("Empty")
+    history.completes("init-transactions", "app", OK, {"producer": "b"}, process=1)
+    for state in states:
+        writes(state)
+    transacts(history)
+    assert broken_rules(history.header, history.events, ReplacedProducers) == ["ProducerFencing"] * is_fenced
+
+
+@pytest.mark.parametrize(("before", "after", "is_skipped"), [(2, 0, False), (1, 0, True), (0, 2, True)])
+def test_an_input_needs_no_output_if_it_was_deleted_before_the_group_passed_it(before, after, is_skipped):
+    history = whole_kafka(transactions=True)
+    deletes(history, before)
+    transacts(history, polls=[{KEY: [[2, "r2"]]}], inputs={"o": [KEY, 2]}, offsets={KEY: 3})
+    deletes(history, after, node=2)
+    for key, records in ((KEY, [[offset, f"r{offset}"] for offset in range(4)]), ("out-0", [[0, "o"]])):
+        level, ends = {"isolation_level": "read_committed"}, dict.fromkeys(("end_offset", "stable_offset"), 4)
+        history.asks("final-read", key, level, result={**level, **ends, "records": records, "log_start_offset": 0})
+    history.asks("final-offsets", "g", {}, result={"offsets": {KEY: 3}})
+    assert broken_rules(history.header, history.events, ExactlyOnce) == ["ExactlyOnceTransform"] * is_skipped
