@@ -64,7 +64,8 @@ class VirtualClients:
         for operation in self._operations:
             is_late = operation.at_us >= self._spec.duration_us
             if is_late and (operation.f in FINAL_READS or (not self._is_written and is_final_read(operation))):
-                self._reads.append(_as_simulated(operation) | Op(insist=True))
+                due = Op() if self._is_written else Op(at_us=0)  # as soon as the cluster has recovered
+                self._reads.append(_as_simulated(operation) | Op(insist=True) | due)
             elif is_late and not self._is_written:
                 self._after_heal.append(operation)
             else:

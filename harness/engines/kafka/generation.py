@@ -7,7 +7,7 @@ from operator import attrgetter
 from fencepost.harness.engines.kafka.generated_settings import with_cluster_of_seed, with_default_settings
 from fencepost.harness.engines.kafka.principals import IS_OPEN, denial, principals_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.real.kafka.clients.workload import sized_write
+from fencepost.harness.real.kafka.clients.workload import group_descriptions, sized_write
 from fencepost.harness.real.kafka.node_settings import AUTHORIZER
 from fencepost.harness.simulation.obstacles.virtual_obstacles import refuse_obstacles
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of, with_required_quorum
@@ -41,6 +41,7 @@ def completed(spec: RunSpec) -> RunSpec:
     if given.workload is None:
         kafka = replace(kafka, has_generated_load=True)
         added = suited_to_settings(list(_further_writes(VirtualSetup(drawn), times)), drawn, config)
+        added += [one | Op(queue="descriptions") for one in group_descriptions(times)]
         added += denial(times.faults_us, next(iter(TOPICS))) if principals_of(spec) else []
         spec = spec.with_operations(sorted([*spec.operations, *added], key=attrgetter("at_us")))
     return replace(spec, whole_kafka=kafka)

@@ -65,7 +65,7 @@ public final class Disks {
     /** The death of a process closes its files, and so releases its locks. Otherwise that would wait for the collector. */
     private static void closeAtDeath(Closeable file, String path) {
         if (!disk().has(path)) return;
-        Simulation.process().atDeath(() -> {
+        Simulation.process().closeAtDeath(() -> {
             try {
                 file.close();
             } catch (IOException failure) {

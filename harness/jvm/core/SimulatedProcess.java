@@ -20,6 +20,8 @@ public final class SimulatedProcess {
     final Resolver resolver = new Resolver();
     private final IntConsumer onExit;
     private final Set<Runnable> atDeath = new LinkedHashSet<>();
+    /** A list, because all objects have one identity hash, and a set of thousands would be slow. */
+    private final List<Runnable> closings = new ArrayList<>();
     private final List<Event> overdue = new ArrayList<>();
     /** Those that have not ended. */
     final Set<SimulatedThread> threads = new LinkedHashSet<>();
@@ -46,6 +48,11 @@ public final class SimulatedProcess {
     /** Runs the action when the process dies, as a kernel closes its files and sockets. It must not block. */
     public void atDeath(Runnable action) {
         atDeath.add(action);
+    }
+
+    /** Like `atDeath`, for an action that is never cancelled. */
+    void closeAtDeath(Runnable closing) {
+        closings.add(closing);
     }
 
     public void cancelAtDeath(Runnable action) {
@@ -103,6 +110,8 @@ public final class SimulatedProcess {
         List<Runnable> actions = List.copyOf(atDeath);
         atDeath.clear();
         actions.forEach(Runnable::run);
+        closings.forEach(Runnable::run);
+        closings.clear();
         overdue.clear();
         shutdownHooks.clear();
     }
