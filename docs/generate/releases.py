@@ -57,8 +57,8 @@ result says which was tested. `exec`, `client`, `advise` and `compare` use the r
 ### A campaign as released
 
 The first line counts the runs that broke a
-[guarantee](../results/verdicts.md#guarantees-and-mechanisms), and those that broke only an internal rule. Every broken
-rule follows with a seed and its flaws, the worst first. The counts are no rates in production. `--json` has them under
+[guarantee](../results/verdicts.md#guarantees-and-mechanisms), and those that broke only an internal rule. The rules
+that no known flaw explains follow first, and only their runs are shrunk. The others are grouped by flaw. The counts are no rates in production. `--json` has them under
 `broken`.
 
 Both kinds of run are INVALID, and some flaws need no fault: in 4.1.0, deleting a topic that a share group reads
@@ -72,7 +72,7 @@ fencepost campaign --as-released --kafka-version 4.4 --accept ISR-EQUAL-EPOCH,CO
 An accepted run is stored but not counted, and the summary still shows its harm. Any number of runs can be accepted, but
 at least one must pass. A run is accepted only if all of this holds:
 
-- Each rule that it broke was traced to accepted flaws, in this very run.
+- Each rule that it broke was traced to accepted flaws, in this very run, and no checker has crashed.
 - None of these rules breaks without those flaws, or with three other seeds of the repaired model.
 - If it has a `--bug`, a plugin's change or other flaws, then the accepted flaws alone break the same rules on the same
   partitions and groups.
@@ -82,7 +82,8 @@ at least six more.
 
 ### How a flaw is named
 
-The worst broken rule is traced first. Only flaws whose code acted in the run are considered. If one is known to break
+A flaw is first [recognised by its trigger](real-servers.md#known-flaws), as on whole Kafka, unless the run has a `--bug`
+or a change. Of the remaining rules, the worst is traced first. Only flaws whose code acted in the run are considered. If one is known to break
 the rule and does so alone, and the repaired model does not, it is named. Otherwise the run is shrunk for up to 100
 runs, and then flaws are left out for as long as the rule still breaks. If none or more than three remain, no flaw
 explains the failure. A run is shrunk for at most three rules; any further one is listed as "not traced".

@@ -10,7 +10,7 @@ from io import StringIO
 from typing import Self
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.checked_run.triggers import triggered_flaws
+from fencepost.harness.checked_run.triggers import flaws_in_parts, triggered_flaws
 from fencepost.harness.checked_run.variants import as_extra_run, timings_of
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.engine import EngineRun, Repetition
@@ -142,7 +142,7 @@ def _trial(run: EngineRun, result: RunResult) -> Trial:
         counts={rule: number for one in result.results for rule, number in one.counts.items()},
         compared=frozenset(rule for one in result.results for rule in one.compared),
         acted=run.acted_flaws,
-        triggered=triggered_flaws(run.spec.kafka_code, violations, result.events),
+        triggered=triggered_flaws(flaws_in_parts(run.spec.kafka_code), violations, run.header, result.events),
         differs=False,
     )
 

@@ -1,12 +1,12 @@
 """What the shared code must know about a part of Kafka that can run in the simulation."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any, NamedTuple
-
-from fencepost.histories.event import Event
 
 #: The object of an act or a difference that can affect each partition, group and node.
 WHOLE_CLUSTER = "the cluster"
+#: The object of the violations that name no partition, group or topic.
+QUORUM = "the quorum"
 
 
 class Act(NamedTuple):
@@ -14,6 +14,8 @@ class Act(NamedTuple):
 
     until_us: the end of the time in which it can explain a violation; None if its effect can last.
     through: the object that has passed the effect on to this one, such as a group's partition of __consumer_offsets.
+    node, rules, events: if given, it explains only a violation that names this node, has one of these rules, and cites
+        an event with one of these indexes.
     """
 
     time_us: int
@@ -21,6 +23,9 @@ class Act(NamedTuple):
     object: str
     until_us: int | None = None
     through: str | None = None
+    node: int | None = None
+    rules: tuple[str, ...] | None = None
+    events: range | None = None
 
 
 class BridgedPart(NamedTuple):
@@ -31,7 +36,6 @@ class BridgedPart(NamedTuple):
     packages: the part's Java packages, each with a slash at its end. A patch of one adds the part.
     variants: component of the model -> the subclass that asks Kafka's classes.
     replaced: the components whose code then decides nothing, so that a bug or a plugin cannot change them.
-    triggers: given a history and the release, it finds the triggers of the part's known flaws.
     """
 
     java_class: str
@@ -39,4 +43,3 @@ class BridgedPart(NamedTuple):
     packages: tuple[str, ...]
     variants: Mapping[type, type]
     replaced: tuple[type, ...]
-    triggers: Callable[[Sequence[Event], str], Iterable[Act]] | None = None

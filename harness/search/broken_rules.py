@@ -82,6 +82,13 @@ class BrokenRules:
             key=lambda breach: (*severity_rank(breach.violation.rule, breach.violation.checker), bool(breach.flaw_ids)),
         )
 
+    def by_flaw(self) -> dict[tuple[str, ...], list[Breach]]:
+        """Group the breaches by their known flaws. Those without any come first, and then the worst."""
+        groups: dict[tuple[str, ...], list[Breach]] = {}
+        for breach in sorted(self.worst_first(), key=lambda breach: bool(breach.flaw_ids)):
+            groups.setdefault(breach.flaw_ids, []).append(breach)
+        return groups
+
     def attributions_before(self, seed: int) -> tuple[Attribution, ...]:
         """Return what the seeds below this one have found. They must all be counted."""
         early = (breach for breach in self._breaches.values() if breach.outcome.seed < seed and breach.flaw_ids)

@@ -59,6 +59,10 @@ class DeletionReceived(KeyedObservation, f="deletion-received", section=Section.
     """The news that a topic is deleted reached a broker, in the metadata log or in an UpdateMetadata."""
 
 
+#: In a `log-append` of whole Kafka: an offset that the log has skipped, although no compaction has removed it.
+NO_RECORD = "(no record)"
+
+
 class ReplicaEvent(KeyedObservation, section=Section.BROKERS, key="partition"):
     """An observation of a replica."""
 
@@ -134,11 +138,13 @@ class LogOpened(LogPosition, f="log-opened"):
     """A broker opened a log.
 
     That happens after the broker starts, and when it is assigned a new replica. `corrupt_offset` is that of the
-    first batch with a wrong checksum that its recovery has not checked.
+    first batch with a wrong checksum that its recovery has not checked. On whole Kafka, `gap_end` is the base offset of
+    a segment that begins beyond `end_offset`, because a power loss has taken the tail of the one before it.
     """
 
     log_start_offset: int
     corrupt_offset: int | None = None
+    gap_end: int | None = None
 
 
 class LogAppend(RecordsEvent, f="log-append"):

@@ -234,9 +234,10 @@ class AlterPartition(KeyedObservation, f="alter-partition", section=Section.CONT
 
 
 class LateRequest(Observation, f="late-request", section=Section.CONTROLLER, key="partition"):
-    """A server of whole Kafka read a broker's request after a later one of the same `api` had been read.
+    """A server of whole Kafka read a request after a later one of the same `api` had been read.
 
-    TCP has retransmitted it on a connection that the broker had closed. An `Envelope` holds a forwarded request.
+    TCP has retransmitted it on a connection that its sender had closed. An `Envelope` holds a forwarded request. The
+    key of an `EndTxn` is its transactional id.
     """
 
     api: str

@@ -118,8 +118,12 @@ class Affected:
 
     def includes(self, kafka: str) -> bool:
         """Return whether the servers of a release of Kafka have the bug. "4.3" means 4.3.0."""
+        return self.product is not Product.CLIENT and self.is_shipped_with(kafka)
+
+    def is_shipped_with(self, kafka: str) -> bool:
+        """Return whether the servers or the Java clients of a release of Kafka have the bug."""
         release = self._own(kafka)
-        if not self.was_released or self.product is Product.CLIENT or release < _padded(self.first):
+        if not self.was_released or release < _padded(self.first):
             return False
         fixes = list(map(numbers_of, self.fixed))
         return not any(release >= fix and (fix == fixes[-1] or release[: len(fix) - 1] == fix[:-1]) for fix in fixes)

@@ -17,7 +17,8 @@ from fencepost.model.broker.groups.consumer_records import (
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.harms import FORGOTTEN_GROUPS, OFFLINE_PARTITION, WRONG_ASSIGNMENT
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.client.consumer import Consumer, PollFetches
 from fencepost.model.client.groups.heartbeat_member import HeartbeatMember
 from fencepost.model.client.groups.leader_assignment import LeaderAssignment, OwnedPartitions
@@ -311,6 +312,11 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.2.0",)),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a member that joins again is fenced until its session ends",
+        trigger=Trigger(
+            "A member that the group has joins again, and gets FENCED_MEMBER_EPOCH. It concerns the group until that "
+            "consumer changes its state.",
+            ("NoFalseRefusal", "NoLastingFailure"),
+        ),
     ),
     KnownBug(
         "KAFKA-19335",
@@ -336,6 +342,11 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="partitions have no consumer after a static member downgrades its group",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A static member's replacement downgrades its group, which stays stable. It concerns the group until its "
+            "next assignment.",
+            WRONG_ASSIGNMENT,
+        ),
     ),
     KnownBug(
         "KAFKA-19720",
@@ -350,6 +361,11 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.0.2", "4.1.2", "4.2.0")),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a classic member keeps the pattern of the static member that it replaces",
+        trigger=Trigger(
+            "A classic static member replaces one that had a pattern. It concerns the group until that member sends "
+            "one, or is removed.",
+            WRONG_ASSIGNMENT,
+        ),
     ),
     KnownBug(
         "KAFKA-20332",
@@ -362,6 +378,26 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.2.1", "4.3.0"), product=Product.CLIENT),
     ),
     KnownBug(
+        "KAFKA-20321",
+        "kraft",
+        "The Java consumer returns buffered records of partitions that it has just lost. It calls onPartitionsLost "
+        "without stopping their fetches, and the same poll returns what the next owner may have read already.",
+        "PR apache/kafka#21781; ConsumerMembershipManager.signalPartitionsLost",
+        (),
+        (),
+        also=("NoRecordAfterRevocation",),
+        releases=Affected(
+            first="4.0", fixed=("4.3.0",), seen=("4.2.0",), caveat="only in virtual time", product=Product.CLIENT
+        ),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="two consumers process the same records",
+        stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A consumer of the consumer protocol loses partitions during a poll. It concerns those partitions in that "
+            "poll.",
+        ),
+    ),
+    KnownBug(
         "STATIC-SELF-FENCE",
         "kraft",
         "A static member that joins again is locked out by its own instance id. The error is fatal.",
@@ -372,6 +408,11 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", read=("4.0.0", "4.3.1"), is_reported=True),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a static member that joins again gets a fatal error",
+        trigger=Trigger(
+            "A static member joins again, and gets UNRELEASED_INSTANCE_ID. It concerns the group until that consumer "
+            "changes its state.",
+            ("NoFalseRefusal", "NoLastingFailure"),
+        ),
     ),
     KnownBug(
         "LATE-GROUP-HEARTBEAT",
@@ -387,6 +428,11 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a late heartbeat gives a partition to two members of a group",
         stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A request that a later one of its member has overtaken changes the group. It concerns the group until "
+            "that member gives up partitions.",
+            ("AtMostOnceOwner", "NoRecordAfterRevocation", "CleanHandOver"),
+        ),
     ),
     KnownBug(
         "LATE-GROUP-COMMIT",
@@ -401,6 +447,11 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a late commit overwrites the offset of a partition's new owner",
         stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A commit has its member's epoch, and a partition that the member no longer holds. It concerns that "
+            "commit.",
+            ("CommittedOffsetMonotonePerOwner",),
+        ),
     ),
     KnownBug(
         "UPGRADE-KEEPS-ASSIGNMENT",
@@ -421,6 +472,10 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a partition has no consumer after a static member upgrades its group",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A static member's replacement upgrades its group. It concerns the group until its next assignment.",
+            WRONG_ASSIGNMENT,
+        ),
     ),
     KnownBug(
         "UPGRADE-BEFORE-PROTOCOL",
@@ -442,6 +497,11 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a consumer that starts within seconds of a group's first classic members gets a fatal error",
         workaround="start KIP-848 members only after the classic ones have their partitions",
+        trigger=Trigger(
+            "A member of the consumer protocol gets UNKNOWN_SERVER_ERROR while its classic group rebalances. It "
+            "concerns the group until that rebalance ends.",
+            ("NoLastingFailure",),
+        ),
     ),
     KnownBug(
         "REGEX-MATCHES-NOTHING",
@@ -458,6 +518,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="partitions have no consumer after a member's pattern has changed to one without topics",
         workaround="unsubscribe before the change, or create a matching topic first",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A member's pattern is resolved to no topic, and the group keeps its epoch. It concerns the group until "
+            "its next assignment.",
+            WRONG_ASSIGNMENT,
+        ),
     ),
     KnownBug(
         "STATIC-KEEPS-REGEX",
@@ -473,6 +538,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="partitions have no consumer after a static member has changed from a pattern to topic names",
         workaround="give that member a new group.instance.id",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A static member without a pattern replaces one that had one. It concerns the group until that member "
+            "sends one, or is removed.",
+            WRONG_ASSIGNMENT,
+        ),
     ),
     KnownBug(
         "JOIN-WITHOUT-SESSION",
@@ -495,6 +565,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="partitions have no consumer after a classic member's join has timed out",
         workaround="move the leader of the group's partition of __consumer_offsets",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A classic member is added to a consumer group, and its join fails. It concerns the group until that "
+            "member's removal or a load.",
+            (*WRONG_ASSIGNMENT, "SilentMemberRemoved"),
+        ),
     ),
     KnownBug(
         "LOAD-CHANGES-SESSION",
@@ -510,6 +585,11 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a classic member is expelled before its session ends, after a failover",
         workaround="give classic members the session timeout of the group",
+        trigger=Trigger(
+            "A classic member of a consumer group is loaded, and sends nothing until its session expires. It concerns "
+            "the group for as long.",
+            ("NoSpuriousMemberFencing",),
+        ),
     ),
     KnownBug(
         "DOWNGRADE-KEEPS-TIMER",
@@ -523,6 +603,11 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", read=("4.3.0",), note="The classes of 4.0.0 and 4.4.0 show it."),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a classic member is expelled if its group changes its protocol twice within max.poll.interval.ms",
+        trigger=Trigger(
+            "A classic member's rebalance timer expires in a group that was downgraded while it ran. It concerns that "
+            "expiry.",
+            ("NoSpuriousMemberFencing",),
+        ),
     ),
     KnownBug(
         "DOWNGRADE-FORGETS-REBALANCE",
@@ -538,6 +623,10 @@ BUGS: tuple[KnownBug, ...] = (
         harm="partitions have no consumer after a group's downgrade and a failover",
         workaround="restart a member",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A group is loaded in the generation of its downgrade. It concerns the group until its next assignment.",
+            WRONG_ASSIGNMENT,
+        ),
     ),
     KnownBug(
         "STATIC-LEAVE-REVOKING",
@@ -552,6 +641,10 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a static member loses its place before its session ends",
         workaround="keep max.poll.interval.ms above the session timeout",
+        trigger=Trigger(
+            "A static member that has left while it was revoking is removed by its rebalance timeout. It concerns "
+            "that removal.",
+        ),
     ),
     KnownBug(
         "KAFKA-2942",
@@ -602,6 +695,10 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a coordinator can fail to load its groups",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A coordinator's load fails after a compaction. It concerns the groups of that partition.",
+            (*FORGOTTEN_GROUPS, *OFFLINE_PARTITION),
+        ),
     ),
     KnownBug(
         "KAFKA-20601",
@@ -614,5 +711,10 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.3.2", "4.4.0")),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a static member of a full group cannot restart",
+        trigger=Trigger(
+            "A static member that the group has gets GROUP_MAX_SIZE_REACHED. It concerns the group until that "
+            "consumer changes its state.",
+            ("NoFalseRefusal", "NoLastingFailure"),
+        ),
     ),
 )

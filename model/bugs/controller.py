@@ -3,7 +3,8 @@
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.harms import LOST_RECORDS
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.heartbeat_manager import HeartbeatState
 from fencepost.model.controller.late_requests import LateRequests
@@ -152,6 +153,10 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a late deletion deletes a new topic of the same name",
         workaround="delete topics by id",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A controller removes a topic just after it has read a forwarded request that a later one had overtaken. "
+            "It concerns that topic.",
+        ),
     ),
     KnownBug(
         "LATE-ALTER-PARTITION",
@@ -167,19 +172,29 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICAS,
         harm="a late ISR change and one crash lose acknowledged records",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A replica joins the ISR just after the controller has read an AlterPartition that a later one had "
+            "overtaken. It concerns that replica until it has caught up or cannot be elected, and the partition for "
+            "good if it leads before.",
+            LOST_RECORDS,
+        ),
     ),
     KnownBug(
         "LATE-HEARTBEAT",
         "kraft",
         "A delayed heartbeat unfences a broker that has shut down. The broker is then elected in partitions that have "
         "no leader.",
-        "the model of BrokerHeartbeatManager.calculateNextBrokerState",
+        "BrokerHeartbeatManager.calculateNextBrokerState",
         ("NoFencedBrokerInIsr",),
         (TakesOldHeartbeats,),
         kafka_config=(("eligible.leader.replicas.enable", "true"),),
-        releases=Affected(first="4.0"),
+        releases=Affected(first="4.0", seen=("4.4.0",), caveat="only in virtual time"),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a broker that has shut down is elected",
+        trigger=Trigger(
+            "A broker that has shut down is unfenced by a heartbeat that does not ask for the shutdown. It concerns "
+            "that broker until its registration changes.",
+        ),
     ),
     KnownBug(
         "KAFKA-18106",
@@ -300,6 +315,10 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a running reassignment that is changed to drop a new replica never ends",
         workaround="cancel a reassignment before you change it",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A partition has one replica both among those to add and among those to remove. It concerns that "
+            "partition for as long.",
+        ),
     ),
     KnownBug(
         "REASSIGNMENT-AFTER-ELECTION",

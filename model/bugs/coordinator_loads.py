@@ -8,7 +8,8 @@ from fencepost.model.broker.share.state_log import StateShard
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.broker.transactions.state import TransactionShard
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.harms import FORGOTTEN_GROUPS
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.bugs.transactions import AnswersFromMemory
 from fencepost.model.configuration.known import TRANSACTION_VERSION
 
@@ -78,6 +79,10 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a coordinator that is elected twice in one load has no offsets, so consumers repeat or skip records",
         workaround=_SLOWLY,
         stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A coordinator is elected again before its load has ended. It concerns the groups of that partition.",
+            FORGOTTEN_GROUPS,
+        ),
     ),
     KnownBug(
         "SHARE-ELECTED-TWICE",

@@ -5,7 +5,7 @@ from typing import Any
 from fencepost.histories.group_partitions import java_hash
 from fencepost.model.broker.applied_settings import AppliedSettings
 from fencepost.model.bugs.affected import Affected
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.metadata.delta import MetadataChanges, MetadataDelta
 from fencepost.model.metadata.image import MetadataImage
@@ -111,11 +111,15 @@ BUGS: tuple[KnownBug, ...] = (
         "DynamicBrokerConfig.readDynamicBrokerConfigsFromSnapshot in 4.3.0; no JIRA found",
         ("OnlyExpiredPrefixDeleted", "IndexMatchesSource"),
         (KeepsSnapshotsSettings,),
-        also=("NoAckedRecordLost",),
+        also=("NoAckedRecordLost", "EventuallyMetadataConverges", "RetainedRecordsKept"),
         releases=Affected(first="4.1", seen=("4.4.0",), read=("4.1.0", "4.3.0")),
         harm="a removed retention setting returns at a restart, and deletes acknowledged records",
         workaround="set a broker's last dynamic setting to the default instead of removing it",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A broker starts without dynamic settings, from a snapshot that has one. It concerns reads of that "
+            "setting, and the records that it deletes, until that process ends or gets another.",
+        ),
     ),
     KnownBug(
         "SCRAM-USERS-LOST",

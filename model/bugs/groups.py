@@ -8,7 +8,7 @@ from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, Offsets
 from fencepost.model.broker.groups.records import GroupValue, OffsetValue
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 from fencepost.model.protocol.group import OffsetFetchRequest
 
@@ -293,5 +293,9 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.TRANSACTIONS,
         harm="the first offsets that a transaction commits for a group without members can be lost",
         stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A group expires between a transaction's offsets and its marker. It concerns that group.",
+            ("OffsetInUseNeverExpires", "GroupStateMatchesLog", "ExactlyOnceTransform"),
+        ),
     ),
 )

@@ -4,7 +4,8 @@ from fencepost.model.broker.lifecycle import BrokerLifecycle
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.broker.server import BrokerServer
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.harms import MISSING_BROKER
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 
 
 class NeverRegistersAgain(BrokerLifecycle):
@@ -95,6 +96,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a late registration locks a broker out until it restarts",
         workaround="restart the broker",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A controller accepts a registration that a later one had overtaken. It concerns that broker until it "
+            "registers again.",
+            MISSING_BROKER,
+        ),
     ),
     KnownBug(
         "FETCH-BEFORE-REGISTRATION",

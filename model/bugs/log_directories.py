@@ -3,7 +3,8 @@
 from fencepost.model.broker.log_manager import LogManager
 from fencepost.model.broker.storage.log_directory import CleanShutdown, LogDirectory
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.harms import LOST_RECORDS, MISSING_BROKER
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 
 
 class KeepsEntriesOfStrays(LogManager):
@@ -38,10 +39,15 @@ BUGS: tuple[KnownBug, ...] = (
         "LogManager.loadLog in 4.3.0; no JIRA found",
         ("OnlyExpiredPrefixDeleted",),
         (KeepsEntriesOfStrays,),
+        also=("NoAckedRecordLost", "RetainedRecordsKept"),
         releases=Affected(first="3.7", seen=("4.4.0",), read=("4.3.0",)),
         harm="a re-created topic loses its first acknowledged records",
         workaround="re-create a topic only while all its brokers run, or use another name",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A broker removes a stray log and restarts, and the new log of that name then begins at the old one's "
+            "start offset. It concerns that partition.",
+        ),
     ),
     KnownBug(
         "DROPPED-DIRECTORY",
@@ -60,6 +66,12 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a broker that has lost a disk is elected, and the partition loses all its records",
         workaround="replace the disk, or delete the files .kafka_cleanshutdown before that restart",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A broker shuts down cleanly, registers without its failed directory, and can still be elected for a "
+            "partition of it. It concerns that replica until it has caught up or cannot be elected, and the partition "
+            "for good if it leads before.",
+            LOST_RECORDS,
+        ),
     ),
     KnownBug(
         "ERASED-CHECKPOINTS",
@@ -101,6 +113,12 @@ BUGS: tuple[KnownBug, ...] = (
         harm="after one power loss, a replica can lead with a gap, and consumers skip acknowledged records",
         workaround="after a power loss, let the broker copy its partitions again, or set flush.messages=1",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "After a power loss, a broker opens a log that has a segment beyond its end. It concerns that replica "
+            "until it drops those offsets, and the partition for good if it leads before. In the metadata log, it "
+            "concerns the broker that spins while it loads.",
+            (*LOST_RECORDS, *MISSING_BROKER),
+        ),
     ),
     KnownBug(
         "UNREGISTERED-LEADER",
@@ -110,7 +128,13 @@ BUGS: tuple[KnownBug, ...] = (
         "BrokerServer.startup and ReplicaManager.applyDelta in 4.3.0; no pull request found, JIRA was not searched",
         (),
         (),
-        also=("StrongIsr", "LeaderCandidateCompleteness", "LeaderCompleteness"),
+        also=(
+            "StrongIsr",
+            "LeaderCandidateCompleteness",
+            "LeaderCompleteness",
+            "LogMatching",
+            "NoEpochResumedWithLoss",
+        ),
         releases=Affected(
             first="3.9",
             seen=("3.9.1", "4.2.0", "4.4.0"),
@@ -122,6 +146,12 @@ BUGS: tuple[KnownBug, ...] = (
         harm="after a power loss and a quick restart, a replica of a coordinator's log diverges, or has a gap",
         workaround="after a power loss, start a broker only once it is fenced",
         stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A process that has not registered leads in the epoch of its predecessor, with a log that a power loss "
+            "has shortened. It concerns that replica until it drops those offsets, and the partition for good if it "
+            "leads before.",
+            LOST_RECORDS,
+        ),
     ),
     KnownBug(
         "MID-BATCH-START",

@@ -4,7 +4,8 @@ from typing import Any
 
 from fencepost.model.broker.metadata_loader import MetadataLoader
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.harms import LOST_METADATA
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.kernel.patches import changes_state
 from fencepost.model.metadata.delta import MetadataDelta
@@ -135,11 +136,22 @@ BUGS: tuple[KnownBug, ...] = (
         "ConfigurationsDelta.replay of a RemoveTopicRecord; issue 3556 of AutoMQ, a fork of Kafka",
         ("MetadataMatchesRecords", "StateMachineDeterminism"),
         (KeepsDeletedSettings,),
-        also=("EventuallyMetadataConverges", "AcknowledgedMetadataWrite"),
+        also=(
+            "EventuallyMetadataConverges",
+            "AcknowledgedMetadataWrite",
+            "SnapshotEquivalence",
+            "NoAckedRecordLost",
+            "RetainedRecordsKept",
+            "OnlyExpiredPrefixDeleted",
+        ),
         releases=Affected(first="3.9", seen=("3.9.1", "4.0.0", "4.4.0"), note="Earlier releases were not tried."),
         harm="a re-created topic can get its predecessor's retention at a restart, and lose its records",
         workaround="remove a topic's settings before you delete it",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A node starts, and replays both a topic's setting and its deletion. It concerns that node's image, reads "
+            "of that setting, and the records that it deletes, until the topic is deleted again.",
+        ),
     ),
     KnownBug(
         "KAFKA-15345",
@@ -251,9 +263,18 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaRaftClient.initialize",
         ("DurableBeforePromised",),
         (StartsWithUnsyncedLog,),
-        releases=Affected(first="2.8", read=("4.0", "4.3")),
+        also=("MajorityReachedHighWatermark", "LeaderCompleteness", "CommittedMetadataKept"),
+        releases=Affected(
+            first="2.8", seen=("4.2.0", "4.4.0"), read=("4.0", "4.3"), caveat="only the promise, in virtual time"
+        ),
         harm="a kill and then a power loss of one controller can lose committed metadata",
         workaround="run sync before a controller starts",
         stake=Stake.METADATA,
+        trigger=Trigger(
+            "A voter that has appended nothing since its start acknowledges records that are not durable. It concerns "
+            "that promise and a commit that counts it, and the metadata for good if the voter then loses those "
+            "records.",
+            LOST_METADATA,
+        ),
     ),
 )

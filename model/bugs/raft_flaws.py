@@ -1,7 +1,8 @@
 """Flaws that the Raft client of current Kafka releases has, and the repaired model does not."""
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.harms import LOST_METADATA, MISSING_BROKER, NO_QUORUM
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.raft.base import FOLLOWER
 from fencepost.model.raft.core import Role
 from fencepost.model.raft.replica import RaftReplica
@@ -76,7 +77,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KRaftControlRecordStateMachine.truncateNewEntries in 4.3.0; no JIRA found",
         ("NoSplitBrain", "LeaderCompleteness", "IndexMatchesSource"),
         (KeepsItsReadPosition,),
-        also=("MetadataMatchesRecords",),
+        also=("MetadataMatchesRecords", "DecidedBeforeUsed"),
         kafka_config=_DYNAMIC,
         faults=_VOTER_CHANGES,
         releases=Affected(
@@ -89,6 +90,10 @@ BUGS: tuple[KnownBug, ...] = (
         harm="two controllers commit, and acknowledged metadata is lost",
         workaround="before the next voter change, restart each controller that has not logged the last one",
         stake=Stake.METADATA,
+        trigger=Trigger(
+            "After a truncation, a node appends a voter set below its former log end. It concerns the quorum for good.",
+            (*LOST_METADATA, *NO_QUORUM),
+        ),
     ),
     KnownBug(
         ONLY_VOTER_UNSYNCED,
@@ -98,6 +103,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaRaftClient.flushLeaderLog in 4.3.0; no JIRA found",
         ("MajorityReachedHighWatermark",),
         (CommitsAloneBeforeSync,),
+        also=("LeaderCompleteness", "CommittedMetadataKept"),
         releases=Affected(
             first="2.8",
             seen=("4.4.0",),
@@ -108,6 +114,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a power loss of the only controller can lose acknowledged metadata",
         workaround="run three controllers",
         stake=Stake.METADATA,
+        trigger=Trigger(
+            "The only voter commits records that are not durable. It concerns that commit, and the metadata for good "
+            "if it then loses them.",
+            LOST_METADATA,
+        ),
     ),
     KnownBug(
         "REMOVED-CANDIDATE",
@@ -117,6 +128,7 @@ BUGS: tuple[KnownBug, ...] = (
         "QuorumState.initialize and the constructor of CandidateState in 4.3.0; no JIRA found",
         ("NoIllegalState",),
         (ResumesLostElection,),
+        also=("NoUnexplainedExit", "NoServerFault"),
         kafka_config=_DYNAMIC,
         faults=_VOTER_CHANGES,
         releases=Affected(
@@ -130,6 +142,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a removed controller, and the broker of a combined node, exits at each start",
         workaround="delete the file quorum-state of the removed node, and of no voter",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A starting node that is no voter exits because it must be in the set of voters. It concerns that node "
+            "until its next start.",
+            NO_QUORUM,
+        ),
     ),
     KnownBug(
         "STALE-LEADER-ADDRESS",
@@ -155,6 +172,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="after the active controller has moved, a restarted broker that needs a snapshot cannot start",
         workaround="restart the active controller; restarting the broker does not help",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "An observer starts as the follower of a leader whose address has changed. It concerns that node until "
+            "it learns of another leader.",
+            MISSING_BROKER,
+        ),
     ),
     KnownBug(
         "REFUSED-SNAPSHOT",
@@ -182,6 +204,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaRaftClient.handleFetchResponse in 4.3.0; no JIRA found",
         ("NoIllegalState",),
         (StaysUnattachedToItsLeader,),
+        also=("NoUnexplainedExit", "NoServerFault"),
         kafka_config=_DYNAMIC,
         releases=Affected(
             first="3.9",
@@ -193,6 +216,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a new node that has lost power exits when it starts again",
         workaround="start it again; if it keeps exiting, restart the active controller first",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A starting node with a stored leader exits because it expects to be a follower. It concerns that node "
+            "until its next start.",
+            NO_QUORUM,
+        ),
     ),
     KnownBug(
         "REMOVED-VOTER-ANSWERS",
@@ -203,6 +231,7 @@ BUGS: tuple[KnownBug, ...] = (
         "LeaderState.addAcknowledgementFrom in 4.3.0; JIRA was not searched",
         ("NoIllegalState",),
         (ExpectsOnlyVoters,),
+        also=("NoUnexplainedExit", "NoServerFault"),
         kafka_config=_DYNAMIC,
         faults=_VOTER_CHANGES,
         releases=Affected(
@@ -211,5 +240,10 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.DYNAMIC_QUORUM,
         harm="the active controller exits during the removal of a slow voter",
         workaround="stop a controller before you remove it, if the other voters are a majority",
+        trigger=Trigger(
+            "A leader exits because of a response from a voter that it has removed. It concerns that node until its "
+            "next start.",
+            NO_QUORUM,
+        ),
     ),
 )

@@ -20,6 +20,17 @@ class Stake(StrEnum):
     OTHER = "something smaller, such as time or one request"
 
 
+class Trigger(NamedTuple):
+    """What a history shows when a flaw acts. `harness/checked_run/triggers` finds it, on either engine.
+
+    statement: what happens, and to which objects until when.
+    consequences: further rules that can break there, once one of the entry's `rules` or `also` has.
+    """
+
+    statement: str
+    consequences: tuple[str, ...] = ()
+
+
 @dataclass(frozen=True, slots=True)
 class KnownBug:
     """A bug that Kafka had, the removal of a check that Kafka's design requires, or an older behaviour.
@@ -41,6 +52,7 @@ class KnownBug:
     harm, workaround: a clause each, for operators.
     stake: the kind of its worst harm, which orders the table of flaws.
     is_flaw: False for a behaviour of older releases that does no harm.
+    trigger: how it is recognised without a second run, if it can be.
     """
 
     bug_id: str
@@ -62,6 +74,7 @@ class KnownBug:
     workaround: str = ""
     stake: Stake = Stake.OTHER
     is_flaw: bool = True
+    trigger: Trigger | None = None
 
     @property
     def summary(self) -> str:

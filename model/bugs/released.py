@@ -3,7 +3,7 @@
 from typing import NamedTuple, TypedDict
 
 from fencepost.histories.modes import Mode
-from fencepost.model.bugs.affected import Affected, Evidence
+from fencepost.model.bugs.affected import Affected, Evidence, Product
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.registry import KnownBug
 
@@ -87,6 +87,12 @@ def flaws_of(release: str, mode: Mode) -> list[Flaw]:
         if bug.is_flaw and (flaw := Flaw(bug, release, mode)).affected.includes(release)
     ]
     return sorted(flaws, key=lambda flaw: list(Evidence).index(flaw.affected.evidence))
+
+
+def client_flaws_of(release: str, mode: Mode) -> list[Flaw]:
+    """Return the flaws of a release's Java clients that have a trigger. Only whole Kafka runs those clients."""
+    bugs = (bug for bug in all_entries().values() if bug.trigger and bug.releases.product is Product.CLIENT)
+    return [Flaw(bug, release, mode) for bug in bugs if bug.releases.is_shipped_with(release)]
 
 
 def missing_fixes(release: str, mode: Mode) -> int:

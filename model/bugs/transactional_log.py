@@ -6,7 +6,7 @@ from fencepost.model.broker.partition_core import NEVER_US, VerificationGuard
 from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.producer_state import ProducerEntry
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.client.producer import Producer
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
@@ -220,6 +220,10 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICAS,
         harm="replicas of a compacted topic differ below the high watermark",
         stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A follower skips compacted offsets, among which a leader epoch began. It concerns that replica until it "
+            "drops those offsets, and the partition for good if it leads before.",
+        ),
     ),
     KnownBug(
         "KAFKA-19690",

@@ -10,7 +10,8 @@ from fencepost.model.broker.transactions.endings import FENCE, TIMEOUT
 from fencepost.model.broker.transactions.marker_channel import Completion
 from fencepost.model.broker.transactions.state import DEAD, Transaction, TransactionShard, TxnValue
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.harms import TORN_TRANSACTION
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.client.transactions.producer import TransactionalProducer
 from fencepost.model.configuration.known import TRANSACTION_VERSION
 from fencepost.model.kernel.patches import changes_state
@@ -214,6 +215,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a late EndTxn of protocol version 1 ends the next transaction",
         workaround="use transaction protocol 2",
         stake=Stake.ATOMICITY,
+        trigger=Trigger(
+            "In protocol version 1, a coordinator decides on an EndTxn that a later one had overtaken. It concerns "
+            "that transaction and the rest of it.",
+            TORN_TRANSACTION,
+        ),
     ),
     _bug(
         "KAFKA-6119",
@@ -408,6 +414,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a transaction that ends while a partition is offline loses its records there, or shows aborted ones",
         workaround="stop transactional producers before a partition goes offline, or stay on 4.2",
         stake=Stake.ATOMICITY,
+        trigger=Trigger(
+            "A coordinator completes a transaction without a marker in a partition that has no leader. It concerns "
+            "what that producer has open there until its next marker.",
+            TORN_TRANSACTION,
+        ),
     ),
     _bug(
         "TXN-SECOND-RETRY",
@@ -460,6 +471,10 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.TRANSACTIONS,
         harm="a deposed coordinator returns an old offset, so a pipeline commits output twice",
         stake=Stake.ATOMICITY,
+        trigger=Trigger(
+            "A coordinator takes a transaction's offsets while its predecessor still serves the group. It concerns "
+            "that group.",
+        ),
     ),
     KnownBug(
         "KAFKA-5202",

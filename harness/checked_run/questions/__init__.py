@@ -8,9 +8,8 @@ verdict goes into the header, so `check` agrees with the run.
     kafka_code      Is a known flaw of Kafka's code at fault? See `controller_flaws`, `triggered_flaws`, `patch_harm`.
     repairs         Does a change that passes rely on a repair? It is run as released.
     known_flaws     Is it KAFKA-17754, or a flaw that only the model has shown?
-    recognised_flaws  On whole Kafka, does the history show the trigger of a known flaw? It needs no extra run.
     blame           Which override of a change does the failure need?
 
-`experiments.py` asks which faults it needs. `search/shrinking` asks which flaw of the model it is (`attribution`), and
-whether that is its only cause (`acceptance`).
+`experiments.py` asks which faults it needs. `search/shrinking` asks which flaw it is (`attribution`), and whether that
+is its only cause (`acceptance`). `triggers` recognises flaws without an extra run.
 """

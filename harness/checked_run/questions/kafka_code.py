@@ -6,9 +6,9 @@ from typing import NamedTuple
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.checked_run.questions.controller_flaws import FlawSearch
 from fencepost.harness.checked_run.questions.patch_harm import unless_only_patch_harms
-from fencepost.harness.checked_run.questions.recognised_flaws import known_flaws_in
 from fencepost.harness.checked_run.questions.triggered_flaws import ask_about_triggers
 from fencepost.harness.checked_run.trials import Trials
+from fencepost.harness.checked_run.triggers import flaws_in_run, triggered_flaws
 from fencepost.harness.checked_run.variants import without_patch
 from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
@@ -20,7 +20,6 @@ from fencepost.harness.results.runs.result import FlawsBySubject
 from fencepost.harness.results.runs.trial import Answer, Trial
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.results.violations.reported import Subject, subjects_of, violations_of
-from fencepost.harness.simulation.spec.as_released import exact_release
 
 
 def note_code_activity(run: EngineRun) -> None:
@@ -95,7 +94,7 @@ def _by_timings(run: EngineRun, trials: Trials, findings: CodeFindings) -> _Caus
     inherited = inherited_subjects(run.results, run.events, findings.first_difference, baseline.subjects)
     answers = {rule: trials.in_any_timing(usual, rule) for rule in _rules({*own} - inherited)}
     # A known flaw is so rare in one schedule that the baseline's timings often miss it.
-    explained = known_flaws_in(violations_of(run.results), run.events, exact_release(run.spec), run.spec.mode)
+    explained = triggered_flaws(flaws_in_run(run.spec), violations_of(run.results), run.header, run.events)
     unexplained = _rules({*own} - explained.keys())
     broke = [one for one in own if answers.get(one[0]) is Answer.HELD and one[0] in unexplained]
     both = [one for one in own if one in inherited or answers[one[0]] is Answer.BROKE]

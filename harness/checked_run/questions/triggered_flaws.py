@@ -5,7 +5,7 @@ the same rule on that object after the same trigger, in one of the timings. With
 """
 
 from fencepost.harness.checked_run.trials import Trials
-from fencepost.harness.checked_run.triggers import triggered_flaws
+from fencepost.harness.checked_run.triggers import flaws_in_parts, triggered_flaws
 from fencepost.harness.checked_run.variants import timings_of, without_patch
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.results.runs.result import FlawsBySubject
@@ -15,7 +15,9 @@ from fencepost.harness.results.violations.reported import Subject, violations_of
 def ask_about_triggers(run: CheckedExecution, trials: Trials) -> FlawsBySubject:
     """Return the flaws behind the violations that follow a trigger, and nothing about the others."""
     violations = violations_of(run.results)
-    triggered = triggered_flaws(run.spec.kafka_code, violations, run.execution.recorder.events)
+    triggered = triggered_flaws(
+        flaws_in_parts(run.spec.kafka_code), violations, run.header, run.execution.recorder.events
+    )
     if not run.header.different_decisions:
         return dict(triggered)
 

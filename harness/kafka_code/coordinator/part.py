@@ -2,7 +2,6 @@
 
 from fencepost.harness.kafka_code.coordinator.process import JAVA_CLASS
 from fencepost.harness.kafka_code.coordinator.service import KafkaCoordinatorSource
-from fencepost.harness.kafka_code.coordinator.triggers import coordinator_triggers
 from fencepost.harness.kafka_code.part import BridgedPart
 from fencepost.model.broker.groups.classic.rebalance import GroupRebalance
 from fencepost.model.broker.groups.consumer.store import ConsumerGroupStore
@@ -15,5 +14,4 @@ COORDINATOR_PART = BridgedPart(
     packages=("org/apache/kafka/coordinator/common/", "org/apache/kafka/coordinator/group/"),
     variants={CoordinatorSource: KafkaCoordinatorSource},
     replaced=(GroupService, GroupRebalance, ConsumerGroupStore),
-    triggers=coordinator_triggers,
 )

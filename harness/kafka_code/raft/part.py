@@ -2,7 +2,6 @@
 
 from fencepost.harness.kafka_code.part import BridgedPart
 from fencepost.harness.kafka_code.raft.replica import JAVA_CLASS, KafkaReplicaSource
-from fencepost.harness.kafka_code.raft.triggers import raft_triggers
 from fencepost.model.raft.replica import RaftReplica, ReplicaSource
 
 _ONLY_VOTER = (1, 0, "1/")
@@ -26,5 +25,4 @@ RAFT_PART = BridgedPart(
     packages=("org/apache/kafka/raft/", "org/apache/kafka/snapshot/"),
     variants={ReplicaSource: KafkaReplicaSource},
     replaced=(RaftReplica,),
-    triggers=raft_triggers,
 )

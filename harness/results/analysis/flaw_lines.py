@@ -16,8 +16,22 @@ def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
         f"{one.rule} on {one.key}" if one.rule in explained and one.key else one.rule for one in traced if not one.flaws
     )
     lines = [f"no known flaw of this release explains {joined(unexplained)}"] if unexplained else []
-    lines += [f"{flaw['id']}: {flaw['summary']}" for violation in traced for flaw in violation.flaws or ()]
-    return list(dict.fromkeys(lines))
+    flaws = {flaw["id"]: flaw for violation in traced for flaw in violation.flaws or ()}
+    for name, flaw in flaws.items():
+        own = [one for one in traced if flaw in (one.flaws or ())]
+        lines.append(f"{name} explains {_subjects_words(own)}. {flaw['summary']}")
+    return lines
+
+
+def _subjects_words(violations: Sequence[ReportedViolation]) -> str:
+    """Return "StrongIsr and LeaderCompleteness on orders-0; DurableBeforePromised"."""
+    rules: dict[str | None, dict[str, None]] = {}
+    for violation in violations:
+        rules.setdefault(violation.key, {})[violation.rule] = None
+    keys: dict[str, list[str]] = {}
+    for key, own in rules.items():
+        keys.setdefault(joined(own), []).extend([key] if key else [])
+    return "; ".join(f"{words} on {joined(own)}" if own else words for words, own in keys.items())
 
 
 def decision_lines(violations: Sequence[ReportedViolation]) -> list[str]:

@@ -20,7 +20,7 @@ from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.harness.simulation.spec.spec import RunSpec, is_own_build
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
-from fencepost.model.bugs.released import flaws_of
+from fencepost.model.bugs.released import client_flaws_of, flaws_of
 
 #: As a value of `--accept`: every flaw of the release.
 KNOWN = "known"
@@ -35,12 +35,11 @@ def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:
     is_whole = spec.whole_kafka is not None
     if is_own_build(spec) and not spec.has_patch:
         raise InputError("--accept: the flaws of your own build are not known; use --kafka-code with --kafka-baseline")
-    if is_whole and spec.mode == "zk" and not spec.has_patch:
-        raise InputError("--accept: no flaw of ZooKeeper mode is recognised on whole Kafka; take it out")
     if spec.flaws is None and spec.kafka_code is None and not is_whole:
         raise InputError("--accept: the repaired model has no flaws to accept; add --as-released")
     release = exact_release(spec)
     simulated = [flaw.bug.bug_id for flaw in flaws_of(release, spec.mode) if flaw.is_simulated or is_whole]
+    simulated += [flaw.bug.bug_id for flaw in client_flaws_of(release, spec.mode) if is_whole]
     ids = [name.strip().upper() for value in names for name in value.split(",")]
     for name in ids:
         if name not in (*simulated, KNOWN.upper()):
@@ -59,6 +58,8 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
     has_failed = result.verdict == INVALID or result.header.doubted_rules
     if not accepted or not has_failed or result.stopped_at is not None:
         return None
+    if any(one.crashed for one in result.results):
+        return None  # it may have missed another failure, also in the baseline
     inherited = result.inherited if KNOWN in accepted else set()
     subjects, has_code = set(subjects_of(result.results)) - inherited, result.header.kafka_code is not None
     of_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}

@@ -1,7 +1,9 @@
-"""Finds which known flaws of Kafka cause each violation of a run with `--as-released`.
+"""Finds which known flaws of Kafka cause each violation of a run on whole Kafka, or with `--as-released`.
 
-The run is repeated with fewer flaws switched on, to find the smallest set with which the rule still breaks on the
-same object. Only flaws whose code has made a difference in the run are considered.
+On both engines, a flaw is recognised by its trigger (see `checked_run.triggers`).
+
+For what no trigger explains, the model is repeated with fewer flaws switched on, to find the smallest set with which
+the rule still breaks on the same object. Only flaws whose code has made a difference in the run are considered.
 
 In a large run, an unrelated flaw can seem necessary just because it shifts the timing. So the run is shrunk first.
 Shrinking is skipped if one flaw that is known to break this rule is enough to break it in the original run.
@@ -19,8 +21,8 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.verdict import INVALID, VALID
 from fencepost.harness.checked_run.questions.known_flaws import recognised_in
-from fencepost.harness.checked_run.questions.recognised_flaws import known_flaws_in
 from fencepost.harness.checked_run.trials import Trials, fewest
+from fencepost.harness.checked_run.triggers import flaws_in_run, triggered_flaws
 from fencepost.harness.checked_run.variants import with_flaws, without_flaws
 from fencepost.harness.results.runs.result import FlawsBySubject, RunResult
 from fencepost.harness.results.runs.trial import Answer, Trial
@@ -31,7 +33,6 @@ from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, begin
 from fencepost.harness.simulation.plugins.plugin import change_names
-from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.harness.simulation.spec.spec import RunSpec, is_own_build
 from fencepost.histories.errors import FencepostError
 from fencepost.model.bugs.catalogue import all_entries, is_known_for
@@ -66,12 +67,15 @@ def name_flaws(
         return
     causes, recognised = dict(result.controller_flaws), recognised_in(result)
     if (spec := result.spec).whole_kafka is not None:
-        violations = violations_of(result.results) if result.verdict == INVALID and not is_own_build(spec) else []
-        causes = dict(known_flaws_in(violations, result.events, exact_release(spec), spec.mode))
+        causes = {} if spec.has_patch or is_own_build(spec) else dict.fromkeys(subjects_of(result.results), ())
+        causes = causes | _triggered(result) if result.verdict == INVALID else {}
     elif result.spec.flaws is None:
         causes |= {subject: (_LATE_END_TXN,) for subject in recognised if causes.get(subject) == ()}
     else:
         causes |= {subject: (_LATE_END_TXN,) for subject in recognised if not causes.get(subject)}
+        # The user's own change can break the same rule beside a trigger, which only a second run tells apart.
+        if not _is_changed(spec):
+            causes |= {subject: flaws for subject, flaws in _triggered(result).items() if not causes.get(subject)}
         causes = _Tracer(result, causes, earlier).causes(rule, watch)
     result.flaws_by_subject = causes
     for broken in dict.fromkeys(other for other, _ in causes):
@@ -80,6 +84,14 @@ def name_flaws(
             each = [causes.get(subject) for subject in subjects_of(result.results) if subject[0] == broken]
         if () in each or None not in each:
             result.flaws_by_rule[broken] = () if () in each else tuple(dict.fromkeys(chain(*filter(None, each))))
+
+
+def _triggered(result: RunResult) -> FlawsBySubject:
+    return dict(triggered_flaws(flaws_in_run(result.spec), violations_of(result.results), result.header, result.events))
+
+
+def _is_changed(spec: RunSpec) -> bool:
+    return bool(spec.bugs or change_names(spec.plugins) or spec.has_patch)
 
 
 class _Tracer:
@@ -91,14 +103,14 @@ class _Tracer:
         self._subjects = list(dict.fromkeys(one.subject for one in worst_first(violations_of(result.results))))
         self._found: FlawsBySubject = {}
         # With a bug or a change of the user's, the same rule may well have another cause than in an earlier run.
-        self._earlier = None if spec.bugs or change_names(spec.plugins) or spec.has_patch else earlier
+        self._earlier = None if _is_changed(spec) else earlier
         #: What shrinking has shown, by the rule and the flaws that were switched on.
         self._of_shrunk: dict[tuple[str, Flaws | None], Flaws | None] = {}
 
     @property
     def _named(self) -> list[Flaws]:
         """The causes so far. Those that explain the most violations come first."""
-        return [flaws for flaws, _ in Counter(filter(None, self._found.values())).most_common()]
+        return [flaws for flaws, _ in Counter(filter(None, (self._known | self._found).values())).most_common()]
 
     def causes(self, first_rule: str | None, watch: ProgressListener) -> FlawsBySubject:
         """Return the cause of each violation."""

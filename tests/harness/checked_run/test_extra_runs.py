@@ -26,6 +26,7 @@ from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
+from fencepost.harness.search.shrinking import attribution
 from fencepost.harness.search.shrinking.acceptance import acceptance_of, accepted_flaws
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -34,6 +35,7 @@ from fencepost.harness.simulation.schedules.bug_reproductions import bug_reprodu
 from fencepost.harness.simulation.spec.as_released import as_released
 from fencepost.model.bugs.catalogue import all_entries
 
+DOUBTED = "ZK-NEW-TOPIC-SETTINGS"
 STUCK, ENDS = "REASSIGNMENT-STUCK", "ReassignmentEnds"
 RAISES_AS_RELEASED = f"""{LAST}
 class Assumes(Partition):
@@ -100,9 +102,9 @@ def test_a_change_that_raises_only_as_released_is_unknown_everywhere() -> None:
 
 @pytest.mark.slow
 def test_a_doubted_flaw_is_unknown_everywhere_unless_it_is_accepted() -> None:
-    spec = as_released(bug_reproduction("LATE-HEARTBEAT").run_without_bug, doubts_model=True)
+    spec = as_released(bug_reproduction(DOUBTED).run_without_bug, doubts_model=True)
     assert [one.verdict for one in (run(spec), in_campaign(spec), run_for_test(spec, "test").result)] == ["unknown"] * 3
-    assert [in_campaign(spec, (flaw,)).series.accepted_flaws for flaw in ("LATE-HEARTBEAT", STUCK)] == [1, 0]
+    assert [in_campaign(spec, (flaw,)).series.accepted_flaws for flaw in (DOUBTED, STUCK)] == [1, 0]
 
 
 @pytest.mark.slow
@@ -138,7 +140,8 @@ def test_a_failure_repeats_only_its_own_run_and_keeps_no_other_history(monkeypat
 
 
 @pytest.mark.slow
-def test_a_crash_of_the_repaired_model_leaves_the_cause_open() -> None:
+def test_a_crash_of_the_repaired_model_leaves_the_cause_open(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(attribution, "flaws_in_run", lambda _: [])
     result = run(stuck())
     with Edit("controller.partition_change:PartitionChangeBuilder._complete_reassignment", "", "1 / 0").applied():
         name_flaws(result)

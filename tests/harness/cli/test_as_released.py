@@ -121,16 +121,16 @@ def test_a_stored_run_keeps_its_model(fencepost: Command, option: str, other: st
 
 @pytest.mark.parametrize(("doubts_model", "verdict"), [(True, "unknown"), (False, "invalid")])
 def test_a_flaw_that_only_the_model_shows_counts_only_on_request(doubts_model: bool, verdict: str) -> None:
-    result = run(as_released(bug_reproduction("LATE-HEARTBEAT").run_without_bug, doubts_model))
+    result = run(as_released(bug_reproduction("ZK-NEW-TOPIC-SETTINGS").run_without_bug, doubts_model))
     name_flaws(result)
     assert (report_of(result).verdict, named(report_to_data(report_of(result)))) == (
         verdict,
-        {"LATE-HEARTBEAT"},
+        {"ZK-NEW-TOPIC-SETTINGS"},
     )
 
 
 def test_run_check_and_report_agree_about_a_doubted_flaw(tmp_path: Path) -> None:
-    result = run(as_released(bug_reproduction("LATE-HEARTBEAT").run_without_bug, doubts_model=True))
+    result = run(as_released(bug_reproduction("ZK-NEW-TOPIC-SETTINGS").run_without_bug, doubts_model=True))
     directory = store_run(result, tmp_path)
     for report in (report_of(result), recheck(directory).report, load_run(directory).report):
         assert (report.verdict, verdict_of(report.claims), bool(report.violations)) == ("unknown", "unknown", True)

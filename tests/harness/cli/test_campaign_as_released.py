@@ -17,6 +17,7 @@ from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.shrinking import acceptance
+from fencepost.harness.search.shrinking import attribution
 from fencepost.harness.search.shrinking.acceptance import acceptance_of, accepted_flaws
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -32,6 +33,11 @@ _ONE_JOB = ("--runs", "1", "--jobs", "1")
 def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
     monkeypatch.chdir(tmp_path)
     return in_process(monkeypatch, capsys)
+
+
+@pytest.fixture
+def _without_triggers(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(attribution, "flaws_in_run", lambda _: [])
 
 
 def flawed(bug_id: str, release: str = "4.4") -> RunSpec:
@@ -50,13 +56,12 @@ def test_the_summary_begins_with_the_harm_and_lists_every_rule(fencepost: Comman
     assert code == 1
     assert lines[:3] == [
         "INVALID: 1 of 1 run broke a guarantee.",
-        "Broken guarantees",
-        "  NoAckedRecordLost in seed 0 (ELR-REMOVED-REPLICA)",
+        "Known flaw ELR-REMOVED-REPLICA, in 1 run",
+        "  NoAckedRecordLost in seed 0",
     ]
     assert lines[3].startswith("    orders-0 lost ")
-    assert lines.index("Broken mechanisms") < lines.index(
-        "  LeaderCandidateCompleteness in seed 0 (ELR-REMOVED-REPLICA)"
-    )
+    assert "  LeaderCandidateCompleteness in seed 0" in lines
+    assert "add --accept known or --accept ELR-REMOVED-REPLICA" in " ".join(out.split())
     assert "can stay offline" not in out
     (summary,) = Path("store").glob("campaign-*.json")
     titles = [group["title"] for group in json.loads(summary.read_text())["overview"]["failures"]]
@@ -82,6 +87,7 @@ def test_only_the_flaw_behind_a_failure_accepts_it(names: list[str], expected: b
     assert is_accepted(flawed("REASSIGNMENT-STUCK"), *names) == expected
 
 
+@pytest.mark.usefixtures("_without_triggers")
 @pytest.mark.parametrize("name", ["known", "REASSIGNMENT-STUCK"])
 def test_accepted_flaws_are_tried_alone_once_and_with_the_same_settings(
     monkeypatch: pytest.MonkeyPatch, name: str
@@ -134,6 +140,7 @@ def test_accept_refuses_what_is_no_flaw_of_the_release(fencepost: Command, argum
     assert (code, out, err.count("\n")) == (254, "", 1)
 
 
+@pytest.mark.usefixtures("_without_triggers")
 @pytest.mark.parametrize(("accepted", "traced"), [((), [True, True, True, False]), (("LATE-HEARTBEAT",), [True] * 4)])
 def test_an_attribution_is_reused_unless_a_verdict_depends_on_it(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, accepted: tuple[str, ...], traced: list[bool]
@@ -147,6 +154,13 @@ def test_an_attribution_is_reused_unless_a_verdict_depends_on_it(
     assert [(one.runs, one.flaw_ids) for one in campaign.broken.worst_first()] == [(4, ("REASSIGNMENT-STUCK",))]
 
 
+def test_the_model_needs_no_further_run_for_a_flaw_with_a_trigger(monkeypatch: pytest.MonkeyPatch) -> None:
+    result, reruns = run(flawed("REASSIGNMENT-STUCK")), extra_runs(monkeypatch)
+    name_flaws(result)
+    assert (result.flaws_by_rule, reruns) == ({"ReassignmentEnds": ("REASSIGNMENT-STUCK",)}, [])
+
+
+@pytest.mark.usefixtures("_without_triggers")
 def test_a_flaw_that_has_not_acted_is_not_reused() -> None:
     result = run(flawed("REASSIGNMENT-STUCK"))
     name_flaws(result, earlier=[("ReassignmentEnds", ("LATE-GROUP-COMMIT",))])

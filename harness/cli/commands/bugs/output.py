@@ -59,6 +59,7 @@ def bug_data(bug: KnownBug, reproduction: BugReproduction | None) -> dict[str, A
         "versions": bug.versions,
         **{name: _listed(bug)[name] for name in ("releases", "on_zookeeper", "evidence", "harm", "workaround")},
         "trigger": reproduction and reproduction.trigger,
+        "recognised_by": bug.trigger and bug.trigger.statement,
         "fix": reproduction and reproduction.fix,
         "guards": [guard._asdict() for guard in guards_of(bug)],
         "settings": dict(bug.consumer_config + bug.kafka_config),
@@ -77,6 +78,7 @@ def print_bug(data: dict[str, Any]) -> None:
     page.line(f"  {data['what_went_wrong']}")
     for name in ("versions", "trigger", "fix"):
         page.listed(f"{name:<9}", [data[name]] if data[name] else [], 2)
+    page.listed("named if ", [data["recognised_by"]] if data["recognised_by"] else [], 2)
     page.listed("avoid    ", [data["workaround"]] if data["workaround"] else [], 2)
     page.listed("code     ", [f"{one['method']} in {one['file']}: {one['decides']}" for one in data["guards"]], 2)
     page.listed("setting  ", [f"{name}={value} (--bug sets it)" for name, value in data["settings"].items()], 2)

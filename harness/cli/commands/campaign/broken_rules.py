@@ -1,6 +1,6 @@
-"""The rules that a campaign's runs have broken, guarantees first: for the terminal, the page and JSON."""
+"""The rules that a campaign's runs have broken, by their cause: for the terminal, the page and JSON."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from fencepost.checkers.core.rule import GUARANTEE
@@ -48,27 +48,44 @@ def _runs_words(breach: Breach) -> str:
 
 
 def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: ReplayOf) -> None:
-    """Add every broken rule with a seed and its flaws. A guarantee has its message."""
-    breaches = campaign.broken.worst_first()
-    guarantees = [breach for breach in breaches if breach.kind is GUARANTEE]
-    for title, group in (("Broken guarantees", guarantees), ("Broken mechanisms", breaches[len(guarantees) :])):
-        if group:
-            screen.heading(title, style="bold")
+    """Add every broken rule with a seed: first those without a known flaw, and then those of each flaw."""
+    groups = campaign.broken.by_flaw()
+    breaches = [breach for group in groups.values() for breach in group]
+    for flaws, group in groups.items():
+        screen.heading(_group_words(campaign, flaws, group), style="bold", hang=2)
         for breach in group:
-            rule = (f"  {breach.violation.rule}", "bold")
-            screen.heading(rule, f" {_runs_words(breach)} ({cause_words(breach)})", hang=4)
-            # One run often breaks several guarantees. Its worst says what happened.
+            remark = f" ({cause_words(breach)})" if not flaws and breach.violation.flaws is None else ""
+            remark = " (accepted)" if flaws and breach.outcome.is_accepted else remark
+            screen.heading((f"  {breach.violation.rule}", "bold"), f" {_runs_words(breach)}{remark}", hang=4)
+            # One run often breaks several rules. Its worst says what happened.
             is_worst = breach is next(one for one in breaches if one.outcome is breach.outcome)
-            shown = Shown.ALWAYS if breach.kind is GUARANTEE and is_worst else Shown.VERBOSE
+            shown = Shown.ALWAYS if is_worst and (breach.kind is GUARANTEE or not flaws) else Shown.VERBOSE
             screen.heading(f"    {plain_message(breach.violation.message)}", hang=4, shown=shown)
             screen.command("replay", replay_of(breach.outcome), shown)
     if doubtful := doubtful_runs(campaign):
-        why = "further runs did not show that accepted flaws are the only cause, or a check was incomplete"
+        why = "nothing showed that accepted flaws are the only cause, or a check was incomplete"
         screen.listed("doubtful", [f"{joined(doubtful)} not accepted: {why}"])
-    flaws = {flaw["id"]: flaw for breach in breaches for flaw in breach.violation.flaws or ()}
-    screen.listed("flaws", [f"{name}: {flaw['summary']}" for name, flaw in flaws.items()], Shown.VERBOSE, hang=2)
-    if flaws:
-        screen.command("about", f"fencepost bugs show {next(iter(flaws))}")
+    known = {flaw["id"]: flaw for breach in breaches for flaw in breach.violation.flaws or ()}
+    screen.listed("flaws", [f"{name}: {flaw['summary']}" for name, flaw in known.items()], Shown.VERBOSE, hang=2)
+    if known:
+        screen.command("about", f"fencepost bugs show {next(iter(known))}")
+    screen.listed("accept", accept_lines(campaign))
+
+
+def _group_words(campaign: Campaign, flaws: tuple[str, ...], group: Sequence[Breach]) -> str:
+    if not flaws:
+        return "No known flaw" if all(one.violation.flaws is not None for one in group) else "No flaw identified"
+    fixes = dict.fromkeys(flaw["fixed_in"] for flaw in group[0].violation.flaws or () if flaw["fixed_in"])
+    fixed = f"; fixed in {joined(fixes)}" if fixes else ""
+    return f"Known flaw {joined(flaws)}, in {count(campaign.runs_by_cause[flaws], 'run')}{fixed}"
+
+
+def accept_lines(campaign: Campaign) -> list[str]:
+    """Return how to accept the known flaws that the campaign has met, unless it has accepted them all."""
+    met = dict.fromkeys(flaw for flaws in campaign.broken.by_flaw() for flaw in flaws)
+    if met.keys() <= set(campaign.config.accepted):
+        return []
+    return [f"to fail only for other causes, add --accept known or --accept {','.join(met)}"]
 
 
 def doubtful_runs(campaign: Campaign) -> list[str]:
@@ -103,7 +120,8 @@ def broken_data(campaign: Campaign, replay_of: ReplayOf) -> dict[str, Any]:
             "accepted": breach.outcome.is_accepted,
             "replay": replay_of(breach.outcome),
         }
-        for breach in broken.worst_first()
+        for group in broken.by_flaw().values()
+        for breach in group
     ]
     counts = {"harmed": broken.harmed, "triggered": broken.triggered, "unexplained": broken.unexplained}
     return {**counts, "accepted": campaign.series.accepted_flaws, "rules": rules}

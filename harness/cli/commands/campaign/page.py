@@ -6,7 +6,7 @@ from dataclasses import replace
 from fencepost.checkers.core.plugin_claims import plugin_lines
 from fencepost.checkers.core.rule import GUARANTEE
 from fencepost.harness.cli.commands.campaign import output as campaign_output
-from fencepost.harness.cli.commands.campaign.broken_rules import cause_words
+from fencepost.harness.cli.commands.campaign.broken_rules import accept_lines, cause_words
 from fencepost.harness.results.analysis.outages.measurement import CONTROLLER
 from fencepost.harness.results.report.campaign.files import write_campaign_page
 from fencepost.harness.results.report.campaign.summary import (
@@ -75,7 +75,7 @@ def _notes(campaign: Campaign) -> list[str]:
         notes.append(f"ended early: {campaign.stopped} after {campaign.runs_words()}")
     if campaign.resume_warning is not None:
         notes.append(campaign.resume_warning)
-    return notes
+    return notes + accept_lines(campaign)
 
 
 def _add_simulation(overview: Overview, campaign: Campaign) -> None:
@@ -120,9 +120,9 @@ def _by_rule(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list
 
 
 def _as_released(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list[FailureGroup]:
-    """Return a group for each broken rule and its flaws, the worst first."""
+    """Return a group for each broken rule and its flaws, those without a known flaw first."""
     groups, shrunk_from = [], campaign.failures_to_tell()
-    for breach in campaign.broken.worst_first():
+    for breach in (breach for group in campaign.broken.by_flaw().values() for breach in group):
         rule = breach.violation.rule
         shrunk = smallest.get(rule) if shrunk_from.get(rule) is breach.outcome else None
         groups.append(_of_breach(campaign, breach, f"{rule} ({breach.kind}; {cause_words(breach)})", shrunk))

@@ -148,6 +148,10 @@ class LogFiles:
                 return min(one.base_offset for one in segment.batches if one.end_bytes > segment.synced_bytes)
         return self.end_offset
 
+    def segment_after(self, offset: int) -> int | None:
+        """Return the base offset of the first segment that begins beyond an offset."""
+        return next((segment.base_offset for segment in self._live() if segment.base_offset > offset), None)
+
     def backwards(self) -> Iterator[Batch]:
         """Yield the batches, the last one first."""
         return (batch for segment in reversed(self._live()) for batch in reversed(segment.batches))

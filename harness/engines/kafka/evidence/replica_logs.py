@@ -20,9 +20,6 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary.declaration import Declared
 
-#: Stands for an offset that a log has skipped, although no compaction has removed it.
-_SKIPPED = "(no record)"
-
 
 class Coordinator(Protocol):
     """Follows what the leaders of an internal topic do as coordinators."""
@@ -177,6 +174,8 @@ class Replica:
         """Record that a process has opened the log, unless that is known."""
         if self.opened_index < 0:
             value = {**self._position(), "log_start_offset": self._start_offset}
+            if (gap_end := self.files.segment_after(self._end_offset)) is not None:
+                value["gap_end"] = gap_end
             self.opened_index = self.record(ev.LogOpened, value).index
 
     def deleted(self) -> None:
@@ -231,7 +230,7 @@ class Replica:
                 self.compacted_at.update(dict.fromkeys(offsets, self._journal.next_index))
                 fields = {"compacted_by": source.node}
             else:
-                self._append(offsets[0], [_SKIPPED] * len(offsets), batch.header.leader_epoch, fields)
+                self._append(offsets[0], [ev.NO_RECORD] * len(offsets), batch.header.leader_epoch, fields)
                 fields = {}
         return fields
 
@@ -326,7 +325,7 @@ def _of_producer(batch: Batch) -> dict[str, Any]:
 
 def _record_ids(partition: Partition, batch: Batch) -> list[str]:
     """Return the id of each offset's record: the beginning of a client's value, or a text that describes the record."""
-    ids, topic = [_SKIPPED] * (batch.end_offset - batch.base_offset), topic_of(partition.key)
+    ids, topic = [ev.NO_RECORD] * (batch.end_offset - batch.base_offset), topic_of(partition.key)
     of_coordinator = {} if partition.coordinator is None else partition.coordinator.ids_of(batch)
     for record in batch.records():
         if batch.header.attributes & CONTROL:

@@ -49,13 +49,29 @@ def test_a_poll_belongs_to_its_group(group, is_explained):
     assert bool(explained_by([TRIGGER], [failure], history.events)) == is_explained
 
 
-def test_a_known_harm_brings_other_violations_of_its_group_with_it():
-    others = [violation(160, group, "GroupResponseIsTrue") for group in ("billing", "audit")]
-    explained = explained_by([TRIGGER], [violation(150), *others], [])
-    assert list(explained) == [(RULE, "billing"), ("GroupResponseIsTrue", "billing")]
+def test_a_known_harm_brings_only_the_flaws_consequences_on_its_group_with_it():
+    others = [violation(160, group, rule) for group in ("billing", "audit") for rule in ("NoFalseRefusal", "StrongIsr")]
+    assert list(explained_by([TRIGGER], [violation(150), *others], [])) == [
+        (RULE, "billing"),
+        ("NoFalseRefusal", "billing"),
+    ]
+    assert explained_by([TRIGGER], others, []) == {}
 
 
-@pytest.mark.parametrize(("harmed", "is_explained"), [("offsets-1", True), ("offsets-0", False), ("audit", False)])
+@pytest.mark.parametrize(
+    ("fitting", "other"),
+    [
+        ({"node": 1}, {"node": 2}),
+        ({"rules": (RULE,)}, {"rules": ("NoFalseRefusal",)}),
+        ({"events": range(7, 8)}, {"events": range(8, 20)}),
+    ],
+)
+def test_a_trigger_can_be_limited_to_a_node_to_rules_or_to_events(fitting, other):
+    failure = ReportedViolation(RULE, "checker", "message", 150, node=1, key="billing", events=(3, 7))
+    assert [bool(explained_by([TRIGGER._replace(**one)], [failure], [])) for one in (fitting, other)] == [True, False]
+
+
+@pytest.mark.parametrize(("harmed", "is_explained"), [("offsets-1", True), ("offsets-0", False), ("audit", True)])
 def test_a_known_harm_of_a_partition_brings_violations_of_its_groups_with_it(harmed, is_explained):
     flaw = "GROUP-ELECTED-TWICE"
     acts = [Act(100, flaw, partition) for partition in ("offsets-0", "offsets-1")]

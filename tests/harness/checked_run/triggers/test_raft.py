@@ -3,14 +3,17 @@
 import pytest
 from written_history import WrittenHistory
 
-from fencepost.harness.kafka_code.raft.triggers import raft_triggers
+from fencepost.harness.checked_run.triggers.history import History
+from fencepost.harness.checked_run.triggers.raft import raft_triggers
 
 LOG = "__cluster_metadata-0"
 
 
 def triggers(history):
     """Return each flaw, and whether its trigger has ended."""
-    return {act.flaw: act.until_us is not None for act in raft_triggers(history.recorder.events, "4.4.0")}
+    acts = raft_triggers(History(history.header, history.recorder.events))
+    lasting = {act.flaw for act in acts if act.until_us is None and act.events is None}
+    return {act.flaw: act.flaw not in lasting for act in acts}
 
 
 def voters(history, node, ids, offset, f="raft-voters"):
@@ -63,7 +66,7 @@ def test_an_unsynced_start_lasts_if_a_commit_needed_the_records_and_they_are_los
     assert triggers(history) == {"RAFT-UNSYNCED-START": has_ended}
 
 
-@pytest.mark.parametrize(("lost_from", "expected"), [(4, {"ONLY-VOTER-UNSYNCED": False}), (5, {})])
+@pytest.mark.parametrize(("lost_from", "expected"), [(4, {"ONLY-VOTER-UNSYNCED": False}), (5, {"ONLY-VOTER-UNSYNCED": True})])
 def test_the_only_voter_must_lose_what_it_has_committed(lost_from, expected):
     history = WrittenHistory(voters=1)
     commit(history, 5, n1=4)

@@ -3,124 +3,114 @@
 A trigger is about one group, or one partition of __consumer_offsets. It lasts only as long as the flaw's harm can.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator
+from itertools import islice
 
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
-from fencepost.checkers.state.event_index import NOW, EventIndex
+from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.exchanges import Exchanges
+from fencepost.harness.checked_run.triggers.history import History, finds
 from fencepost.harness.kafka_code.part import Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
-from fencepost.histories.group_partitions import ABSOLUTE, OFFSETS_TOPIC, group_partition
 from fencepost.model.protocol import errors
 
 _JOIN = "consumer-heartbeat", ev.JOIN_EPOCH
+#: The logs of a test are short enough to be loaded within this time.
+_LOAD_US = 2_000_000
 
 
-def coordinator_triggers(events: Sequence[Event], release: str) -> Iterable[Act]:
-    """Return the triggers of the flaws of all releases."""
-    history = _History()
-    history.take_all(events)
-    finders = (
-        _second_elections,
-        _compactions_during_loads,
-        _refusals,
-        _timeouts_after_leaving,
-        _early_upgrades,
-        _conversions,
-        _failed_joins,
-        _silence_after_loads,
-        _timers_of_former_groups,
-        _empty_matches,
-        _inherited_regexes,
-        _late_heartbeats,
-        _late_commits,
-        _deposed_coordinators,
-        _expiries_in_transactions,
-    )
-    return [act for find in finders for act in find(history)]
+def _consumer_group(history: History, event: Event) -> ev.ConsumerGroupChanged | None:
+    """Return the event's consumer group as its coordinator had it just before."""
+    group = history.last(event.index, ev.ConsumerGroupChanged, node=event.node, key=event.key)
+    return None if group is None or group.is_dropped else group
 
 
-class _History(EventIndex):
-    def consumer_group(self, event: Event) -> ev.ConsumerGroupChanged | None:
-        """Return the event's consumer group as its coordinator had it just before."""
-        group = self.last(event.index, ev.ConsumerGroupChanged, node=event.node, key=event.key)
-        return None if group is None or group.is_dropped else group
+def _member(history: History, event: Event, member_id: str | None) -> ev.GroupMember | None:
+    group = _consumer_group(history, event)
+    return None if group is None else group.members.get(member_id or "")
 
-    def member(self, event: Event, member_id: str | None) -> ev.GroupMember | None:
-        """Return a member of that group."""
-        group = self.consumer_group(event)
-        return None if group is None else group.members.get(member_id or "")
 
-    def home(self, group: str) -> str:
-        """Return the group's partition. Each partition is loaded when the topic is created."""
-        count = len({load.key for load in self.all(ev.CoordinatorLoading)})
-        return f"{OFFSETS_TOPIC}-{group_partition(group, count, ABSOLUTE)}"
+def _until_known(history: History, refusal: ev.MemberRefused, flaw: str) -> Act:
+    """Return a trigger that ends when the consumer next changes its state. The refusal may never reach it."""
+    states = history.later(refusal.index, ev.ConsumerState, node=refusal.from_, key=refusal.key)
+    return Act(refusal.time_us, flaw, refusal.key, next(states, refusal).time_us)
 
-    def with_groups(self, time_us: int, flaw: str, partition: str) -> list[Act]:
-        """Return a lasting trigger on a partition, and on each of its groups."""
-        groups = sorted({event.key for event in self.all(ev.GroupRequest) if self.home(event.key) == partition})
-        return [Act(time_us, flaw, partition), *(Act(time_us, flaw, group, through=partition) for group in groups)]
 
-    def until_known(self, refusal: ev.MemberRefused, flaw: str) -> Act:
-        """Return a trigger that ends when the consumer next changes its state. The refusal may never reach it."""
-        states = self.later(refusal.index, ev.ConsumerState, node=refusal.from_, key=refusal.key)
-        return Act(refusal.time_us, flaw, refusal.key, next(states, refusal).time_us)
-
-    def until_new_assignment(self, event: Event, flaw: str, group: str, epoch: int) -> Act:
-        """Return a trigger that ends when the group gets an assignment after that epoch."""
-        later = self.later(event.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group)
-        ends = (one for one in later if not isinstance(one, ev.ConsumerGroupChanged) or one.assignment_epoch > epoch)
-        return Act(event.time_us, flaw, group, next((one.time_us for one in ends), None))
+def _until_new_assignment(history: History, event: Event, flaw: str, group: str, epoch: int) -> Act:
+    """Return a trigger that ends when the group gets an assignment after that epoch."""
+    later = history.later(event.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group)
+    ends = (one for one in later if not isinstance(one, ev.ConsumerGroupChanged) or one.assignment_epoch > epoch)
+    return Act(event.time_us, flaw, group, next((one.time_us for one in ends), None))
 
 
 def _at_once(event: ev.KeyedObservation, flaw: str) -> Act:
     return Act(event.time_us, flaw, event.key, event.time_us)
 
 
-def _second_elections(history: _History) -> Iterator[Act]:
+@finds("GROUP-ELECTED-TWICE")
+def _second_elections(history: History) -> Iterator[Act]:
     """A load ends before it has read its log, and the load before it was cut off by a resignation."""
+    yield from _second_elections_of_whole_kafka(history) if not history.all(ev.CoordinatorLoading) else ()
     kinds = ev.CoordinatorLoading, ev.CoordinatorLoaded
     for end in history.all(ev.CoordinatorLoaded):
         if end.loaded_to < end.log_end_offset:
             own = history.earlier(end.index, *kinds, node=end.node, key=end.key)
             if [type(one) for one, _ in zip(own, range(2), strict=False)] == [ev.CoordinatorLoading] * 2:
-                yield from history.with_groups(end.time_us, "GROUP-ELECTED-TWICE", end.key)
+                yield from history.on_partition("GROUP-ELECTED-TWICE", end.key, end)
 
 
-def _compactions_during_loads(history: _History) -> Iterator[Act]:
+def _second_elections_of_whole_kafka(history: History) -> Iterator[Act]:
+    """Messages do not show a load, but they show that a coordinator has not served between two quick elections.
+
+    The state is complete once the second load has ended, unless the coordinator has written before that.
+    """
+    for first in history.all(ev.CoordinatorLoaded):
+        node, key = first.node, first.key
+        roles = history.earlier(first.index, ev.LeaderStart, ev.CoordinatorLoaded, ev.NodeStarted, node=node)
+        own = list(islice((one for one in roles if one.key in (key, None)), 2))
+        if [type(one) for one in own] == [ev.LeaderStart] * 2 and first.time_us <= own[1].time_us + _LOAD_US:
+            end = history.following(first, ev.CoordinatorUnloaded, key=key)
+            yield from history.on_partition("GROUP-ELECTED-TWICE", key, first, end)
+
+
+@finds("KAFKA-19862")
+def _compactions_during_loads(history: History) -> Iterator[Act]:
     for failure in history.all(ev.CoordinatorUnloaded):
         if failure.error is not None:
             last = history.last(
                 failure.index, ev.CoordinatorLoading, ev.LogCompacted, node=failure.node, key=failure.key
             )
             if isinstance(last, ev.LogCompacted):
-                yield from history.with_groups(failure.time_us, "KAFKA-19862", failure.key)
+                yield from history.on_partition("KAFKA-19862", failure.key, failure)
 
 
-def _refusals(history: _History) -> Iterator[Act]:
+@finds("KAFKA-20601", "KAFKA-19233", "STATIC-SELF-FENCE")
+def _refusals(history: History) -> Iterator[Act]:
     """A member that the group knows joins again."""
     for refusal in history.all(ev.MemberRefused):
-        group, member = history.consumer_group(refusal), history.member(refusal, refusal.member)
+        group, member = _consumer_group(history, refusal), _member(history, refusal, refusal.member)
         if group is None or refusal.member_epoch != ev.JOIN_EPOCH:
             continue
         is_held = any(refusal.instance and one["instance"] == refusal.instance for one in group.members.values())
         if refusal.error == errors.GROUP_MAX_SIZE_REACHED and is_held:
-            yield history.until_known(refusal, "KAFKA-20601")
+            yield _until_known(history, refusal, "KAFKA-20601")
         elif refusal.error == errors.FENCED_MEMBER_EPOCH and member is not None:
-            yield history.until_known(refusal, "KAFKA-19233")
+            yield _until_known(history, refusal, "KAFKA-19233")
         elif refusal.error == errors.UNRELEASED_INSTANCE_ID and member and member["instance"] == refusal.instance:
-            yield history.until_known(refusal, "STATIC-SELF-FENCE")
+            yield _until_known(history, refusal, "STATIC-SELF-FENCE")
 
 
-def _timeouts_after_leaving(history: _History) -> Iterator[Act]:
+@finds("STATIC-LEAVE-REVOKING")
+def _timeouts_after_leaving(history: History) -> Iterator[Act]:
     for removal in history.all(ev.GroupMemberRemoved):
-        member = history.member(removal, removal.member) if removal.why == "rebalance-timeout" else None
+        member = _member(history, removal, removal.member) if removal.why == "rebalance-timeout" else None
         if member is not None and (member["epoch"], member["state"]) == (ev.STATIC_LEAVE_EPOCH, "UNREVOKED_PARTITIONS"):
             yield _at_once(removal, "STATIC-LEAVE-REVOKING")
 
 
-def _early_upgrades(history: _History) -> Iterator[Act]:
+@finds("UPGRADE-BEFORE-PROTOCOL")
+def _early_upgrades(history: History) -> Iterator[Act]:
     """A member of the consumer protocol joins while a classic group rebalances. That lasts until the rebalance ends."""
     exchanges, rebalancing = Exchanges(), set[tuple[int, str]]()
     for event in history.all(ev.GroupRequest, ev.GroupResponse, ev.GroupGeneration, ev.NodeStopped):
@@ -131,12 +121,12 @@ def _early_upgrades(history: _History) -> Iterator[Act]:
             rebalancing.discard((event.node, event.key))
         elif isinstance(event, ev.GroupResponse) and event.error == errors.UNKNOWN_SERVER_ERROR:
             request = exchanges.answered
-            is_upgrade = (request.api, request.generation) == _JOIN and history.consumer_group(request) is None
+            is_upgrade = (request.api, request.generation) == _JOIN and _consumer_group(history, request) is None
             if is_upgrade and (event.node, event.key) in rebalancing:
                 yield Act(event.time_us, "UPGRADE-BEFORE-PROTOCOL", event.key, _end_of_failed_upgrade(history, event))
 
 
-def _end_of_failed_upgrade(history: _History, response: ev.GroupResponse) -> int | None:
+def _end_of_failed_upgrade(history: History, response: ev.GroupResponse) -> int | None:
     """The rule blames the consumer's operation, which can fail a little after the rebalance has ended."""
     failures = (one for one in history.later(response.index, ev.KafkaOperation) if _fails_with(one, response))
     end = next(history.later(response.index, ev.GroupGeneration, ev.ConsumerGroupChanged, key=response.key), None)
@@ -148,34 +138,36 @@ def _fails_with(operation: ev.KafkaOperation, response: ev.GroupResponse) -> boo
     return (group, operation.error) == (response.key, response.error)
 
 
-def _conversions(history: _History) -> Iterator[Act]:
+@finds("UPGRADE-KEEPS-ASSIGNMENT", "KAFKA-19546", "DOWNGRADE-FORGETS-REBALANCE")
+def _conversions(history: History) -> Iterator[Act]:
     """A group changes its protocol, and keeps an assignment that is out of date."""
     for change in history.all(ev.ConsumerGroupChanged):
         group, epoch = change.key, change.group_epoch
         if change.why not in ("upgrade", "downgrade"):
             continue
-        removal = history.last(change.index, ev.GroupMemberRemoved, node=change.node, key=group)
-        is_replacement = removal is not None and (removal.why, removal.time_us) == ("replaced", change.time_us)
+        removals = history.all(ev.GroupMemberRemoved, node=change.node, key=group)
+        is_replacement = any((one.why, one.time_us) == ("replaced", change.time_us) for one in removals)
         if change.why == "upgrade" and is_replacement:
-            yield history.until_new_assignment(change, "UPGRADE-KEEPS-ASSIGNMENT", group, epoch)
+            yield _until_new_assignment(history, change, "UPGRADE-KEEPS-ASSIGNMENT", group, epoch)
         elif change.why == "downgrade" and is_replacement and change.state == "Stable":
-            yield history.until_new_assignment(change, "KAFKA-19546", group, epoch)
+            yield _until_new_assignment(history, change, "KAFKA-19546", group, epoch)
         elif change.why == "downgrade":
             yield from _loads_after_downgrade(history, change)
 
 
-def _loads_after_downgrade(history: _History, downgrade: ev.ConsumerGroupChanged) -> Iterator[Act]:
+def _loads_after_downgrade(history: History, downgrade: ev.ConsumerGroupChanged) -> Iterator[Act]:
     group, epoch = downgrade.key, downgrade.group_epoch
     for report in history.later(downgrade.index, ev.DerivedState, key=downgrade.partition):
         loaded = loaded_groups(report).get(group)
         if loaded is not None and loaded.generation == epoch:
-            yield history.until_new_assignment(report, "DOWNGRADE-FORGETS-REBALANCE", group, epoch)
+            yield _until_new_assignment(history, report, "DOWNGRADE-FORGETS-REBALANCE", group, epoch)
 
 
-def _failed_joins(history: _History) -> Iterator[Act]:
+@finds("JOIN-WITHOUT-SESSION")
+def _failed_joins(history: History) -> Iterator[Act]:
     """A classic member is added to a consumer group, and its join fails. That lasts until its removal or a load."""
     for change in history.all(ev.ConsumerGroupChanged):
-        if change.why != "join" or history.member(change, change.member) is not None:
+        if change.why != "join" or _member(history, change, change.member) is not None:
             continue
         node, group = change.node, change.key
         join = history.last(change.index, ev.GroupRequest, node=node, key=group)
@@ -187,7 +179,8 @@ def _failed_joins(history: _History) -> Iterator[Act]:
             yield Act(response.time_us, "JOIN-WITHOUT-SESSION", group, next(ends, None))
 
 
-def _silence_after_loads(history: _History) -> Iterator[Act]:
+@finds("LOAD-CHANGES-SESSION")
+def _silence_after_loads(history: History) -> Iterator[Act]:
     """A classic member of a consumer group is loaded, and sends nothing until it is removed."""
     for load in (one for one in history.all(ev.ConsumerGroupChanged) if one.why == "load"):
         for member_id in (name for name, member in load.members.items() if member["protocol"] == "classic"):
@@ -197,10 +190,11 @@ def _silence_after_loads(history: _History) -> Iterator[Act]:
                 yield Act(load.time_us, "LOAD-CHANGES-SESSION", load.key, first.time_us)
 
 
-def _timers_of_former_groups(history: _History) -> Iterator[Act]:
+@finds("DOWNGRADE-KEEPS-TIMER")
+def _timers_of_former_groups(history: History) -> Iterator[Act]:
     """A classic member's timer expires in a consumer group that was downgraded while the timer ran."""
     for expiry in history.all(ev.GroupMemberExpired):
-        if expiry.timer == "rebalance" and history.consumer_group(expiry) is not None:
+        if expiry.timer == "rebalance" and _consumer_group(history, expiry) is not None:
             changes = history.earlier(expiry.index, ev.ConsumerGroupChanged, node=expiry.node, key=expiry.key)
             downgrade = next((one for one in changes if one.why == "downgrade"), None)
             if (
@@ -211,22 +205,24 @@ def _timers_of_former_groups(history: _History) -> Iterator[Act]:
                 yield _at_once(expiry, "DOWNGRADE-KEEPS-TIMER")
 
 
-def _empty_matches(history: _History) -> Iterator[Act]:
+@finds("REGEX-MATCHES-NOTHING")
+def _empty_matches(history: History) -> Iterator[Act]:
     """A member's regular expression is resolved to no topic, and the group stays in its epoch."""
     for change in history.all(ev.ConsumerGroupChanged):
-        before = history.consumer_group(change)
+        before = _consumer_group(history, change)
         if before is None or before.group_epoch != change.group_epoch:
             continue
         resolved = (one for name, one in change.members.items() if _awaits(before, name) and not _awaits(change, name))
         if any(not member["topics"] for member in resolved):
-            yield history.until_new_assignment(change, "REGEX-MATCHES-NOTHING", change.key, change.group_epoch)
+            yield _until_new_assignment(history, change, "REGEX-MATCHES-NOTHING", change.key, change.group_epoch)
 
 
 def _awaits(group: ev.ConsumerGroupChanged, member_id: str) -> bool:
     return member_id in group.members and group.members[member_id].get("awaits_matches", False)
 
 
-def _inherited_regexes(history: _History) -> Iterator[Act]:
+@finds("KAFKA-19720", "STATIC-KEEPS-REGEX")
+def _inherited_regexes(history: History) -> Iterator[Act]:
     """A static member joins without a regular expression, which its predecessor had.
 
     That lasts until it sends one, or is removed.
@@ -248,7 +244,8 @@ def _inherited_regexes(history: _History) -> Iterator[Act]:
             yield Act(request.time_us, flaw, request.key, min(ends, default=None))
 
 
-def _late_heartbeats(history: _History) -> Iterator[Act]:
+@finds("LATE-GROUP-HEARTBEAT")
+def _late_heartbeats(history: History) -> Iterator[Act]:
     """A request that a newer one of its member has overtaken changes the group, until that member revokes."""
     newest: dict[tuple[str, str], int] = {}
     for request in history.all(ev.GroupRequest):
@@ -264,10 +261,11 @@ def _late_heartbeats(history: _History) -> Iterator[Act]:
             yield Act(request.time_us, "LATE-GROUP-HEARTBEAT", request.key, next(ends, None))
 
 
-def _late_commits(history: _History) -> Iterator[Act]:
+@finds("LATE-GROUP-COMMIT")
+def _late_commits(history: History) -> Iterator[Act]:
     """A commit has its member's epoch, and a partition that the member no longer holds."""
     for commit in history.all(ev.OffsetsAccepted):
-        group = history.consumer_group(commit) if commit.protocol else None
+        group = _consumer_group(history, commit) if commit.protocol else None
         member = group and group.members.get(commit.member or "")
         if group and member and commit.generation == member["epoch"]:
             held = {*member["assigned"], *member["revoking"]}
@@ -275,7 +273,8 @@ def _late_commits(history: _History) -> Iterator[Act]:
                 yield _at_once(commit, "LATE-GROUP-COMMIT")
 
 
-def _deposed_coordinators(history: _History) -> Iterator[Act]:
+@finds("TXN-DEPOSED-OFFSET-FETCH")
+def _deposed_coordinators(history: History) -> Iterator[Act]:
     """A coordinator still serves a group for which its successor takes offsets. A pipeline's fetch is not recorded."""
     serving: dict[tuple[int, str | None], int] = {}
     for event in history.all(ev.CoordinatorLoaded, ev.CoordinatorUnloaded, ev.NodeStopped, ev.TxnOffsetsAccepted):
@@ -289,7 +288,8 @@ def _deposed_coordinators(history: _History) -> Iterator[Act]:
             yield Act(event.time_us, "TXN-DEPOSED-OFFSET-FETCH", event.key)
 
 
-def _expiries_in_transactions(history: _History) -> Iterator[Act]:
+@finds("KAFKA-19163")
+def _expiries_in_transactions(history: History) -> Iterator[Act]:
     """A group expires after a transaction has sent offsets for it, and before that transaction's marker."""
     for expiry in history.all(ev.OffsetExpired):
         commit = history.last(expiry.index, ev.TxnOffsetsAccepted, key=expiry.key) if expiry.of is None else None

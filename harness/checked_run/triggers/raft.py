@@ -1,12 +1,15 @@
 """Finds the triggers of the known flaws of Kafka's Raft in a history. Each lasts only while its flaw can do harm."""
 
+import re
 from collections import defaultdict
-from collections.abc import Sequence
 from dataclasses import dataclass
 
-from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
+from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, only, time_of
+from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.model.bugs.catalogue import rules_of
+from fencepost.model.bugs.harms import LOST_METADATA
 from fencepost.model.bugs.raft_flaws import ONLY_VOTER_UNSYNCED
 from fencepost.model.raft.base import FOLLOWER, LEADER, UNATTACHED
 from fencepost.model.raft.metadata_log import LOG_FILE
@@ -15,6 +18,9 @@ _MISSED, UNSYNCED_START, _AWAY = "MISSED-VOTERS", "RAFT-UNSYNCED-START", "ONLY-V
 _CANDIDATE, _STORED_LEADER, _ANSWERS = "REMOVED-CANDIDATE", "STORED-LEADER-UNKNOWN", "REMOVED-VOTER-ANSWERS"
 _NEEDED, _STAYS = "REMOVED-LEADER-NEEDED", "REMOVED-LEADER-STAYS"
 _ADDRESS = "STALE-LEADER-ADDRESS"
+_OF_ELECTIONS = ("EventuallyLeaderElected", "ControllerBoundedTime")
+#: Partitions have these rules too, but no flaw of Raft changes their logs.
+_OF_ANY_LOG = ("LeaderCompleteness", "LogMatching", "MonotonicHighWatermark")
 
 
 @dataclass(slots=True)
@@ -41,28 +47,31 @@ class _Process:
 
 @dataclass(slots=True)
 class _UnsyncedTail:
-    """Records of an earlier process that a voter has acknowledged from its page cache, and when that mattered."""
+    """Records of an earlier process that a voter has acknowledged from its page cache. is_counted: for a commit."""
 
     end_offset: int
-    from_us: int
-    until_us: int | None
     is_counted: bool = False
 
 
-def raft_triggers(events: Sequence[Event], release: str) -> list[Act]:
-    """The `triggers` of Raft. All releases that the bridge fits have the same ones."""
-    scan = _Scan({event.offset for event in events if isinstance(event, ev.RaftVoters)})
-    for event in events:
+@finds(
+    _MISSED, UNSYNCED_START, _AWAY, _CANDIDATE, _STORED_LEADER, _ANSWERS, _NEEDED, _STAYS, _ADDRESS, ONLY_VOTER_UNSYNCED
+)
+def raft_triggers(history: History) -> list[Act]:
+    """Return the triggers of all flaws of Raft."""
+    scan = _Scan(history)
+    for event in history.events:
         if event.node is not None:
             scan.take(event, event.node)
     return scan.acts()
 
 
 class _Scan:
-    """One pass over a history. voter_offsets: those at which any log has had a voter set."""
+    """One pass over a history."""
 
-    def __init__(self, voter_offsets: set[int]) -> None:
-        self._voter_offsets = voter_offsets
+    def __init__(self, history: History) -> None:
+        self._history = history
+        #: The offsets at which any log has had a voter set.
+        self._voter_offsets = {event.offset for event in history.all(ev.RaftVoters)}
         self._acts: list[Act] = []
         #: (flaw, node) -> the start of a trigger that still lasts.
         self._lasting: dict[tuple[str, int], int] = {}
@@ -72,20 +81,18 @@ class _Scan:
         #: The highest end of any leader's log, and whether a voter set has been written below it.
         self._leaders_end_offset, self._has_reused_offset = 0, False
         self._unsynced_commits: dict[int, int] = {}
-        self._tails: list[_UnsyncedTail] = []
         self._latest_tails: dict[int, _UnsyncedTail] = {}
 
     def acts(self) -> list[Act]:
-        lasting = (Act(from_us, flaw, WHOLE_CLUSTER) for (flaw, _), from_us in self._lasting.items())
-        tails = (Act(tail.from_us, UNSYNCED_START, WHOLE_CLUSTER, tail.until_us) for tail in self._tails)
-        return [*self._acts, *lasting, *tails]
+        lasting = (act for key, from_us in self._lasting.items() for act in _on_quorum(*key, from_us, None))
+        return [*self._acts, *lasting]
 
     def take(self, event: Event, node: int) -> None:
         process = self._processes[node]
         match event:
-            case ev.NodeStarted():
-                self._end(event, node, _CANDIDATE, _STORED_LEADER, _ANSWERS)
             case ev.NodeStopped():
+                if event.log_tail:
+                    self._on_fatal(event, node, "\n".join(event.log_tail))
                 self._processes[node] = _Process()
                 self._end(event, node, _AWAY, _STAYS, _ADDRESS)
             case ev.RaftState():
@@ -101,7 +108,7 @@ class _Scan:
             case ev.DerivedState(what="metadata log index" | "snapshot") if node not in self._voters:
                 # The history lacks a broker's truncations. It can have had any leader's lost records.
                 if self._has_reused_offset:
-                    self._acts.append(Act(event.time_us, _MISSED, WHOLE_CLUSTER, event.time_us))
+                    self._acts += _on_quorum(_MISSED, node, event.time_us, event.time_us)
             case ev.Promise(what="fetch offset") if not process.has_appended and event.promised > event.durable:
                 self._on_unsynced_promise(event, node)
             case ev.RaftHighWatermark(state="leader"):
@@ -115,14 +122,14 @@ class _Scan:
             case ev.RaftVoters():
                 self._on_voters(event, node)
             case ev.RaftVotersCommitted():
-                self._on_voters_committed(event, node)
+                self._on_voters_committed(event, node, event.offset)
             case ev.RaftFatal():
-                self._on_fatal(event, node)
+                self._on_fatal(event, node, event.reason)
 
     def _end(self, event: Event, node: int, *flaws: str) -> None:
         for flaw in flaws:
             if (from_us := self._lasting.pop((flaw, node), None)) is not None:
-                self._acts.append(Act(from_us, flaw, WHOLE_CLUSTER, event.time_us))
+                self._acts += _on_quorum(flaw, node, from_us, event.time_us)
 
     def _on_append(self, event: ev.RaftAppend, node: int) -> None:
         process = self._processes[node]
@@ -149,27 +156,31 @@ class _Scan:
     def _on_unsynced_promise(self, event: ev.Promise, node: int) -> None:
         tail = self._latest_tails.get(node)
         if tail is None or tail.end_offset != event.promised:
-            tail = self._latest_tails[node] = _UnsyncedTail(event.promised, event.time_us, None)
-            self._tails.append(tail)
-        tail.until_us = event.time_us
+            self._latest_tails[node] = _UnsyncedTail(event.promised)
+        self._acts.append(_at_once(UNSYNCED_START, event, "DurableBeforePromised"))
 
     def _on_commit(self, event: ev.RaftHighWatermark, leader: int) -> None:
         offset, synced = event.high_watermark, dict(event.synced)
         if list(synced) == [leader] and synced[leader] < offset:
             self._unsynced_commits[leader] = offset
+            self._acts.append(_at_once(ONLY_VOTER_UNSYNCED, event, "MajorityReachedHighWatermark"))
         else:
             self._unsynced_commits.pop(leader, None)
         is_early = sum(end >= offset for end in synced.values()) <= len(synced) // 2
         for voter, tail in self._latest_tails.items():
             if is_early and synced.get(voter, offset) < offset <= tail.end_offset:
-                tail.until_us, tail.is_counted = event.time_us, True
+                tail.is_counted = True
+                self._acts.append(_at_once(UNSYNCED_START, event, "MajorityReachedHighWatermark"))
+        # Whole Kafka has no event of its own for that.
+        if (voters := self._voters.get(leader)) and self._committed_voters_offset < voters.offset < offset:
+            self._on_voters_committed(event, leader, voters.offset)
 
     def _on_loss(self, event: ev.DiskLost, node: int) -> None:
         if event.from_offset < self._unsynced_commits.get(node, 0):
             self._lasting.setdefault((ONLY_VOTER_UNSYNCED, node), event.time_us)
         tail = self._latest_tails.pop(node, None)
         if tail is not None and tail.is_counted and event.from_offset < tail.end_offset:
-            tail.until_us = None
+            self._lasting.setdefault((UNSYNCED_START, node), event.time_us)
 
     # --- removed voters -------------------------------------------------------------------------------------------
 
@@ -187,22 +198,51 @@ class _Scan:
                 if len(event.voters) == 1:
                     self._lasting[_AWAY, node] = event.time_us
 
-    def _on_voters_committed(self, event: ev.RaftVotersCommitted, leader: int) -> None:
-        self._committed_voters_offset = max(self._committed_voters_offset, event.offset)
+    def _on_voters_committed(self, event: Event, leader: int, offset: int) -> None:
+        self._committed_voters_offset = max(self._committed_voters_offset, offset)
         for node, latest in self._voters.items():
-            if latest.offset <= event.offset:
+            if latest.offset <= offset:
                 self._end(event, node, _NEEDED)
         if self._processes[leader].is_removal_expired:
             self._lasting.setdefault((_STAYS, leader), event.time_us)
 
-    def _on_fatal(self, event: ev.RaftFatal, node: int) -> None:
-        role, voters = self._processes[node].role, self._voters.get(node)
-        if role is None and voters and not _is_voter(voters) and "must be in the set of voters" in event.reason:
-            self._lasting[_CANDIDATE, node] = event.time_us
-        elif role and role.state == UNATTACHED and role.leader is not None and "to be Follower" in event.reason:
-            self._lasting[_STORED_LEADER, node] = event.time_us
-        elif any(event.reason.endswith(f"from non-voter {one}") for one in self._processes[node].removed):
-            self._lasting[_ANSWERS, node] = event.time_us
+    def _on_fatal(self, event: Event, node: int, reason: str) -> None:
+        """Only Kafka's exception tells these exits from others in the same state."""
+        process, voters = self._processes[node], self._voters.get(node)
+        role = process.role
+        # On whole Kafka, the role is the one that the process has found in its quorum-state file.
+        was_candidate = not process.has_appended and (role is None or role.voted == node)
+        has_leader = role is not None and role.state in (UNATTACHED, FOLLOWER) and role.leader is not None
+        if was_candidate and voters and not _is_voter(voters) and "must be in the set of voters" in reason:
+            flaw = _CANDIDATE
+        elif has_leader and not process.has_appended and "to be Follower" in reason:
+            flaw = _STORED_LEADER
+        elif any(re.search(rf"from non-voter {one}\b", reason) for one in process.removed):
+            flaw = _ANSWERS
+        else:
+            return
+        history = self._history
+        self._acts.append(Act(event.time_us, flaw, WHOLE_CLUSTER, events=only(event)))
+        for fault in history.all(ev.ServerFault, node=node):
+            if 0 <= event.time_us - fault.at_us <= HANDLING_US and any(line in reason for line in fault.lines[1:2]):
+                self._acts.append(Act(fault.time_us, flaw, WHOLE_CLUSTER, events=only(fault)))
+        restart = history.following(event, ev.NodeStarted)
+        self._acts += history.on_broker(flaw, node, event, restart)
+        self._acts.append(Act(event.time_us, flaw, QUORUM, time_of(restart), f"broker {node}", rules=_OF_ELECTIONS))
+
+
+def _at_once(flaw: str, event: Event, rule: str) -> Act:
+    return Act(event.time_us, flaw, QUORUM, event.time_us, node=event.node, rules=(rule,))
+
+
+def _on_quorum(flaw: str, node: int, from_us: int, until_us: int | None) -> list[Act]:
+    """Return a trigger on the quorum, and on all that depends on it."""
+    if flaw == _ADDRESS:  # only an observer is lost
+        own = Act(from_us, flaw, f"broker {node}", until_us)
+        return [own, own._replace(object=WHOLE_CLUSTER, through=own.object, node=node)]
+    act = Act(from_us, flaw, QUORUM, until_us, rules=LOST_METADATA if flaw == UNSYNCED_START else None)
+    rules = tuple(rule for rule in rules_of(flaw) if rule not in _OF_ANY_LOG)
+    return [act, act._replace(object=WHOLE_CLUSTER, through=QUORUM, rules=tuple({*rules} & {*(act.rules or rules)}))]
 
 
 def _is_voter(event: ev.RaftVoters) -> bool:

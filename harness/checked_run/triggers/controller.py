@@ -1,0 +1,203 @@
+"""Finds the triggers of the flaws in how a controller registers brokers, elects leaders and reassigns replicas."""
+
+from collections.abc import Iterator
+from itertools import takewhile
+
+from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
+from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, Update, finds, index_of, only, time_of
+from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.model.bugs.harms import OFFLINE_PARTITION
+from fencepost.model.protocol import errors
+
+# --- late requests --------------------------------------------------------------------------------------------------
+
+
+def _late_request(history: History, api: str, commit: Event, key: str | None, sender: int | None = None) -> bool:
+    """Return whether a controller has read such a late request just before a commit."""
+    recent = takewhile(
+        lambda late: commit.time_us <= late.time_us + HANDLING_US, history.earlier(commit.index, ev.LateRequest)
+    )
+    return any((late.api, late.key) == (api, key) and sender in (None, late.from_) for late in recent)
+
+
+@finds("LATE-FORWARDED-REQUEST")
+def _late_deletions(history: History) -> Iterator[Act]:
+    for event, _, _, fields in history.records("RemoveTopicRecord"):
+        if _late_request(history, "Envelope", event, None):
+            keys = [key_of(name) for name in history.metadata.updates if name.endswith(fields["topic_id"])]
+            yield from (Act(event.time_us, "LATE-FORWARDED-REQUEST", key) for key in (fields["topic_name"], *keys))
+
+
+@finds("LATE-ALTER-PARTITION")
+def _late_proposals(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        for node in sorted({*after.isr} - {*before.isr}):
+            if _late_request(history, "AlterPartition", update.event, update.key):
+                yield from history.on_candidate("LATE-ALTER-PARTITION", update, node)
+
+
+@finds("LATE-REGISTRATION")
+def _late_registrations(history: History) -> Iterator[Act]:
+    for event, change in history.metadata.registrations:
+        if change.is_new_incarnation and _late_request(history, "BrokerRegistration", event, None, change.broker):
+            end = history.registration_after(change.broker, event.index)
+            yield from history.on_broker("LATE-REGISTRATION", change.broker, event, end)
+
+
+@finds("LATE-HEARTBEAT")
+def _late_heartbeats(history: History) -> Iterator[Act]:
+    for event, change in history.metadata.registrations:
+        before, after = change.before, change.after
+        if not (before and after and before.fenced and after.in_controlled_shutdown and not after.fenced):
+            continue
+        heartbeats = [
+            one.want_shut_down
+            for one in history.earlier(event.index, ev.ControllerRequest)
+            if (one.api, one.from_, one.broker_epoch) == ("heartbeat", change.broker, after.broker_epoch)
+        ]
+        if any(heartbeats) and not heartbeats[0]:
+            later = (one for one, its in history.metadata.registrations if its.broker == change.broker)
+            end = next((one for one in later if one.index > event.index), None)
+            yield Act(event.time_us, "LATE-HEARTBEAT", WHOLE_CLUSTER, time_of(end), node=change.broker)
+
+
+# --- eligible leader replicas ---------------------------------------------------------------------------------------
+
+
+def _has_leader(state: PartitionMetadata) -> bool:
+    return state.leader >= 0
+
+
+def _clearings(history: History) -> Iterator[tuple[Update, PartitionMetadata, PartitionMetadata]]:
+    """Yield the changes in which a write of min.insync.replicas has emptied the eligible leader replicas."""
+    writes = (one for one in history.records("ConfigRecord") if one.fields["name"] == "min.insync.replicas")
+    batches = {record.event.index for record in (*writes, *history.records("ClearElrRecord"))}
+    for update, before, after in history.changes():
+        if update.event.index in batches and before.eligible_leader_replicas and not after.eligible_leader_replicas:
+            yield update, before, after
+
+
+@finds("ELR-CLEARED")
+def _cleared_while_offline(history: History) -> Iterator[Act]:
+    for update, _, after in _clearings(history):
+        if not _has_leader(after) and not after.isr:
+            end = history.until(update.name, update.event.index, _has_leader)
+            yield from history.on_partition("ELR-CLEARED", update.key, update.event, end)
+
+
+@finds("ELR-STALE-INDEX")
+def _stale_indexes(history: History) -> Iterator[Act]:
+    removed = history.metadata.view.removed
+    stale = {
+        (broker, removed[before.topic_id].event)
+        for _, before, _ in _clearings(history)
+        if before.topic_id in removed
+        for broker in before.eligible_leader_replicas
+    }
+    failures = {
+        (one.node, one.request): one
+        for one in history.all(ev.ControllerResponse)
+        if one.error == errors.UNKNOWN_SERVER_ERROR
+    }
+    for broker, since in sorted(stale):
+        requests = history.later(since, ev.ControllerRequest)
+        own = (one for one in requests if (one.api, one.from_) == ("register-broker", broker))
+        failed = [(one, failures[one.node, one.request]) for one in own if (one.node, one.request) in failures]
+        if not failed:
+            continue
+        first = failed[0][0]
+        yield from history.on_broker("ELR-STALE-INDEX", broker, first, history.registration_after(broker, first.index))
+        for fault in history.all(ev.ServerFault):
+            if any(fault.node == one.node and one.time_us <= fault.at_us <= end.time_us for one, end in failed):
+                yield Act(fault.time_us, "ELR-STALE-INDEX", WHOLE_CLUSTER, events=only(fault))
+        for request, response in failed:
+            yield Act(request.time_us, "ELR-STALE-INDEX", QUORUM, response.time_us, rules=("NoNeedlessDisruption",))
+
+
+@finds("ELR-REMOVED-REPLICA")
+def _removed_candidates(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        eligible = set(after.eligible_leader_replicas)
+        if eligible and eligible.isdisjoint(after.replicas) and not _has_leader(after) and not after.isr:
+            end = history.until(update.name, update.event.index, _has_leader)
+            acts = history.on_partition("ELR-REMOVED-REPLICA", update.key, update.event, end)
+            yield from (act._replace(rules=OFFLINE_PARTITION) for act in acts)
+        for node in sorted({*before.eligible_leader_replicas} & {*after.replicas} - {*before.replicas}):
+            yield from history.on_candidate("ELR-REMOVED-REPLICA", update, node)
+
+
+@finds("ELR-RAISED-MINIMUM")
+def _raised_minimums(history: History) -> Iterator[Act]:
+    """No message shows when a leader applies a setting. With the new minimum, it would acknowledge no write."""
+    for update, before, after in history.changes():
+        earlier = [one for one in history.metadata.updates[update.name] if one.event.index < update.event.index]
+        if not any(one.min_isr <= len(after.isr) < update.min_isr for one in earlier[-1:]):
+            continue
+        for node in sorted({*after.eligible_leader_replicas} & {*before.isr}):
+            yield from history.on_candidate("ELR-RAISED-MINIMUM", update, node)
+
+
+@finds("ELR-PARTITION-ZERO")
+def _minimums_of_first_partition(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        first = history.state_at(identity(f"{topic_of(update.key)}-0", after.topic_id), update.event.index)
+        minimum = min(update.min_isr, len(after.replicas))
+        left_out = [node for node in before.isr if node in after.replicas and not after.may_elect(node)]
+        if not (first and left_out and len(first.replicas) <= len(after.isr) < minimum):
+            continue
+        end = history.until(update.name, update.event.index, lambda state, least=minimum: len(state.isr) >= least)  # type: ignore[misc]
+        for later in history.metadata.updates[update.name]:
+            is_exposed = update.event.index < later.event.index < index_of(end)
+            if is_exposed and later.before and later.after and _is_last_known(later.before, later.after.leader):
+                yield from history.on_candidate("ELR-PARTITION-ZERO", later, later.after.leader)
+
+
+def _is_last_known(before: PartitionMetadata, leader: int) -> bool:
+    """Return whether a leader is elected only because it is the last known one."""
+    return not before.may_elect(leader) and (leader in before.last_known_elr or 0 <= leader == before.leader)
+
+
+@finds("DROPPED-DIRECTORY")
+def _dropped_directories(history: History) -> Iterator[Act]:
+    for failure in history.all(ev.Injected):
+        if not (failure.f == "log-directory-failure" and failure.value.get("removed")) or failure.node is None:
+            continue
+        node, stop = failure.node, history.following(failure, ev.NodeStopped)
+        if stop is None or stop.how != "shutdown" or not (registered := history.registration_after(node, stop.index)):
+            continue
+        for loss in history.later(failure.index, ev.DiskLost, node=node):
+            state = history.state_at(loss.key, registered.index) if loss.index < registered.index else None
+            if loss.wiped and state and state.may_elect(node):
+                yield from history.on_candidate(
+                    "DROPPED-DIRECTORY", Update(registered, loss.key, state, state, 0), node
+                )
+
+
+@finds("KAFKA-19522")
+def _fenced_last_leaders(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        if before.isr or after.leader not in before.last_known_elr[:1]:
+            continue
+        changes = (its for event, its in history.metadata.registrations if event.index <= update.event.index)
+        own = [change.after for change in changes if change.broker == after.leader]
+        if own and not (own[-1] and own[-1].eligible):
+            end = history.until(update.name, update.event.index, lambda state, node=after.leader: node not in state.isr)  # type: ignore[misc]
+            yield Act(update.event.time_us, "KAFKA-19522", update.key, time_of(end), node=after.leader)
+
+
+# --- reassignments --------------------------------------------------------------------------------------------------
+
+
+def _is_contradictory(state: PartitionMetadata) -> bool:
+    return not set(state.adding).isdisjoint(state.removing)
+
+
+@finds("REASSIGNMENT-STUCK")
+def _contradictory_reassignments(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        if _is_contradictory(after) and not _is_contradictory(before):
+            end = history.until(update.name, update.event.index, lambda state: not _is_contradictory(state))
+            yield Act(update.event.time_us, "REASSIGNMENT-STUCK", update.key, time_of(end))

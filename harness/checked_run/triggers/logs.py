@@ -1,0 +1,107 @@
+"""Finds the triggers of the flaws that leave a replica with a wrong log."""
+
+from collections.abc import Iterator
+
+from fencepost.harness.checked_run.triggers.history import History, finds, index_of, name_of, only
+from fencepost.harness.kafka_code.part import Act
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.model.raft.metadata_log import LOG_FILE
+
+_LIFE = ev.NodeStarted, ev.NodeStopped
+
+
+def _repair(history: History, name: str, node: int, after: Event, offset: int) -> Event | None:
+    """Return the event in which a replica drops its log from an offset on, and so fetches it again."""
+    kinds = ev.LogTruncate, ev.LogReset, ev.ReplicaStopped, ev.DiskLost
+    for event in history.later(after.index, *kinds, node=node):
+        if isinstance(event, ev.DiskLost):
+            if event.key == name and event.from_offset <= offset:
+                return event
+        elif isinstance(event, ev.ReplicaEvent) and name_of(event) == name:
+            is_kept = isinstance(event, ev.ReplicaStopped) and not event.deleted
+            if not is_kept and not (isinstance(event, ev.LogTruncate) and event.end_offset > offset):
+                return event
+    return None
+
+
+@finds("GAP-AFTER-ROLL")
+def _gaps_after_power_loss(history: History) -> Iterator[Act]:
+    for opened in history.all(ev.LogOpened):
+        name, node = name_of(opened), opened.node
+        loss = history.last(opened.index, ev.DiskLost, node=node, key=name)
+        if opened.gap_end is None or loss is None or loss.from_offset != opened.end_offset:
+            continue
+        # Recovery drops the later segment if the closed one ends with invalid bytes.
+        append = history.following(opened, ev.LogAppend, key=opened.key)
+        is_closed = append is not None and append.base_offset < opened.gap_end and not _is_gap(append)
+        end = append if is_closed else _repair(history, name, node, opened, loss.from_offset)
+        yield from history.on_replica("GAP-AFTER-ROLL", name, node, opened, end)
+    for examined in (one for one in history.all(ev.ServerExamined) if one.stuck_in == "loop"):
+        last = history.last(examined.index, ev.RaftAppend, ev.NodeStarted, node=examined.node)
+        loss = history.last(examined.index, ev.DiskLost, node=examined.node, key=LOG_FILE)
+        is_loading = isinstance(last, ev.NodeStarted) and "maybeLoadLog" in examined.place
+        if loss and is_loading and history.following(loss, ev.RaftAppend) is None:
+            yield from history.on_broker("GAP-AFTER-ROLL", examined.node, loss, None)
+
+
+def _is_gap(append: ev.LogAppend) -> bool:
+    return ev.NO_RECORD in append.records[:1]
+
+
+@finds("UNREGISTERED-LEADER")
+def _leaders_before_registration(history: History) -> Iterator[Act]:
+    for start in history.all(ev.NodeStarted):
+        node, stop = start.node, history.following(start, ev.NodeStopped)
+        until = min(index_of(history.registration_after(node, start.index)), index_of(stop))
+        for led in history.later(start.index, ev.LeaderStart, node=node):
+            if led.index > until:
+                break
+            name = name_of(led)
+            loss = history.last(led.index, ev.DiskLost, node=node, key=name)
+            former = history.last(start.index, ev.LeaderStart, node=node, key=led.key)
+            if not (loss and former and former.index < loss.index and former.leader_epoch == led.leader_epoch):
+                continue
+            append = history.following(led, ev.LogAppend, key=led.key)
+            is_written = append is not None and append.role == "leader" and append.leader_epoch == led.leader_epoch
+            # The rules see the shortened log of a leader even if its coordinators write nothing.
+            yield Act(led.time_us, "UNREGISTERED-LEADER", led.key, led.time_us, node=node, events=only(led))
+            if append is not None and is_written:
+                end = _repair(history, name, node, append, append.base_offset - _is_cut_inside(history, append))
+                yield from history.on_replica("UNREGISTERED-LEADER", name, node, append, end)
+
+
+def _is_cut_inside(history: History, append: ev.LogAppend) -> bool:
+    """Return whether a follower drops this batch, and then fetches from an offset inside it."""
+    cut = history.following(append, ev.LogTruncate, key=append.key)
+    resumed = cut and history.following(cut, ev.LogAppend, key=append.key)
+    return resumed is not None and _is_gap(resumed)
+
+
+@finds("COMPACTED-EPOCH-START")
+def _compacted_epoch_starts(history: History) -> Iterator[Act]:
+    for append in history.all(ev.LogAppend):
+        if append.compacted_by is None:
+            continue
+        name, node = name_of(append), append.node
+        before = history.last(append.index, ev.LogAppend, node=node, key=append.key)
+        starts = (one for one in history.all(ev.LeaderStart, key=append.key) if name_of(one) == name)
+        first = next((one for one in starts if one.leader_epoch == append.leader_epoch), None)
+        is_new_epoch = before is None or name_of(before) != name or before.leader_epoch < append.leader_epoch
+        if is_new_epoch and first is not None and first.epoch_start_offset < append.base_offset:
+            end = _repair(history, name, node, append, append.base_offset)
+            yield from history.on_replica("COMPACTED-EPOCH-START", name, node, append, end)
+
+
+@finds("INHERITED-LOG-START")
+def _inherited_log_starts(history: History) -> Iterator[Act]:
+    for old in history.all(ev.LogStart):
+        node, key, removal = old.node, old.key, history.metadata.view.removed.get(old.topic_id)
+        if removal is None or not isinstance(history.last(removal.event, *_LIFE, node=node), ev.NodeStopped):
+            continue
+        later = history.later(old.index, ev.LogOpened, ev.LogStart, node=node, key=key)
+        new = [one for one in later if isinstance(one, ev.LogOpened | ev.LogStart) and one.topic_id != old.topic_id]
+        raised = next((one for one in new if one.log_start_offset), None)
+        openings = [one for one in new if isinstance(one, ev.LogOpened) and one.index <= index_of(raised)]
+        if raised and openings[1:] and raised.log_start_offset == min(old.log_start_offset, openings[1].end_offset):
+            yield from history.on_partition("INHERITED-LOG-START", key, raised)

@@ -1,0 +1,149 @@
+"""Finds the triggers of the flaws that give a restarted broker a setting that was removed."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from fencepost.checkers.kafka.metadata.served_metadata import outdated
+from fencepost.checkers.kafka.specification.settings import normalised
+from fencepost.checkers.state.admin_requests import AdminRequests
+from fencepost.harness.checked_run.triggers.history import History, Record, finds, index_of, only, time_of
+from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK, Event
+from fencepost.histories.partition_names import topic_of
+
+_DELETED, _REVIVED = "DELETED-TOPIC-SETTINGS", "REVIVED-SETTING"
+_OF_IMAGES = ("MetadataMatchesRecords", "StateMachineDeterminism", "SnapshotEquivalence", "IndexMatchesSource")
+_OF_DELETIONS = ("NoAckedRecordLost", "RetainedRecordsKept", "OnlyExpiredPrefixDeleted")
+#: The settings of topics and brokers by which a broker deletes records.
+_RETENTION = {
+    prefix + name for prefix in ("", "log.") for name in ("retention.ms", "retention.bytes", "cleanup.policy")
+}
+
+
+class _Stale(NamedTuple):
+    """A removed setting that a node has from `start` to `end`. topic: None for one of the broker."""
+
+    flaw: str
+    node: int
+    topic: str | None
+    name: str
+    value: str
+    start: Event
+    end: Event | None
+
+    def lasts_at(self, event: Event) -> bool:
+        return self.start.index < event.index < index_of(self.end)
+
+
+@finds(_DELETED, _REVIVED)
+def _stale_settings(history: History) -> Iterator[Act]:
+    stale = [*_of_deleted_topics(history), *_revived(history)]
+    for one in stale:
+        yield Act(one.start.time_us, one.flaw, WHOLE_CLUSTER, time_of(one.end), node=one.node, rules=_OF_IMAGES)
+        raises = history.later(one.start.index, ev.LogStart, node=one.node) if one.name in _RETENTION else ()
+        for raised in filter(one.lasts_at, raises):
+            if one.topic in (None, topic_of(raised.key)):
+                yield Act(raised.time_us, one.flaw, raised.key, rules=_OF_DELETIONS)
+    for read in history.all(ev.DescribeConfig):
+        if read.type == OK and _shows_only(history, read, [one for one in stale if one.lasts_at(read)]):
+            yield Act(read.time_us, _DELETED, read.key, read.time_us)
+    for described in history.all(ev.BrokerDescribed):
+        own = [one for one in stale if one.node == described.node and one.lasts_at(described)]
+        for flaw in _explaining(history, described, own):
+            yield Act(described.time_us, flaw, WHOLE_CLUSTER, events=only(described))
+
+
+def _snapshot_end(history: History, start: ev.NodeStarted) -> int:
+    snapshot = history.last(start.index, ev.RaftSnapshotCreated, node=start.node)
+    return 0 if snapshot is None else snapshot.end_offset
+
+
+def _of_deleted_topics(history: History) -> Iterator[_Stale]:
+    written = defaultdict[str, dict[str, Record]](dict)
+    records = history.records("ConfigRecord", "RemoveTopicRecord")
+    for record in records:
+        fields = record.fields
+        if record.kind == "ConfigRecord":
+            if fields["resource_type"] == "topic":
+                written[fields["resource_name"]][fields["name"]] = record
+            continue
+        topic = fields["topic_name"]
+        for setting in written.pop(topic, {}).values():
+            for start in history.all(ev.NodeStarted) if setting.fields["value"] is not None else ():
+                # A starting broker has caught up when it is unfenced.
+                caught_up = _unfenced_after(history, start) or start
+                if record.event.index < caught_up.index and _snapshot_end(history, start) <= setting.offset:
+                    later = (one for one in records if one.event.index > caught_up.index)
+                    end = next((one.event for one in later if _removes(one, topic)), None)
+                    name, value = setting.fields["name"], setting.fields["value"]
+                    yield _Stale(_DELETED, start.node, topic, name, value, start, end)
+
+
+def _removes(record: Record, topic: str) -> bool:
+    return record.kind == "RemoveTopicRecord" and record.fields["topic_name"] == topic
+
+
+def _unfenced_after(history: History, start: ev.NodeStarted) -> Event | None:
+    """Return the event in which this process is first unfenced."""
+    registered, stop = history.registration_after(start.node, start.index), history.following(start, ev.NodeStopped)
+    for event, change in history.metadata.registrations:
+        is_unfenced = change.broker == start.node and change.after is not None and not change.after.fenced
+        if is_unfenced and index_of(registered) <= event.index < index_of(stop):
+            return event
+    return None
+
+
+def _revived(history: History) -> Iterator[_Stale]:
+    records = [one for one in history.records("ConfigRecord") if one.fields["resource_type"] == "broker"]
+    for start in history.all(ev.NodeStarted):
+        for resource in ("", str(start.node)):
+            own = [one for one in records if one.fields["resource_name"] == resource]
+            if _settings_after([one for one in own if one.event.index < start.index]):
+                continue
+            stop = history.following(start, ev.NodeStopped)
+            end = next((one.event for one in own if start.index < one.event.index < index_of(stop)), stop)
+            in_snapshot = _settings_after([one for one in own if one.offset < _snapshot_end(history, start)])
+            yield from (_Stale(_REVIVED, start.node, None, *setting, start, end) for setting in in_snapshot.items())
+
+
+def _settings_after(records: list[Record]) -> dict[str, str]:
+    values = {record.fields["name"]: record.fields["value"] for record in records}
+    return {name: value for name, value in values.items() if value is not None}
+
+
+def _shows_only(history: History, read: ev.DescribeConfig, stale: list[_Stale]) -> bool:
+    """Return whether a read has all committed settings of a topic, and further ones that are all stale."""
+    if not (removed := {(one.name, normalised(one.value)) for one in stale if one.topic == read.key}):
+        return False
+    earlier = [one for one in history.metadata.records if one.event.index < read.index]
+    lives = [
+        one
+        for one in earlier
+        if _removes(one, read.key) or (one.kind, one.fields.get("name")) == ("TopicRecord", read.key)
+    ]
+    if not lives or lives[-1].kind != "TopicRecord":
+        return False
+    own = [
+        one
+        for one in earlier
+        if one.kind == "ConfigRecord" and one.offset > lives[-1].offset
+        if (one.fields["resource_type"], one.fields["resource_name"]) == ("topic", read.key)
+    ]
+    committed = {(name, normalised(value)) for name, value in _settings_after(own).items()}
+    shown = {(name, normalised(read.entries.get(name))) for name in read.overrides or ()}
+    return committed < shown and shown - committed <= removed
+
+
+def _explaining(history: History, described: ev.BrokerDescribed, stale: list[_Stale]) -> list[str]:
+    """Return the flaws behind a broker's description, if stale settings are all that is wrong with it."""
+    view, flaws = history.metadata.view, dict[tuple[str | None, str], str]()
+    of_broker = view.own_settings("broker", "") | view.own_settings("broker", str(described.node))
+    for one in stale:
+        shown = described.settings if one.topic is None else described.topics.get(one.topic, {})
+        committed = of_broker if one.topic is None else view.own_settings("topic", one.topic)
+        if one.name in shown and one.name not in committed and normalised(shown[one.name]) == normalised(one.value):
+            flaws[one.topic, one.name] = one.flaw
+    differences = list(outdated(described, view, False, AdminRequests(history.header, view))) if flaws else []
+    return sorted(set(flaws.values())) if len(differences) == len(flaws) else []

@@ -1,0 +1,87 @@
+"""Finds the triggers of the flaws that end a transaction wrongly in one of its partitions."""
+
+from collections.abc import Iterator
+from itertools import takewhile
+
+from fencepost.checkers.state.transaction_logs import COMPLETED, PREPARED
+from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, index_of
+from fencepost.harness.kafka_code.part import Act
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.partition_names import key_of
+
+
+def _markers(history: History, decision: ev.TxnStateWritten, key: str) -> Iterator[ev.LogAppend]:
+    """Yield the markers that leaders append for a producer after a decision."""
+    for append in history.later(decision.index, ev.LogAppend, key=key):
+        if append.role == "leader" and append.marker and append.producer and append.producer[0] == decision.producer_id:
+            yield append
+
+
+def _skipped_markers(history: History) -> Iterator[tuple[ev.TxnStateWritten, ev.TxnStateWritten, str]]:
+    """Yield each decision with its completion, and a partition that got no marker between them."""
+    for completion in (one for one in history.all(ev.TxnStateWritten) if one.state in COMPLETED):
+        decision = history.last(completion.index, ev.TxnStateWritten, key=completion.key)
+        for key in decision.partitions if decision is not None and decision.state in PREPARED else ():
+            assert decision is not None
+            if index_of(next(_markers(history, decision, key), None)) > completion.index:
+                yield decision, completion, key
+
+
+def _until_next_marker(history: History, flaw: str, decision: ev.TxnStateWritten, key: str) -> Iterator[Act]:
+    """The records stay open until the producer's next marker. What that decides shows only in the final read."""
+    marker = next(_markers(history, decision, key), None)
+    events = range(decision.index, index_of(marker) + 1)
+    yield from (act._replace(events=events) for act in history.on_partition(flaw, key, decision))
+    yield Act(decision.time_us, flaw, decision.key, through=key, events=events)
+
+
+@finds("KAFKA-20734")
+def _leaderless_markers(history: History) -> Iterator[Act]:
+    for decision, completion, key in _skipped_markers(history):
+        names = [name for name in history.metadata.updates if key_of(name) == key]
+        for update in (update for name in names for update in history.metadata.updates[name]):
+            if update.after is None or update.event.index > completion.index or update.after.leader >= 0:
+                continue
+            # The coordinator's metadata can lag.
+            end = history.until(update.name, update.event.index, lambda state: state.leader >= 0)
+            if end is None or decision.time_us <= end.time_us + HANDLING_US:
+                yield from _until_next_marker(history, "KAFKA-20734", decision, key)
+                break
+
+
+@finds("ZK-SKIPPED-MARKER")
+def _markers_before_metadata(history: History) -> Iterator[Act]:
+    for decision, completion, key in _skipped_markers(history):
+        start = history.last(completion.index, ev.NodeStarted, node=completion.node)
+        claim = history.last(completion.index, ev.ControllerClaimed)
+        if start is not None and claim is not None and decision.index < min(start.index, claim.index):
+            yield from _until_next_marker(history, "ZK-SKIPPED-MARKER", decision, key)
+
+
+@finds("KAFKA-17754")
+def _late_ends(history: History) -> Iterator[Act]:
+    for late in (one for one in history.all(ev.LateRequest) if one.api == "EndTxn"):
+        decision = history.following(late, ev.TxnStateWritten, key=late.key)
+        if decision is None or decision.why != "end" or decision.transaction_version > 1:
+            continue
+        if decision.time_us <= late.time_us + HANDLING_US and not _has_own_request(history, late, decision):
+            yield from _torn_in_two(history, decision)
+
+
+def _has_own_request(history: History, late: Event, decision: ev.TxnStateWritten) -> bool:
+    """Return whether another EndTxn than the late one can have caused a decision."""
+    requests = history.later(late.index, ev.TxnRequest, node=late.node, key=late.key)
+    return any(one.time_us > late.time_us for one in takewhile(lambda one: one.index < decision.index, requests))
+
+
+def _torn_in_two(history: History, decision: ev.TxnStateWritten) -> Iterator[Act]:
+    """The rest of the producer's transaction becomes one of its own, which the next decision ends."""
+    later = history.later(decision.index, ev.TxnStateWritten, key=decision.key)
+    rest = next((one for one in later if one.state in PREPARED), None)
+    keys = sorted({*decision.partitions, *(rest.partitions if rest else ())})
+    ends = [index_of(next(_markers(history, rest or decision, key), None)) for key in (rest or decision).partitions]
+    events = range(decision.index, max(ends, default=decision.index) + 1)
+    yield Act(decision.time_us, "KAFKA-17754", decision.key, events=events)
+    for act in (act for key in keys for act in history.on_partition("KAFKA-17754", key, decision)):
+        yield act._replace(through=decision.key, events=events)

@@ -1,0 +1,399 @@
+"""Each flaw's trigger explains the flaw's own failure, and no other mistake beside it.
+
+The history is that of the flaw's reproduction in the model. If only Kafka gives the evidence, it is written by hand,
+and has a twin that just misses the trigger.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any
+
+import pytest
+from written_history import WrittenHistory
+
+from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.checkers.core.findings import Result, Violation
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.suite.registry import RULES
+from fencepost.harness.checked_run.run import run
+from fencepost.harness.checked_run.triggers import flaws_in_run
+from fencepost.harness.checked_run.triggers.history import FINDERS
+from fencepost.harness.results.analysis.flaw_lines import flaw_lines
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run_report import add_known_causes
+from fencepost.harness.results.violations.reported import violations_of
+from fencepost.harness.search.shrinking import attribution
+from fencepost.harness.search.shrinking.acceptance import acceptance_of, accepted_flaws
+from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+from fencepost.histories.modes import Mode
+from fencepost.model.bugs.catalogue import all_entries, rules_of
+
+Record = tuple[str, dict[str, Any]]
+Failure = tuple["Cluster", Violation]
+WITH_TRIGGER = [name for name, bug in all_entries().items() if bug.trigger]
+#: A flaw -> its history and its violation. With False, the history lacks one step of the trigger.
+WRITTEN: dict[str, Callable[[bool], Failure]] = {}
+#: What the model's reproductions break beyond the trigger's reach. Further runs trace that.
+BEYOND_TRIGGER = {
+    "DELETED-TOPIC-SETTINGS": {"EventuallyMetadataConverges"},
+    "ELR-STALE-INDEX": {"EventuallyLeaderElected", "NoStrayReplica"},
+    "STATIC-LEAVE-REVOKING": {"NoEarlyTimeout"},
+}
+END_US = 600_000_000
+
+
+def written(flaw: str) -> Callable[[Callable[[bool], Failure]], None]:
+    return lambda build: WRITTEN.update({flaw: build})
+
+
+class Cluster(WrittenHistory):
+    """A history in which t-0 is on brokers 1 and 2, and has the leader 1."""
+
+    def __init__(self, isr: Sequence[int] = (1, 2), **settings: str) -> None:
+        super().__init__()
+        self._offset = 0
+        self.create("id", isr, **settings)
+
+    def commit(self, *records: Record) -> Event:
+        numbered = [[self._offset + place, *record] for place, record in enumerate(records)]
+        self._offset += len(records)
+        value = {"records": numbered, "end_offset": self._offset, "role": "controller"}
+        return self.observe("metadata-applied", 101, value, leader_epoch=1)
+
+    def create(self, topic_id: str, isr: Sequence[int] = (1, 2), **settings: str) -> None:
+        topic = {"resource_type": "topic", "resource_name": "t"}
+        state = {"leader": 1, "isr": isr, "replicas": [1, 2], "leader_epoch": 0, "partition_epoch": 0}
+        self.commit(
+            ("TopicRecord", {"name": "t", "topic_id": topic_id}),
+            *(("ConfigRecord", {**topic, "name": name, "value": value}) for name, value in settings.items()),
+            ("PartitionRecord", {"topic_id": topic_id, "partition": 0, **state}),
+        )
+
+    def change(self, **fields: Any) -> Event:
+        return self.commit(("PartitionChangeRecord", {"topic_id": "id", "partition": 0, **fields}))
+
+    def register(self, broker: int, incarnation: str = "a") -> Event:
+        fields = {"broker_id": broker, "broker_epoch": 2, "incarnation_id": incarnation, "fenced": True}
+        return self.commit(("RegisterBrokerRecord", fields))
+
+    def of_replica(self, f: str, node: int, epoch: int = 0, **value: Any) -> Event:
+        return self.observe(f, node, {"topic_id": "id", "end_offset": 0, **value}, "t-0", leader_epoch=epoch)
+
+    def late(self, api: str, key: str | None = None) -> None:
+        self.observe("late-request", 101, {"api": api, "from": 1}, key)
+
+    def lose(self, node: int) -> None:
+        self.observe("disk-lost", node, {"from_offset": 0, "end_offset": 5}, "t-0/id")
+        self.observe("node-started", node, {})
+
+
+def at(event: Event, rule: str, key: str | None = None, node: int | None = None) -> Violation:
+    return Violation(rule, "", (event.index,), event.time_us, node, key)
+
+
+@written("GAP-AFTER-ROLL")
+def _gap(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.lose(2)
+    opened = cluster.of_replica("log-opened", 2, log_start_offset=0, gap_end=5 if has_trigger else None)
+    return cluster, at(opened, "LeaderCandidateCompleteness", "t-0", 2)
+
+
+@written("UNREGISTERED-LEADER")
+def _unregistered_leader(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.of_replica("leader-start", 1)
+    cluster.lose(1)
+    if not has_trigger:
+        cluster.register(1)
+    return cluster, at(cluster.of_replica("leader-start", 1), "LeaderCompleteness", "t-0", 1)
+
+
+@written("KAFKA-20321")
+def _records_after_loss(has_trigger: bool) -> Failure:
+    cluster, consumer = Cluster(), {"consumer": "c", "member": "m"}
+    cluster.observe("consumer-state", 1001, {**consumer, "protocol": "consumer", "state": "joined"}, "g")
+    cluster.client("invoke", "poll", None, {"group": "g"})
+    how = "lost" if has_trigger else "revoked"
+    cluster.observe("consumer-rebalanced", 1001, {**consumer, "how": how, "partitions": ["t-0"]}, "g")
+    poll = cluster.client("ok", "poll", None, {"group": "g", "consumer": "c"})
+    return cluster, at(poll, "NoRecordAfterRevocation", "t-0")
+
+
+@written("LATE-FORWARDED-REQUEST")
+def _late_deletion(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.late("Envelope" if has_trigger else "BrokerRegistration")
+    return cluster, at(cluster.commit(("RemoveTopicRecord", {"topic_id": "id"})), "TopicLastsUntilDeleted", "t")
+
+
+@written("LATE-ALTER-PARTITION")
+def _late_proposal(has_trigger: bool) -> Failure:
+    cluster = Cluster(isr=[1])
+    cluster.late("AlterPartition", "t-0" if has_trigger else "t-1")
+    return cluster, at(cluster.change(isr=[1, 2]), "LeaderCandidateCompleteness", "t-0", 2)
+
+
+@written("LATE-REGISTRATION")
+def _late_registration(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.late("BrokerRegistration")
+    cluster.now_us += 0 if has_trigger else 2_000_000
+    return cluster, at(cluster.register(1), "EventuallyUnfenced", node=1)
+
+
+@written("LATE-HEARTBEAT")
+def _late_heartbeat(has_trigger: bool) -> Failure:
+    cluster, broker = Cluster(), {"broker_id": 1, "broker_epoch": 2}
+    cluster.register(1)
+    cluster.commit(("BrokerRegistrationChangeRecord", {**broker, "in_controlled_shutdown": True}))
+    for wants in (True, not has_trigger):
+        heartbeat = {"api": "heartbeat", "from": 1, "broker_epoch": 2, "want_shut_down": wants}
+        cluster.observe("controller-request", 101, heartbeat)
+    unfenced = cluster.commit(("BrokerRegistrationChangeRecord", {**broker, "fenced": False}))
+    return cluster, at(unfenced, "NoFencedBrokerInIsr", "t-0", 1)
+
+
+@written("KAFKA-17754")
+def _late_end(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.observe("late-request", 1, {"api": "EndTxn", "from": 1001}, "app")
+    state = {"state": "PrepareAbort", "why": "end", "partitions": ["t-0"], "partition": "__transaction_state-0"}
+    version = 1 if has_trigger else 2
+    decision = cluster.observe("txn-state-written", 1, state, "app", producer_id=0, transaction_version=version)
+    return cluster, at(decision, "TxnAtomicity", "t-0")
+
+
+def _exit(cluster: Cluster, exception: str) -> Failure:
+    stop = cluster.observe("node-stopped", 1, {"how": "shutdown", "exit_code": 1, "log_tail": [exception]})
+    return cluster, at(stop, "NoUnexplainedExit", node=1)
+
+
+def _voters(cluster: Cluster, offset: int, *ids: int) -> None:
+    value = {"voters": [[one, "d", ""] for one in ids], "offset": offset, "own": [1, "d", ""]}
+    cluster.observe("raft-voters", 1, value, leader_epoch=1)
+
+
+@written("STORED-LEADER-UNKNOWN")
+def _stored_leader(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.state(1, "follower", 1, leader=2)
+    return _exit(cluster, "Expected to be Follower" if has_trigger else "NullPointerException")
+
+
+@written("REMOVED-CANDIDATE")
+def _removed_candidate(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    _voters(cluster, 5, 2, 3 if has_trigger else 1)
+    return _exit(cluster, "Local replica must be in the set of voters")
+
+
+@written("REMOVED-VOTER-ANSWERS")
+def _removed_voter(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.state(1, "leader", 1)
+    _voters(cluster, 2, 1, 2, 3)
+    _voters(cluster, 5, 1, 2)
+    return _exit(cluster, f"acknowledgement from non-voter {3 if has_trigger else 31}")
+
+
+@written("KAFKA-19862")
+def _compaction_during_load(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    for f in ("coordinator-loading", "log-compacted")[:: 1 if has_trigger else -1]:
+        cluster.observe(f, 1, {}, "t-0")
+    return cluster, at(cluster.observe("coordinator-unloaded", 1, {}, "t-0", "FAILED"), "ReplayEqualsMemory", "t-0")
+
+
+@written("KAFKA-19163")
+def _expiry_in_transaction(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.observe("txn-offsets-accepted", 1, {"producer": [7, 0]}, "g")
+    cluster.of_replica("log-append", 1, marker=["COMMIT", 0], producer=[8 if has_trigger else 7, 0, -1])
+    expiry = cluster.observe("offset-expired", 1, {"of": None, "partition": "t-0"}, "g")
+    return cluster, at(expiry, "CommittedOffsetReadable", "g")
+
+
+def _group(cluster: Cluster, **member: Any) -> Event:
+    value = {"why": "write", "members": {"m": member}}
+    return cluster.observe("consumer-group-changed", 1, value, "g", group_epoch=3, assignment_epoch=3)
+
+
+@written("KAFKA-20601")
+def _full_group(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    _group(cluster, instance="a" if has_trigger else "b")
+    join = {"member": "n", "instance": "a", "from": 1001}
+    refusal = cluster.observe("member-refused", 1, join, "g", "GROUP_MAX_SIZE_REACHED", member_epoch=0)
+    return cluster, at(refusal, "NoSpuriousMemberFencing", "g")
+
+
+@written("REGEX-MATCHES-NOTHING")
+def _empty_match(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    _group(cluster, awaits_matches=True, topics=[])
+    return cluster, at(_group(cluster, topics=[] if has_trigger else ["t"]), "LegalTargetAssignment", "g")
+
+
+def on_whole_kafka(release: str = "4.4.0", mode: Mode = "kraft") -> RunSpec:
+    branch, _, patch = release.rpartition(".")
+    return replace(RunSpec(1, mode=mode).with_release(branch), kafka_patch=int(patch), whole_kafka=WholeKafka(release))
+
+
+def failed(spec: RunSpec, header: Header, events: Sequence[Event], violations: Sequence[Violation]) -> RunResult:
+    result = RunResult(spec, header, events, [Result("checker", list(violations))], "invalid")
+    attribution.name_flaws(result)
+    return result
+
+
+def is_accepted(cluster: Cluster, *violations: Violation, spec: RunSpec | None = None) -> bool:
+    result = failed(spec or on_whole_kafka(), cluster.header, cluster.recorder.events, violations)
+    return acceptance_of(result, accepted_flaws(["known"], result.spec)) is not None
+
+
+def test_the_catalogue_states_each_trigger_that_is_found_and_names_only_real_rules() -> None:
+    assert sorted(flaw for flaws in FINDERS.values() for flaw in flaws) == WITH_TRIGGER
+    assert {rule for flaw in WITH_TRIGGER for rule in rules_of(flaw)} - {rule.name for rule in RULES} == set()
+
+
+@pytest.mark.parametrize(
+    "flaw", [pytest.param(one, marks=[pytest.mark.slow] * (one not in WRITTEN)) for one in WITH_TRIGGER]
+)
+def test_a_trigger_explains_its_own_failure_but_no_mistake_beside_it(
+    flaw: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(attribution, "flaws_in_run", lambda _: [flaw])
+    if flaw in WRITTEN:
+        cluster, violation = WRITTEN[flaw](True)
+        header, events, own = cluster.header, cluster.recorder.events, [violation]
+    else:
+        result = run(bug_reproduction(flaw).run)
+        header, events = result.header, result.events
+        own = [
+            one for each in result.results for one in each.violations if one.rule not in BEYOND_TRIGGER.get(flaw, ())
+        ]
+
+    def gap_with(*planted: Violation) -> GapKind | None:
+        gap = acceptance_of(failed(on_whole_kafka(), header, events, [*own, *planted]), [flaw])
+        return gap and gap.kind
+
+    first = min(own, key=lambda one: one.time_us)
+    elsewhere = Violation(first.rule, "", (), first.time_us, node=99, key="other-0")
+    mistakes = {"another rule": replace(first, rule="DenialEnforced"), "earlier": replace(first, time_us=0)}
+    # A quorum that has failed takes every object with it, but not their logs.
+    mistakes["elsewhere"] = (
+        replace(elsewhere, rule="LogMatching") if "EventuallyLeaderElected" in rules_of(flaw) else elsewhere
+    )
+    assert gap_with() is GapKind.ACCEPTED_FLAW
+    assert [name for name, mistake in mistakes.items() if gap_with(mistake)] == []
+
+
+@pytest.mark.parametrize("flaw", WRITTEN)
+def test_a_history_that_just_misses_the_trigger_names_no_flaw(flaw: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(attribution, "flaws_in_run", lambda _: WITH_TRIGGER)
+    assert not is_accepted(*WRITTEN[flaw](False))
+
+
+@pytest.mark.parametrize(("has_led", "is_known"), [(False, False), (True, True)])
+def test_a_gap_explains_lost_records_only_once_its_replica_has_led(has_led: bool, is_known: bool) -> None:
+    cluster, violation = WRITTEN["GAP-AFTER-ROLL"](True)
+    cluster.of_replica("leader-start", 2 if has_led else 1)
+    assert is_accepted(cluster, violation, Violation("NoAckedRecordLost", "", (), END_US, 1, "t-0")) == is_known
+
+
+@pytest.mark.parametrize(
+    ("f", "value", "has_recovered"),
+    [
+        ("log-truncate", {"end_offset": 0}, True),
+        ("log-truncate", {"end_offset": 5}, False),
+        ("log-append", {"base_offset": 0, "records": ["a"]}, True),
+        ("log-append", {"base_offset": 0, "records": ["(no record)"]}, False),
+    ],
+)
+def test_a_gap_explains_nothing_once_it_is_closed(f: str, value: dict[str, Any], has_recovered: bool) -> None:
+    cluster, violation = WRITTEN["GAP-AFTER-ROLL"](True)
+    cluster.of_replica(f, 2, **value)
+    assert is_accepted(cluster, replace(violation, time_us=END_US)) != has_recovered
+
+
+@pytest.mark.parametrize(("end_offset", "has_recovered"), [(1, False), (2, True)])
+def test_a_late_proposal_explains_nothing_once_its_replica_has_caught_up(end_offset: int, has_recovered: bool) -> None:
+    cluster, violation = WRITTEN["LATE-ALTER-PARTITION"](True)
+    cluster.of_replica("log-append", 1, role="leader", base_offset=0, records=["a", "b"])
+    cluster.of_replica("log-append", 2, role="follower", base_offset=0, records=["a", "b"][:end_offset])
+    assert is_accepted(cluster, replace(violation, time_us=END_US)) != has_recovered
+
+
+@pytest.mark.parametrize(("node", "delay_us", "is_known"), [(2, 0, True), (2, 1, False), (3, 0, False)])
+def test_an_unsynced_start_explains_only_its_own_promise(node: int, delay_us: int, is_known: bool) -> None:
+    cluster = Cluster()
+    promise = cluster.observe("promise", 2, {"what": "fetch offset", "promised": 5, "durable": 4})
+    assert (
+        is_accepted(cluster, Violation("DurableBeforePromised", "", (), promise.time_us + delay_us, node)) == is_known
+    )
+
+
+@pytest.mark.parametrize(
+    ("shown", "is_known"),
+    [({"a": "1", "b": "2"}, True), ({"a": "7", "b": "2"}, False), ({"a": "1"}, False), ({"b": "3"}, False)],
+)
+def test_a_deleted_topic_explains_only_its_own_settings(shown: dict[str, str], is_known: bool) -> None:
+    cluster = Cluster(a="1")
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    cluster.create("new", b="2")
+    cluster.observe("node-started", 1, {})
+    read = cluster.client("ok", "describe-config", "t", {"entries": shown, "overrides": list(shown)})
+    violation = at(read, "AcknowledgedMetadataWrite", "t")
+    assert is_accepted(cluster, violation) == is_known
+    assert not is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "zk"))
+
+
+@pytest.mark.parametrize(
+    ("eligible", "is_cleared", "is_known"),
+    [([3], False, True), ([], True, True), ([2], False, False), ([], False, False)],
+)
+def test_a_partition_stays_offline_by_a_known_flaw_only_after_its_trigger(
+    eligible: list[int], is_cleared: bool, is_known: bool
+) -> None:
+    cluster = Cluster()
+    cluster.change(leader=-1, isr=[], eligible_leader_replicas=[1, 2])
+    if is_cleared:
+        cluster.commit(("ClearElrRecord", {"name": "t"}))
+    else:
+        cluster.change(eligible_leader_replicas=eligible)
+    violation = Violation("IsrEventuallyConverges", "", (), END_US, key="t-0")
+    assert is_accepted(cluster, violation) == is_known
+    cluster.change(leader=1, isr=[1])
+    assert not is_accepted(cluster, violation)
+
+
+def test_a_flaw_line_names_its_violation_and_the_release_with_the_fix() -> None:
+    cluster, violation = WRITTEN["KAFKA-20321"](True)
+    result = failed(
+        on_whole_kafka("4.2.0"),
+        cluster.header,
+        cluster.recorder.events,
+        [violation, replace(violation, rule="StrongIsr")],
+    )
+    add_known_causes(violations := violations_of(result.results), result)
+    new, known = flaw_lines(violations)
+    assert new == "no known flaw of this release explains StrongIsr"
+    assert known.startswith("KAFKA-20321 explains NoRecordAfterRevocation on t-0. The Java consumer ")
+    assert known.endswith("fixed in Java client 4.3.0")
+
+
+def test_a_release_with_the_fix_and_the_model_lack_a_flaw_of_the_java_client() -> None:
+    specs = on_whole_kafka("4.2.0"), on_whole_kafka("4.3.0"), RunSpec(1).with_release("4.2")
+    assert ["KAFKA-20321" in flaws_in_run(spec) for spec in specs] == [True, False, False]
+
+
+def test_a_run_whose_checker_has_crashed_is_never_accepted() -> None:
+    cluster, violation = WRITTEN["GAP-AFTER-ROLL"](True)
+    result = failed(on_whole_kafka(), cluster.header, cluster.recorder.events, [violation])
+    assert acceptance_of(result, ["GAP-AFTER-ROLL"]) is not None
+    result.results.append(Result("ledger", claims=[Claim(ClaimKind.COMPLETE_RUN)], crashed=True))
+    assert acceptance_of(result, ["GAP-AFTER-ROLL"]) is None
