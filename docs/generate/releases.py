@@ -58,8 +58,8 @@ result says which was tested. `exec`, `client`, `advise` and `compare` use the r
 
 The first line counts the runs that broke a
 [guarantee](../results/verdicts.md#guarantees-and-mechanisms), and those that broke only an internal rule. The rules
-that no known flaw explains follow first, and only their runs are shrunk. The others are grouped by flaw. The counts are no rates in production. `--json` has them under
-`broken`.
+that no known flaw explains follow first, and only their runs are shrunk. The others are grouped by flaw. The counts are
+no rates in production. `--json` has them under `broken`.
 
 Both kinds of run are INVALID, and some flaws need no fault: in 4.1.0, deleting a topic that a share group reads
 triggers KAFKA-19695. To use the campaign as a gate, accept the flaws that you cannot avoid:
@@ -82,8 +82,9 @@ at least six more.
 
 ### How a flaw is named
 
-A flaw is first [recognised by its trigger](real-servers.md#known-flaws), as on whole Kafka, unless the run has a `--bug`
-or a change. Of the remaining rules, the worst is traced first. Only flaws whose code acted in the run are considered. If one is known to break
+A flaw is first [recognised by its trigger](real-servers.md#known-flaws), as on whole Kafka, unless the run has a
+`--bug` or a change. Of the remaining rules, the worst is traced first.
+Only flaws whose code acted in the run are considered. If one is known to break
 the rule and does so alone, and the repaired model does not, it is named. Otherwise the run is shrunk for up to 100
 runs, and then flaws are left out for as long as the rule still breaks. If none or more than three remain, no flaw
 explains the failure. A run is shrunk for at most three rules; any further one is listed as "not traced".

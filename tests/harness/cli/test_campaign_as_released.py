@@ -16,8 +16,7 @@ from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
-from fencepost.harness.search.shrinking import acceptance
-from fencepost.harness.search.shrinking import attribution
+from fencepost.harness.search.shrinking import acceptance, attribution
 from fencepost.harness.search.shrinking.acceptance import acceptance_of, accepted_flaws
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds

@@ -66,7 +66,9 @@ def test_an_unsynced_start_lasts_if_a_commit_needed_the_records_and_they_are_los
     assert triggers(history) == {"RAFT-UNSYNCED-START": has_ended}
 
 
-@pytest.mark.parametrize(("lost_from", "expected"), [(4, {"ONLY-VOTER-UNSYNCED": False}), (5, {"ONLY-VOTER-UNSYNCED": True})])
+@pytest.mark.parametrize(
+    ("lost_from", "expected"), [(4, {"ONLY-VOTER-UNSYNCED": False}), (5, {"ONLY-VOTER-UNSYNCED": True})]
+)
 def test_the_only_voter_must_lose_what_it_has_committed(lost_from, expected):
     history = WrittenHistory(voters=1)
     commit(history, 5, n1=4)
