@@ -24,7 +24,7 @@ def why_records_unread(header: Header, state: SharedState, partition: str) -> Re
     is_announced = header.final_reads is None or partition in header.final_reads
     if header.claims is None or not is_announced:
         return NO_FINAL_READ
-    return why_unavailable(header, state, partition)
+    return _why_unavailable(header, state, partition)
 
 
 def why_offset_unread(header: Header, state: SharedState, group: str, partition: str) -> Reason | None:
@@ -32,10 +32,15 @@ def why_offset_unread(header: Header, state: SharedState, group: str, partition:
     is_announced = header.final_offsets is None or partition in header.final_offsets.get(group, ())
     if header.claims is None or not is_announced:
         return NO_FINAL_READ
-    return why_unavailable(header, state, state.metadata.home(OFFSETS_TOPIC, group))
+    return _why_unavailable(header, state, state.metadata.home(OFFSETS_TOPIC, group))
 
 
-def why_unavailable(header: Header, state: SharedState, partition: str) -> Reason | None:
+def why_offline(header: Header, state: SharedState, partition: str) -> Reason | None:
+    """Return why whole Kafka cannot serve a partition, or None. The rules about logs still check its records."""
+    return _why_unavailable(header, state, partition) if header.is_tapped else None
+
+
+def _why_unavailable(header: Header, state: SharedState, partition: str) -> Reason | None:
     """Return why the nodes that survive the faults cannot serve a partition, or None if they can."""
     survivors = Survivors(header, state)
     is_polled = header.is_real_kafka and not header.is_tapped

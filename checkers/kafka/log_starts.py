@@ -102,6 +102,19 @@ class LogStarts:
         return NEVER if any(fault.time_us < applied_us for fault in self._faults) else applied_us
 
 
+def has_expired(state: SharedState, key: str, record: str) -> bool:
+    """Return whether the replicas' files, if the history has them, show that a record was deleted and not lost.
+
+    OnlyExpiredPrefixDeleted checks that deletion.
+    """
+    return any(
+        (deletion := ledger.expiry_of(entry.offset)) is not None
+        and deletion.batch_age_us is not None
+        and ledger.loss_of(entry) is None
+        for ledger, entry in state.ledger.written(key, record)
+    )
+
+
 def _deletes(request: Request, sent: Event, offset: int, read: Event) -> bool:
     asked = request.asked
     assert isinstance(asked, ev.DeleteRecords)

@@ -19,7 +19,7 @@ from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka import record_rules as rules
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
-from fencepost.checkers.kafka.final_reads import why_unavailable
+from fencepost.checkers.kafka.final_reads import why_offline
 from fencepost.checkers.kafka.guarantees import reads
 from fencepost.checkers.kafka.guarantees.balance import account_for_records
 from fencepost.checkers.kafka.guarantees.damage import Damage
@@ -259,5 +259,4 @@ class ClientGuarantees(Guarantees):
 
     def _is_offline(self, partition: Partition) -> bool:
         """Whether a fault keeps clients from reading it, and the replicas' logs show what has become of its records."""
-        has_logs = self.header.is_tapped and not partition.is_deleted
-        return has_logs and why_unavailable(self.header, self.state, partition.key) is not None
+        return not partition.is_deleted and why_offline(self.header, self.state, partition.key) is not None

@@ -18,7 +18,7 @@ from fencepost.checkers.core.claims import Count
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.guarantees.operations import Absence, OperationReader, final_log
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Read, Send
-from fencepost.checkers.kafka.log_starts import LogStarts
+from fencepost.checkers.kafka.log_starts import LogStarts, has_expired
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, Cause
 from fencepost.checkers.state.failovers import setting_behind_loss
 from fencepost.checkers.state.group_losses import loss_at
@@ -140,20 +140,8 @@ class RealReader(OperationReader):
             send
             for send in explained
             if send.is_acknowledged and send.answer and starts.was_deleted(send.answer, below[send], log.start_offset)
-        ).union(send for send in explained if self._has_expired(partition.key, send))
+        ).union(send for send in explained if has_expired(self.state, partition.key, send.records[0]))
         self._deleted |= log.deleted
-
-    def _has_expired(self, key: str, send: Send) -> bool:
-        """Whether the replicas' logs, if the history has them, show that the record was deleted and not lost.
-
-        OnlyExpiredPrefixDeleted checks that deletion.
-        """
-        return any(
-            (deletion := ledger.expiry_of(entry.offset)) is not None
-            and deletion.batch_age_us is not None
-            and ledger.loss_of(entry) is None
-            for ledger, entry in self.state.ledger.written(key, send.records[0])
-        )
 
     def _check_completeness(self, partition: Partition) -> None:
         self._gap(len(self.unsent(partition.key)), f"read from {partition.key} that no client of this run sent there")

@@ -24,6 +24,7 @@ from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.client_calls import Call
 from fencepost.checkers.state.disturbances import Span
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.topic_lives import Life
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
@@ -199,9 +200,14 @@ class KeptMetadata(ObjectChecker):
         if isinstance(subject, Topic):
             reads = [read for read in reads if isinstance(read.ended, ev.DescribeTopics)]
         else:
-            life = self.state.lives.lasting(subject.resource.partition(":")[2])
+            life = self._life_of(subject)
             reads = [read for read in reads if life and read.ended.index >= life.asked]
         return reads[-1] if reads and (heal is None or reads[-1].began.index > heal.index) else None
+
+    def _life_of(self, setting: Setting) -> Life | None:
+        """Return the life of the setting's topic at the end. A user may have a topic's name, and is never deleted."""
+        kind, _, name = setting.resource.partition(":")
+        return self.state.lives.lasting(name) if kind == "topic" else Life()
 
     def conclude(self) -> None:
         for subject in (*self.writes,):
@@ -212,10 +218,11 @@ class KeptMetadata(ObjectChecker):
 
     def _is_unread(self, setting: Setting) -> bool:
         """Whether the last read omits a written setting, or all reads after its last change and the heal failed."""
-        topic, heal = setting.resource.partition(":")[2], self.state.faults.heal
-        life = self.state.lives.lasting(topic)
+        life, heal = self._life_of(setting), self.state.faults.heal
         writes = [one for one in self.writes[setting] if one.is_certain and life and one.began.index >= life.asked]
-        reads = [call for call in self.state.calls.of(ev.DescribeConfig) if call.asked.key == topic]
+        reads = [
+            call for call in self.state.calls.of(ev.DescribeConfig) if _resource_of(call.asked) == setting.resource
+        ]
         described = [call.answer.entries for call in reads if call.is_ok]
         changed = max((one.began.index for one in writes if one.f == "alter"), default=None)
         late = [

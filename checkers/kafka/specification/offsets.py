@@ -29,7 +29,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.observations import NEVER, is_read_committed
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
-from fencepost.checkers.kafka.final_reads import why_unavailable
+from fencepost.checkers.kafka.final_reads import why_offline
 from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
 from fencepost.checkers.kafka.registers.refusals import is_definite_refusal
@@ -339,7 +339,7 @@ class KeptOffsets(ObjectChecker):
     def _is_offline(self, group: str) -> bool:
         """Whether a fault keeps the group without a coordinator. The balance then counts its commits as not read."""
         home = self.state.metadata.home(OFFSETS_TOPIC, group)
-        return self.header.is_tapped and why_unavailable(self.header, self.state, home) is not None
+        return why_offline(self.header, self.state, home) is not None
 
     def _may_be_deleted(self, partition: str, invoked: int) -> bool:
         life = self.state.lives.lasting(topic_of(partition))

@@ -74,6 +74,11 @@ class TransactionChecker(BaseChecker):
         """Whether the history is that of a real cluster."""
         return self.header.is_real_kafka
 
+    @property
+    def is_polled(self) -> bool:
+        """Whether only polls of the brokers show the cluster's metadata."""
+        return self.header.is_real_kafka and not self.header.is_tapped
+
     def cause_of(self, *transactions: Transaction, shown_by: Event | None = None, **more: Any) -> Cause:
         """Return the cause of a finding about these transactions.
 

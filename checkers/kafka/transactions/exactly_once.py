@@ -29,6 +29,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.observations import NEVER, is_read_committed
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import HistorySource
+from fencepost.checkers.kafka.final_reads import why_offline
 from fencepost.checkers.kafka.transactions.base import TransactionChecker
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
@@ -36,6 +37,7 @@ from fencepost.checkers.state.transaction_losses import Position
 from fencepost.checkers.state.transactions import Call, FinalReadCommitted, Read, Transaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK, Event
+from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 
 EXACTLY_ONCE = Rule(
     "ExactlyOnceTransform",
@@ -90,13 +92,23 @@ class ExactlyOnce(TransactionChecker):
     def _untested(self, reason: str) -> None:
         """Record why exactly-once processing was not tested.
 
-        A real run is UNKNOWN. A simulated run gets only a note, because it has tested the other rules.
+        A real run is UNKNOWN, unless a node that stays down explains it. A simulated run gets only a note, because it
+        has tested the other rules.
         """
-        if self.is_real:
+        if self.is_real and not any(why_offline(self.header, self.state, key) for key in self._needed()):
             self.gap(reason, GapKind.IDLE_WORKLOAD)
         else:
             self.notes.append(reason)
         self.skip(EXACTLY_ONCE, causes.NOT_OBSERVED)
+
+    def _needed(self) -> set[str]:
+        """Return the partitions that the pipelines have read or written, and those of their coordinators."""
+        needed = set[str]()
+        for end in (each.completion for each in self.state.transactions.all if each.completion.transform):
+            needed.update(
+                self.state.needed_by(end), *end.polls, [self.state.metadata.home(TRANSACTIONS_TOPIC, end.key)]
+            )
+        return needed
 
     def _check_group(self, group: str, transactions: list[Transaction], visible: dict[str, Read]) -> int:
         """Return the number of inputs with an output."""

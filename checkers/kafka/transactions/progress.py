@@ -117,7 +117,7 @@ class AfterFaults(TransactionChecker):
         """
         cause = self.cause_in(places, ids, since, until)
         survivors = Survivors(self.header, self.state)
-        if self.is_real:
+        if self.is_polled:
             needed = (*places, *map(survivors.seen_home, ids))
             missing = first_expected([lost_majority(self.state), *map(survivors.seen_unavailable, needed)])
         else:

@@ -19,7 +19,8 @@ A record's *writer* is the transaction that sent it. That was open until `ending
 those of a deleted one of the same name.
 
 *TxnAtomicity.* A committed record that no final read covers makes a real run UNKNOWN, unless
-DeleteRecords has removed it. In a simulated run, the logs show its marker.
+DeleteRecords has removed it. On whole Kafka, retention or a node that stays down may explain that too. There and in a
+simulated run, the logs show its marker.
 """
 
 from bisect import bisect_left, bisect_right
@@ -32,7 +33,8 @@ from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import HistorySource
-from fencepost.checkers.kafka.log_starts import LogStarts
+from fencepost.checkers.kafka.final_reads import why_offline
+from fencepost.checkers.kafka.log_starts import LogStarts, has_expired
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state import exemptions
@@ -119,7 +121,7 @@ class TransactionReads(TransactionChecker):
         unreadable = [survivors.unreadable(key).reason for key in written]
         if lacking is None and written and None not in unreadable:
             lacking = unreadable[0]
-        if self.is_real or (self._has_tried_final_reads and lacking is None):
+        if self.is_polled or ((self.is_real or self._has_tried_final_reads) and lacking is None):
             self.gap(reason)
             return self.not_applicable()
         self.notes.append(reason)
@@ -224,10 +226,14 @@ class TransactionReads(TransactionChecker):
                 starts = LogStarts(self.header, self.state, partition, life)
                 if not starts.may_have_removed(sent, offset, final.call.completion):
                     return True
-                if starts.was_deleted(transaction.completion, offset, final.start):
+                is_requested = starts.was_deleted(transaction.completion, offset, final.start)
+                if is_requested or has_expired(self.state, partition, record):
                     self.withdraw(ATOMICITY, NOT_OBSERVED)  # no read can show it any more
                     return False
-        self._unchecked.append(record)
+        if final is None and (reason := why_offline(self.header, self.state, partition)) is not None:
+            self.withdraw(ATOMICITY, reason)
+        else:
+            self._unchecked.append(record)
         return False
 
     def _report_skip(self, read: Read, first: int, last: int, offset: int, record: str, other: Read) -> None:

@@ -8,9 +8,11 @@ from partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
 from fencepost.checkers.kafka.replication.retention import Retention
+from fencepost.checkers.kafka.specification.metadata import KeptMetadata
 from fencepost.checkers.kafka.specification.offsets import KeptOffsets
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
 from fencepost.checkers.kafka.transactions.fencing import ReplacedProducers
+from fencepost.checkers.kafka.transactions.reads import TransactionReads
 from fencepost.harness.engines.kafka.outages import Outages
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INVOKE, OK
@@ -176,3 +178,35 @@ def test_an_input_needs_no_output_if_it_was_deleted_before_the_group_passed_it(b
         history.asks("final-read", key, level, result={**level, **ends, "records": records, "log_start_offset": 0})
     history.asks("final-offsets", "g", {}, result={"offsets": {KEY: 3}})
     assert broken_rules(history.header, history.events, ExactlyOnce) == ["ExactlyOnceTransform"] * is_skipped
+
+
+@pytest.mark.parametrize(("deleted", "verdict"), [(1, "valid"), (0, "unknown")])
+def test_a_committed_record_of_a_transaction_may_expire(deleted, verdict):
+    history = whole_kafka({"log.retention.bytes": "100"}, transactions=True)
+    transacts(history, sends=[[KEY, "r0", 0]])
+    deletes(history, deleted)
+    level, ends = {"isolation_level": "read_committed"}, dict.fromkeys(("end_offset", "stable_offset"), 4)
+    history.asks("final-read", KEY, level, result={**level, **ends, "records": [[1, "r1"]], "log_start_offset": 1})
+    assert result_of(history.header, history.events, TransactionReads).verdict == verdict
+
+
+@pytest.mark.parametrize("checker", [TransactionReads, ExactlyOnce])
+@pytest.mark.parametrize(("gone", "is_offline"), [([1], True), ([2], False)])
+def test_an_output_may_go_unread_only_in_an_offline_partition(checker, gone, is_offline):
+    factors = dict.fromkeys(("offsets.topic.replication.factor", "transaction.state.log.replication.factor"), "1")
+    history = whole_kafka(factors, transactions=True, claims=[])
+    transacts(history, sends=[[KEY, "r0", 0]], inputs={"r0": ["in-0", 0]})
+    history.commit(history.change((1,)))
+    history.add(FAULT, "heal", value={"quiet_us": SECOND_US, "outside": gone})
+    assert bool(result_of(history.header, history.events, checker).gaps) is not is_offline
+
+
+@pytest.mark.parametrize(
+    ("f", "key", "verdict"), [("alter-client", "user:a", "valid"), ("alter-config", "a", "unknown")]
+)
+def test_a_topic_need_not_have_the_setting_of_a_user_with_its_name(f, key, verdict):
+    history, setting = whole_kafka(), {"name": "n", "value": "1"}
+    history.asks(f, key, setting, result=setting)
+    history.asks("describe-config", "a", {}, result={"entries": {}})
+    history.asks("describe-client", "user:a", {}, result={"entries": {"n": "1"}})
+    assert result_of(history.header, history.events, KeptMetadata).verdict == verdict
