@@ -257,12 +257,9 @@ def abandoned_write(state: SharedState, key: str, records: Iterable[str]) -> Exe
 
 def overtaken_batch(state: SharedState, write: ev.Produce, failure: Event) -> Exemptions:
     """A write may time out if a leader without state for its producer took a later batch of it first (KAFKA-14359)."""
-    for append in state.timeline.later(write.index, ev.LogAppend, key=write.key):
-        is_later = append.role == "leader" and append.records and append.records[0] in write.records[1:]
-        if is_later and append.producer is not None and append.index < failure.index:
-            earlier = state.timeline.earlier(append.index, ev.LogAppend, node=append.node, key=write.key)
-            if not any(one.producer and one.producer[0] == append.producer[0] for one in earlier):
-                yield Exemption(causes.OVERTAKEN_BATCH, write.key, append.index, End(failure.index))
+    for append in (append for record in write.records[1:] for append in state.unchecked_batches.beginning_with(record)):
+        if write.index < append.index < failure.index:
+            yield Exemption(causes.OVERTAKEN_BATCH, write.key, append.index, End(failure.index))
 
 
 def former_topic(state: SharedState, write: ev.Produce, refusal: Event) -> Exemptions:

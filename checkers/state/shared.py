@@ -33,6 +33,7 @@ from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.topic_lives import TopicLives
 from fencepost.checkers.state.transaction_logs import TransactionLogs, Written
 from fencepost.checkers.state.transactions import Transactions
+from fencepost.checkers.state.unchecked_batches import UncheckedBatches
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.checkers.state.wall_clocks import WallClocks
 from fencepost.checkers.state.znode_writes import may_keep_mark
@@ -57,6 +58,7 @@ class SharedState:
     branches: the versions of the metadata log, which forks if the quorum loses committed records.
     ledger: the replicas' logs, and the committed and lost records.
     copies: on whole Kafka, which records each member of an ISR has appended.
+    unchecked_batches: those that a leader has appended without knowing their producer.
     faults: what the injected faults affect, and when.
     clocks, appends: what the wall clocks can have shown, and when each record was written. Ages follow from them.
     transactions: the transactions as the clients saw them.
@@ -90,6 +92,7 @@ class SharedState:
         )
         self.choices = self.ledger.choices
         self.copies = Copies(header, self.ledger)
+        self.unchecked_batches = UncheckedBatches(self.ledger, self.started_over)
         self.faults = FaultWindows(self.voters, header.servers if header.steps else ())
         self.syncs = Syncs(header, self.ledger, self.settings, self.faults, self.clocks)
         self.transactions = Transactions(header)
@@ -269,6 +272,7 @@ _PARTS = (
     "choices",
     "ledger",
     "copies",
+    "unchecked_batches",
     "syncs",
     "faults",
     "transactions",
@@ -277,12 +281,12 @@ _PARTS = (
 )
 #: part -> the parts that are removed with it, because they read it
 _BUILT_ON = {
-    "branches": ("metadata", "settings", "requests", "ledger", "copies", "transaction_logs"),
-    "metadata": ("settings", "requests", "ledger", "copies", "transaction_logs"),
-    "settings": ("ledger", "copies", "transaction_logs"),
-    "choices": ("ledger", "copies", "transaction_logs"),
-    "syncs": ("ledger", "copies", "transaction_logs"),
-    "requests": ("ledger", "copies", "transaction_logs"),
-    "ledger": ("copies", "transaction_logs"),
+    "branches": ("metadata", "settings", "requests", "ledger", "copies", "unchecked_batches", "transaction_logs"),
+    "metadata": ("settings", "requests", "ledger", "copies", "unchecked_batches", "transaction_logs"),
+    "settings": ("ledger", "copies", "unchecked_batches", "transaction_logs"),
+    "choices": ("ledger", "copies", "unchecked_batches", "transaction_logs"),
+    "syncs": ("ledger", "copies", "unchecked_batches", "transaction_logs"),
+    "requests": ("ledger", "copies", "unchecked_batches", "transaction_logs"),
+    "ledger": ("copies", "unchecked_batches", "transaction_logs"),
     "voters": ("faults",),
 }

@@ -300,6 +300,10 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.0", seen=("4.4.0",)),
         harm="changing a running reassignment can leave a partition with too few replicas",
         workaround="cancel a reassignment before you change it",
+        trigger=Trigger(
+            "A reassignment lists all present replicas, and one of them stays among those to remove. It concerns that "
+            "partition until it has them all again.",
+        ),
     ),
     KnownBug(
         "REASSIGNMENT-STUCK",
@@ -334,6 +338,10 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a partition that is moved off a lost broker by an unclean election stays in reassignment",
         workaround="request the same reassignment again",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A partition without a leader elects the only target of its reassignment. It concerns that partition "
+            "until its next change.",
+        ),
     ),
     KnownBug(
         "FAILED-DIRECTORY-ELECTED",

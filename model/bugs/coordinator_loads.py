@@ -8,7 +8,7 @@ from fencepost.model.broker.share.state_log import StateShard
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.broker.transactions.state import TransactionShard
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import FORGOTTEN_GROUPS
+from fencepost.model.bugs.harms import FORGOTTEN_GROUPS, TORN_TRANSACTION
 from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.bugs.transactions import AnswersFromMemory
 from fencepost.model.configuration.known import TRANSACTION_VERSION
@@ -115,6 +115,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a coordinator that is deposed during a load tears open transactions",
         workaround=f"use transaction protocol 2, or {_SLOWLY}",
         stake=Stake.ATOMICITY,
+        trigger=Trigger(
+            "A coordinator that has not loaded its log sends a marker for a transaction that is not being ended. "
+            "It concerns what that marker ends.",
+            TORN_TRANSACTION,
+        ),
     ),
     KnownBug(
         "KAFKA-18137",
@@ -131,6 +136,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a coordinator that is deposed at any time during a load tears open transactions",
         workaround=_SLOWLY,
         stake=Stake.ATOMICITY,
+        trigger=Trigger(
+            "A coordinator that has not loaded its log sends a marker for a transaction that is not being ended. "
+            "It concerns what that marker ends.",
+            TORN_TRANSACTION,
+        ),
     ),
     KnownBug(
         "TXN-SECOND-LOAD",

@@ -289,7 +289,7 @@ BUGS: tuple[KnownBug, ...] = (
         (DeletesGroupWithPendingOffsets,),
         kafka_config=(("offsets.retention.check.interval.ms", "500"),),
         workload="transactions",
-        releases=Affected(first="4.0", fixed=("4.0.1", "4.1.0")),
+        releases=Affected(first="4.0", fixed=("4.0.1", "4.1.0"), seen=("4.0.0",), caveat="only in virtual time"),
         condition=Condition.TRANSACTIONS,
         harm="the first offsets that a transaction commits for a group without members can be lost",
         stake=Stake.DELIVERY,

@@ -3,7 +3,7 @@
 #: A replica that may be elected lacks committed records, or has others.
 WRONG_CANDIDATE = (
     *("StrongIsr", "WeakIsr", "LeaderCandidateCompleteness", "UncleanReplicaExcluded", "ReplicationQuorumSuperset"),
-    *("LeaderCompleteness", "LogMatching"),
+    *("LeaderCompleteness", "LogMatching", "AnsweredOnceCommitted"),
 )
 #: A partition has lost committed records. They can be a group's offsets, or a transaction's markers or states.
 LOST_RECORDS = (

@@ -4,7 +4,7 @@ from fencepost.model.broker.lifecycle import BrokerLifecycle
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.broker.server import BrokerServer
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import MISSING_BROKER
+from fencepost.model.bugs.harms import LOST_RECORDS, MISSING_BROKER
 from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 
 
@@ -117,6 +117,11 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a restart, two late requests and a power loss put a replica without its records into the ISR",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A replica that has lost records joins the ISR by a proposal with its broker epoch -1. It concerns that "
+            "replica until it has caught up or cannot be elected, and the partition for good if it leads before.",
+            LOST_RECORDS,
+        ),
     ),
     KnownBug(
         "KAFKA-13127",

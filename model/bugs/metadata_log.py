@@ -4,7 +4,7 @@ from typing import Any
 
 from fencepost.model.broker.metadata_loader import MetadataLoader
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_METADATA
+from fencepost.model.bugs.harms import LOST_METADATA, NO_QUORUM
 from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.kernel.patches import changes_state
@@ -246,14 +246,22 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#22954, review",
         ("BootstrapRecordsPresent",),
         (KeepsBootstrapFlag,),
+        also=("NoUnexplainedExit",),
         releases=Affected(
             first="3.9",
             fixed=("4.1.0",),
+            seen=("4.0.0",),
+            caveat="only in virtual time",
             read=("3.9.1", "4.0.0"),
             note="Its ticket is open, but 4.1.0 no longer has the flag that the model imitates.",
         ),
         condition=Condition.CONTROLLERS,
         harm="a failover at the first start leaves a cluster without metadata.version",
+        trigger=Trigger(
+            "A controller that has written the bootstrap records becomes active again, and no metadata.version is "
+            "ever committed. It concerns the whole cluster.",
+            (*NO_QUORUM, "NoServerFault"),
+        ),
     ),
     KnownBug(
         "RAFT-UNSYNCED-START",

@@ -127,6 +127,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="an idempotent producer writes records twice if a replica restarts before its retry",
         workaround="max.in.flight.requests.per.connection=1",
         stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A producer writes records again in a new epoch, to a leader that has reopened or truncated its log since "
+            "their first copy. It concerns that partition, if the topic has no other duplicates.",
+            ("ProducerOrder",),
+        ),
     ),
     KnownBug(
         "KAFKA-9144",

@@ -1,7 +1,8 @@
 """Known bugs of the ZooKeeper-mode controller (`fencepost.model.zk_controller`)."""
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.harms import OFFLINE_PARTITION
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
@@ -236,6 +237,11 @@ BUGS: tuple[KnownBug, ...] = (
         harm="changing a running reassignment can leave a partition without a leader",
         workaround="cancel a reassignment before you change it",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A leader that a reassignment was adding loses its role, and is dropped from the replicas. It concerns "
+            "that partition until it has a leader.",
+            OFFLINE_PARTITION,
+        ),
     ),
     KnownBug(
         "ZK-UNSEEN-RESTART",

@@ -5,7 +5,7 @@ Each poll is checked for ownership at once. Repeated and skipped offsets are col
 something else can have moved the group's offset.
 
 *NoRecordAfterRevocation.* Example: a poll has fetched records of orders-0. The consumer gives up the partition in the
-background, and the poll then returns them (KAFKA-20332).
+background, and the poll then returns them (KAFKA-20321, KAFKA-20332).
 
 *AutoCommitNotAhead.* Example: offset 10 of orders-0 is committed while the poll that fetched the record at offset 9 has
 not returned. If the consumer dies now, the group never gets that record.

@@ -94,15 +94,6 @@ class FalseRefusals(RecoveryChecker):
                 versions.append(PartitionVersion(event.time_us, change.after))
 
     @handles()
-    def _on_append(self, event: ev.LogAppend) -> None:
-        if event.producer is not None:
-            self._sequences.take_append(event)
-
-    @handles()
-    def _on_expired(self, event: ev.ProducersExpired) -> None:
-        self._sequences.take_expiry(event)
-
-    @handles()
     def _on_consumer(self, event: ev.ConsumerState) -> None:
         if event.error == "INVALID_REQUEST" and event.state == "left":
             self.report(

@@ -9,7 +9,6 @@ from fencepost.checkers.policy.causes import (
 )
 from fencepost.checkers.policy.exemptions import Exemption
 from fencepost.checkers.state import exemptions
-from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK
@@ -19,7 +18,7 @@ _Writer = tuple[int, int, str]
 
 
 class Sequences:
-    """Follows each client's writes, and the batches whose sequence a leader could not check."""
+    """Follows each client's writes."""
 
     def __init__(self, state: SharedState) -> None:
         self.state = state
@@ -29,12 +28,6 @@ class Sequences:
         self._last_writes: dict[_Writer, ev.Produce] = {}
         #: The writers with a failed write since, which may have left a gap in the sequence.
         self._in_doubt: set[_Writer] = set()
-        #: (partition, producer id) -> the first entry of each of its batches on any leader
-        self._batches: dict[tuple[str, int], list[LogEntry]] = {}
-        #: (broker, partition, producer id) of the expired producers
-        self._forgotten: set[tuple[int, str, int]] = set()
-        #: The first record of a batch -> its append by a leader that had no state for the producer
-        self._unchecked: dict[str, ev.LogAppend] = {}
 
     def _writer_of(self, write: ev.Produce) -> _Writer:
         return write.process % self._clients, write.sender, write.key
@@ -48,24 +41,6 @@ class Sequences:
             self._last_writes[writer] = write
             self._in_doubt.discard(writer)
 
-    def take_expiry(self, event: ev.ProducersExpired) -> None:
-        """Note that a replica has forgotten producers."""
-        self._forgotten.update((event.node, event.key, producer_id) for producer_id in event.producer_ids)
-
-    def take_append(self, event: ev.LogAppend) -> None:
-        """Note a batch whose sequence the leader could not check: it never had, expired or skipped the producer."""
-        if event.producer is None or event.is_of_transaction:
-            return
-        producer_id = event.producer[0]
-        log = self.state.ledger.of(event).replica(event.node)
-        earlier = self._batches.setdefault((event.key, producer_id), [])
-        producer = (event.node, event.key, producer_id)
-        last = next(filter(log.holds, reversed(earlier)), None)
-        if last is None or producer in self._forgotten or self.state.started_over(event, last.offset):
-            self._unchecked[event.records[0]] = event
-        self._forgotten.discard(producer)
-        earlier.append(log.entries[event.base_offset])
-
     def overtaking(self, event: ev.Produce) -> Cause:
         """Return a cause if a later batch has overtaken the refused one, or else `NO_CAUSE`.
 
@@ -76,7 +51,7 @@ class Sequences:
         if writer in self._last_writes and writer not in self._in_doubt:
             misplaced |= dict.fromkeys(_overtaken(self._last_writes[writer]), "after the batch that had overtaken it")
         for record, when in misplaced.items():
-            if (append := self._unchecked.get(record)) is not None:
+            for append in self.state.unchecked_batches.beginning_with(record)[-1:]:
                 words = f"Broker {append.node} had no state for the producer, and accepted {record} {when}"
                 return Cause(OVERTAKEN_BATCH, words, (append.index,))
         return NO_CAUSE

@@ -16,11 +16,14 @@ def _losses_inside_polls(history: History) -> Iterator[Act]:
             began[poll.process] = poll.index
         if poll.type != OK or poll.group is None or poll.process not in began:
             continue
-        changes = history.earlier(poll.index, ev.ConsumerRebalanced, ev.ConsumerState, key=poll.group)
-        own = [one for one in changes if isinstance(one, ev.ConsumerEvent) and one.consumer == poll.consumer]
-        if next((one.protocol for one in own if isinstance(one, ev.ConsumerState)), None) != "consumer":
-            continue
-        for loss in own:
-            if isinstance(loss, ev.ConsumerRebalanced) and loss.how == "lost" and loss.index > began[poll.process]:
+        for loss in history.later(began[poll.process], ev.ConsumerRebalanced, key=poll.group):
+            if loss.index > poll.index:
+                break
+            if (loss.consumer, loss.how) == (poll.consumer, "lost") and _has_consumer_protocol(history, loss):
                 for key in loss.partitions:
                     yield Act(poll.time_us, "KAFKA-20321", key, poll.time_us, events=only(poll))
+
+
+def _has_consumer_protocol(history: History, event: ev.ConsumerEvent) -> bool:
+    requests = history.earlier(event.index, ev.GroupRequest, key=event.key)
+    return any(one.api == "consumer-heartbeat" and one.member == event.member for one in requests)

@@ -1,16 +1,28 @@
 """Finds the triggers of the flaws in how a controller registers brokers, elects leaders and reassigns replicas."""
 
 from collections.abc import Iterator
+from functools import partial
 from itertools import takewhile
 
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
-from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, Update, finds, index_of, only, time_of
+from fencepost.harness.checked_run.triggers.history import (
+    HANDLING_US,
+    History,
+    Update,
+    finds,
+    index_of,
+    name_of,
+    only,
+    time_of,
+)
 from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.model.bugs.harms import OFFLINE_PARTITION
 from fencepost.model.protocol import errors
+
+_VERSION = "metadata.version"
 
 # --- late requests --------------------------------------------------------------------------------------------------
 
@@ -62,6 +74,21 @@ def _late_heartbeats(history: History) -> Iterator[Act]:
             later = (one for one, its in history.metadata.registrations if its.broker == change.broker)
             end = next((one for one in later if one.index > event.index), None)
             yield Act(event.time_us, "LATE-HEARTBEAT", WHOLE_CLUSTER, time_of(end), node=change.broker)
+
+
+@finds("FETCH-BEFORE-REGISTRATION")
+def _proposals_without_broker_epoch(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        for node in sorted({*after.isr} - {*before.isr}):
+            proposals = history.earlier(update.event.index, ev.IsrProposed, key=update.key)
+            own = (
+                one
+                for one in proposals
+                if name_of(one) == update.name and one.partition_epoch == before.partition_epoch
+            )
+            is_unchecked = any((node, -1) in zip(one.isr, one.broker_epochs or (), strict=False) for one in own)
+            if is_unchecked and history.last(update.event.index, ev.DiskLost, node=node, key=update.name):
+                yield from history.on_candidate("FETCH-BEFORE-REGISTRATION", update, node)
 
 
 # --- eligible leader replicas ---------------------------------------------------------------------------------------
@@ -148,11 +175,19 @@ def _minimums_of_first_partition(history: History) -> Iterator[Act]:
         left_out = [node for node in before.isr if node in after.replicas and not after.may_elect(node)]
         if not (first and left_out and len(first.replicas) <= len(after.isr) < minimum):
             continue
-        end = history.until(update.name, update.event.index, lambda state, least=minimum: len(state.isr) >= least)  # type: ignore[misc]
+        end = history.until(update.name, update.event.index, partial(_has_isr_of, minimum))
         for later in history.metadata.updates[update.name]:
             is_exposed = update.event.index < later.event.index < index_of(end)
             if is_exposed and later.before and later.after and _is_last_known(later.before, later.after.leader):
                 yield from history.on_candidate("ELR-PARTITION-ZERO", later, later.after.leader)
+
+
+def _has_isr_of(members: int, state: PartitionMetadata) -> bool:
+    return len(state.isr) >= members
+
+
+def _is_out_of_isr(node: int, state: PartitionMetadata) -> bool:
+    return node not in state.isr
 
 
 def _is_last_known(before: PartitionMetadata, leader: int) -> bool:
@@ -184,7 +219,7 @@ def _fenced_last_leaders(history: History) -> Iterator[Act]:
         changes = (its for event, its in history.metadata.registrations if event.index <= update.event.index)
         own = [change.after for change in changes if change.broker == after.leader]
         if own and not (own[-1] and own[-1].eligible):
-            end = history.until(update.name, update.event.index, lambda state, node=after.leader: node not in state.isr)  # type: ignore[misc]
+            end = history.until(update.name, update.event.index, partial(_is_out_of_isr, after.leader))
             yield Act(update.event.time_us, "KAFKA-19522", update.key, time_of(end), node=after.leader)
 
 
@@ -201,3 +236,54 @@ def _contradictory_reassignments(history: History) -> Iterator[Act]:
         if _is_contradictory(after) and not _is_contradictory(before):
             end = history.until(update.name, update.event.index, lambda state: not _is_contradictory(state))
             yield Act(update.event.time_us, "REASSIGNMENT-STUCK", update.key, time_of(end))
+
+
+@finds("REASSIGNMENT-AFTER-ELECTION")
+def _elections_of_only_target(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        targets = [node for node in after.replicas if node not in after.removing]
+        if after.removing and not _has_leader(before) and targets == [after.leader]:
+            end = history.until(update.name, update.event.index, lambda _: True)
+            yield Act(update.event.time_us, "REASSIGNMENT-AFTER-ELECTION", update.key, time_of(end))
+
+
+def _keeps_all(replicas: set[int], state: PartitionMetadata) -> bool:
+    return not state.removing and replicas <= {*state.replicas}
+
+
+@finds("REASSIGNMENT-CHANGED")
+def _kept_removals(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        request = history.last(update.event.index, ev.Reassign, key=update.key)
+        listed = set(request.replicas or ()) if request else set()
+        is_removed = listed & {*before.removing} & ({*after.removing} | {*before.replicas} - {*after.replicas})
+        if is_removed and listed >= {*before.replicas}:
+            end = history.until(update.name, update.event.index, partial(_keeps_all, listed))
+            yield Act(update.event.time_us, "REASSIGNMENT-CHANGED", update.key, time_of(end))
+
+
+@finds("ZK-REASSIGNMENT-CHANGED")
+def _stopped_leaders(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        if before.leader not in before.adding or _has_leader(after):
+            continue
+        following = next(
+            (one for one in history.metadata.updates[update.name] if one.event.index > update.event.index), None
+        )
+        if following and following.after and before.leader not in following.after.replicas:
+            end = history.until(update.name, update.event.index, _has_leader)
+            yield from history.on_partition("ZK-REASSIGNMENT-CHANGED", update.key, update.event, end)
+
+
+# --- a new cluster --------------------------------------------------------------------------------------------------
+
+
+@finds("KAFKA-20839")
+def _skipped_bootstraps(history: History) -> Iterator[Act]:
+    if any(record.fields["name"] == _VERSION for record in history.records("FeatureLevelRecord")):
+        return
+    for claim in history.all(ev.ControllerClaimed):
+        own = history.earlier(claim.index, ev.MetadataWrite, ev.NodeStarted, node=claim.node)
+        writes = takewhile(lambda one: isinstance(one, ev.MetadataWrite), own)
+        if any(fields.get("name") == _VERSION for write in writes for _, fields in write.value["records"]):
+            yield Act(claim.time_us, "KAFKA-20839", WHOLE_CLUSTER)

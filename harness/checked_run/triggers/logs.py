@@ -1,11 +1,13 @@
 """Finds the triggers of the flaws that leave a replica with a wrong log."""
 
+from collections import Counter
 from collections.abc import Iterator
 
 from fencepost.harness.checked_run.triggers.history import History, finds, index_of, name_of, only
 from fencepost.harness.kafka_code.part import Act
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import Event
+from fencepost.histories.event import OK, Event
+from fencepost.histories.partition_names import topic_of
 from fencepost.model.raft.metadata_log import LOG_FILE
 
 _LIFE = ev.NodeStarted, ev.NodeStopped
@@ -105,3 +107,31 @@ def _inherited_log_starts(history: History) -> Iterator[Act]:
         openings = [one for one in new if isinstance(one, ev.LogOpened) and one.index <= index_of(raised)]
         if raised and openings[1:] and raised.log_start_offset == min(old.log_start_offset, openings[1].end_offset):
             yield from history.on_partition("INHERITED-LOG-START", key, raised)
+
+
+@finds("KAFKA-9199")
+def _resent_batches(history: History) -> Iterator[Act]:
+    """One violation stands for all duplicates of a topic, so each of them must be such a batch."""
+    resent, first = dict[str, ev.LogAppend](), dict[str, ev.LogAppend]()
+    for append in (one for one in history.all(ev.LogAppend) if one.role == "leader" and not one.is_of_transaction):
+        for record in append.records:
+            if _is_resent(history, first.setdefault(record, append), append):
+                resent[record] = append
+    others = {
+        topic_of(read.key)
+        for read in history.all(ev.FinalRead)
+        if read.type == OK
+        for record, copies in Counter(record for _, record in read.records).items()
+        if copies > 1 and record not in resent
+    }
+    for append in resent.values():
+        if topic_of(append.key) not in others:
+            yield Act(append.time_us, "KAFKA-9199", append.key)
+
+
+def _is_resent(history: History, first: ev.LogAppend, again: ev.LogAppend) -> bool:
+    """Return whether a producer writes a batch again in a new epoch, to a leader that has rebuilt its state since."""
+    if not (first.producer and again.producer and first.producer[0] == again.producer[0]):
+        return False
+    rebuilt = history.last(again.index, ev.LogOpened, ev.LogTruncate, node=again.node, key=again.key)
+    return first.producer[1] < again.producer[1] and rebuilt is not None and rebuilt.index > first.index

@@ -203,8 +203,15 @@ class _Scan:
         for node, latest in self._voters.items():
             if latest.offset <= offset:
                 self._end(event, node, _NEEDED)
-        if self._processes[leader].is_removal_expired:
+        if self._processes[leader].is_removal_expired or self._has_timed_out(event, leader):
             self._lasting.setdefault((_STAYS, leader), event.time_us)
+
+    def _has_timed_out(self, commit: Event, leader: int) -> bool:
+        """Return whether a leader's own removal has timed out for its client. Whole Kafka shows no more."""
+        if (voters := self._voters.get(leader)) is None or _is_voter(voters) or not self._history.header.is_tapped:
+            return False
+        ends = self._history.later(voters.index, ev.RemoveController, key=str(leader))
+        return any(one.index < commit.index and one.error == "TIMED_OUT" for one in ends)
 
     def _on_fatal(self, event: Event, node: int, reason: str) -> None:
         """Only Kafka's exception tells these exits from others in the same state."""

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from itertools import takewhile
 
 from fencepost.checkers.state.transaction_logs import COMPLETED, PREPARED
-from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, index_of
+from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, index_of, only
 from fencepost.harness.kafka_code.part import Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -57,6 +57,27 @@ def _markers_before_metadata(history: History) -> Iterator[Act]:
         claim = history.last(completion.index, ev.ControllerClaimed)
         if start is not None and claim is not None and decision.index < min(start.index, claim.index):
             yield from _until_next_marker(history, "ZK-SKIPPED-MARKER", decision, key)
+
+
+@finds("TXN-PARTIAL-LOAD", "KAFKA-18137")
+def _markers_of_unfinished_loads(history: History) -> Iterator[Act]:
+    owners = {state.producer_id: state for state in history.all(ev.TxnStateWritten)}
+    for append in (one for one in history.all(ev.LogAppend) if one.role == "leader"):
+        if not (append.marker and append.producer and (owner := owners.get(append.producer[0]))):
+            continue
+        state, epoch = history.last(append.index, ev.TxnStateWritten, key=owner.key), append.marker[1]
+        if state and state.state not in PREPARED and _has_not_loaded(history, owner.partition, epoch):
+            for flaw in ("TXN-PARTIAL-LOAD", "KAFKA-18137"):
+                acts = history.on_partition(flaw, append.key, append)
+                acts.append(Act(append.time_us, flaw, owner.key, through=append.key))
+                yield from (act._replace(events=only(append)) for act in acts)
+
+
+def _has_not_loaded(history: History, key: str, epoch: int) -> bool:
+    """Return whether the coordinator of an epoch was elected, but has never loaded its whole log."""
+    start = next((one for one in history.all(ev.LeaderStart, key=key) if one.leader_epoch == epoch), None)
+    loads = (one for one in history.all(ev.TxnCoordinatorLoaded, key=key) if one.coordinator_epoch == epoch)
+    return start is not None and all(one.loaded_to < start.epoch_start_offset for one in loads)
 
 
 @finds("KAFKA-17754")

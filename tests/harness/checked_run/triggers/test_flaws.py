@@ -41,6 +41,8 @@ WRITTEN: dict[str, Callable[[bool], Failure]] = {}
 BEYOND_TRIGGER = {
     "DELETED-TOPIC-SETTINGS": {"EventuallyMetadataConverges"},
     "ELR-STALE-INDEX": {"EventuallyLeaderElected", "NoStrayReplica"},
+    "REASSIGNMENT-CHANGED": {"MetadataWritesLinearizable"},
+    "TXN-PARTIAL-LOAD": {"TxnStateMatchesLog"},
     "STATIC-LEAVE-REVOKING": {"NoEarlyTimeout"},
 }
 END_US = 600_000_000
@@ -116,7 +118,7 @@ def _unregistered_leader(has_trigger: bool) -> Failure:
 @written("KAFKA-20321")
 def _records_after_loss(has_trigger: bool) -> Failure:
     cluster, consumer = Cluster(), {"consumer": "c", "member": "m"}
-    cluster.observe("consumer-state", 1001, {**consumer, "protocol": "consumer", "state": "joined"}, "g")
+    cluster.observe("group-request", 1, {"api": "consumer-heartbeat", "member": "m"}, "g")
     cluster.client("invoke", "poll", None, {"group": "g"})
     how = "lost" if has_trigger else "revoked"
     cluster.observe("consumer-rebalanced", 1001, {**consumer, "how": how, "partitions": ["t-0"]}, "g")
@@ -369,6 +371,16 @@ def test_a_partition_stays_offline_by_a_known_flaw_only_after_its_trigger(
     assert is_accepted(cluster, violation) == is_known
     cluster.change(leader=1, isr=[1])
     assert not is_accepted(cluster, violation)
+
+
+@pytest.mark.parametrize(("read", "is_known"), [("aab", True), ("aabb", False)])
+def test_a_resent_batch_explains_no_other_duplicate_of_its_topic(read: str, is_known: bool) -> None:
+    cluster = Cluster()
+    for node, epoch in ((1, 0), (2, 1)):
+        cluster.of_replica("log-opened", node)
+        cluster.of_replica("log-append", node, role="leader", records=["a"], producer=[7, epoch, 0])
+    final = cluster.client("ok", "final-read", "t-0", {"records": list(enumerate(read))})
+    assert is_accepted(cluster, at(final, "duplicate", "t-0")) == is_known
 
 
 def test_a_flaw_line_names_its_violation_and_the_release_with_the_fix() -> None:

@@ -21,6 +21,7 @@ from fencepost.harness.results.runs.on_real_brokers import release_for
 from fencepost.harness.simulation.obstacles.virtual_obstacles import virtual_obstacles
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, bug_reproduction
 from fencepost.histories.modes import Mode
+from fencepost.model.bugs.affected import Evidence
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.released import flaws_of
 
@@ -47,6 +48,7 @@ SHOWN = {
     "LATE-REGISTRATION": "EventuallyUnfenced",
     "MISSED-VOTERS": "DecidedBeforeUsed",
     "RAFT-UNSYNCED-START": "DurableBeforePromised",
+    "REASSIGNMENT-STUCK": "ReassignmentEnds",
     "REMOVED-CANDIDATE": "NoUnexplainedExit",
     "REMOVED-LEADER-NEEDED": "EventuallyLeaderElected",
     "REMOVED-VOTER-ANSWERS": "NoUnexplainedExit",
@@ -81,7 +83,6 @@ WITHOUT_RULE = {
 UNCONFIRMED = {
     "REASSIGNMENT-AFTER-ELECTION": "the lost broker stays among the replicas after the election",
     "REASSIGNMENT-CHANGED": "the partition ends with one replica instead of two",
-    "REASSIGNMENT-STUCK": "the replica that is to be removed joins the ISR, and stays",
     "REGEX-MATCHES-NOTHING": "the revoked partition gets no consumer",
     "STATIC-KEEPS-REGEX": "the three revoked partitions get no consumer",
     "UPGRADE-BEFORE-PROTOCOL": "the new consumer gets UNKNOWN_SERVER_ERROR",
@@ -159,6 +160,11 @@ def test_each_flaw_of_the_newest_release_shows_or_has_a_reason() -> None:
     assert len(running) >= 45
 
 
+def test_each_flaw_that_shows_has_a_trigger_and_more_evidence_than_the_model() -> None:
+    shown = [all_bugs()[name] for name in SHOWN | SHOWN_EARLIER | BROKEN_BY_OWN_SEED]
+    assert [bug.bug_id for bug in shown if not bug.trigger or bug.releases.evidence is Evidence.MODEL] == []
+
+
 @pytest.mark.conformance
 @pytest.mark.needs("jdk25")
 @pytest.mark.parametrize("name", list(filter(can_run, PLACES)))
@@ -176,6 +182,9 @@ def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: st
         assert report["verdict"] == "invalid", report["figures"]
         assert not [gap for gap in report["gaps"] if gap["kind"] == "environment"]
         assert rule in {violation["rule"] for violation in report["violations"]}
+        own = [violation for violation in report["violations"] if violation["rule"] == rule]
+        named = {flaw["id"] for violation in own for flaw in violation["flaws"]}
+        assert ("REMOVED-LEADER-STAYS" if name == "ONLY-VOTER-AWAY" else name) in named
     else:
         assert {"invalid": "harm", "unknown": "agreed"}[report["verdict"]] in report["figures"]
 
