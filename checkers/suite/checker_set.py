@@ -368,3 +368,10 @@ def _failure_at(event: Event, error: Exception) -> str:
 def _crashed(checker: str, kind: ClaimKind, failure: str) -> Result:
     claim = Claim(kind, gaps=[Gap(GapKind.CRASH, failure)])
     return Result(checker, notes=[f"checker {checker}: {failure}"], claims=[claim], crashed=True)
+
+
+def is_found_on_the_way(header: Header, events: Iterable[Event], rule: str, user_rules: Sequence[UserRule]) -> bool:
+    """Return whether the events break a rule, whatever follows them. Some rules are checked only in the end."""
+    checkers = CheckerSet(header, user_rules=user_rules)
+    checkers.feed_all(events)
+    return checkers.violated([rule])

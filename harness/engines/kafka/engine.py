@@ -17,7 +17,7 @@ from fencepost.harness.simulation.spec.spec import RunSpec
 
 
 class KafkaEngine:
-    """Implements `Engine`. Its runs cannot stop early."""
+    """Implements `Engine`. Its runs are checked afterwards, so they do not stop at a violation."""
 
     def obstacles(self, spec: RunSpec) -> list[str]:
         return virtual_obstacles(spec)

@@ -7,6 +7,7 @@ from contextlib import nullcontext
 from functools import cached_property, partial
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.suite.checker_set import is_found_on_the_way
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.engines.engine import EngineRun, downtime_of
 from fencepost.harness.engines.kafka.classes import class_path_for, hash_of_code
@@ -75,7 +76,17 @@ class KafkaRun(EngineRun):
         self.logs: dict[str, str] = {}
         self.messages: list[WireMessage] = []
         self._origin_us = 0
+        self._end_us: int | None = None
         self._evidence: EvidenceCollector | None = None
+
+    def breaks(self, rule: str, until_us: int | None = None) -> bool:
+        """With a time, the run ends there without a recovery, and only a violation before that counts."""
+        if until_us is None:
+            return super().breaks(rule)
+        self._end_us = until_us
+        self.advance()
+        before = (event for event in self.events if event.time_us < until_us)
+        return self.is_finished and is_found_on_the_way(self.header, before, rule, self.spec.user_rules)
 
     def advance(self, until_us: int | None = None) -> None:
         if self._events is not None:
@@ -100,7 +111,7 @@ class KafkaRun(EngineRun):
             start_servers(cluster, clients)
             # An exception in the middle of a message to the JVM would leave the run unable to stop its clients.
             with deferred() if _gets_signals() else nullcontext(threading.Event()) as interrupted:
-                execute(cluster, clients, self.spec, self._setup.recovery_us, self._watch, interrupted)
+                execute(cluster, clients, self.spec, self._setup.recovery_us, self._watch, interrupted, self._end_us)
             if interrupted.is_set():
                 raise KeyboardInterrupt
             self.messages = listed_messages(cluster) if lists_messages else []

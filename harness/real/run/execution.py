@@ -106,15 +106,19 @@ def execute(
     recovery_us: int,
     watch: ProgressListener,
     interrupted: threading.Event,
+    end_us: int | None = None,
 ) -> None:
     """Run the faults and the clients on started servers. The history goes to the cluster's recorder.
 
     recovery_us: the time within which all clients must be served after the faults.
     interrupted: ends the run early. However the run ends, the nemesis and the clients are stopped and the cluster is
         restored. An exception of the nemesis is raised again.
+    end_us: the run is given up at this time, if it lasts so long.
     """
     phases = _Phases(cluster, clients, spec, recovery_us, watch, interrupted)
     phases.schedule_faults()
+    if end_us is not None:
+        cluster.clock.schedule(end_us, phases.abandon)
     cluster.clock.interrupted = interrupted
     cluster.clock.begin()
     try:
@@ -126,6 +130,9 @@ def execute(
         cluster.keep_stacks()
         if interrupted.is_set():
             cluster.give_up(f"it was interrupted at {seconds(cluster.clock.now_us)}")
+        elif phases.is_abandoned:
+            cluster.give_up(f"it was ended at {seconds(cluster.clock.now_us)}, as planned")
+            cluster.recovery_checked = False
         elif cluster.doubts:
             cluster.recovery_checked = False
         elif not phases.is_healed:
@@ -160,6 +167,7 @@ class _Phases:
         self._watch = watch
         self._interrupted = interrupted
         self._healed = threading.Event()
+        self.is_abandoned = False
         self._faults = list(spec.schedule)
         seed = spec.seed if cluster.seed_of_faults is None else cluster.seed_of_faults
         self._injector = Injector(cluster, self._faults, lambda index: Stream(seed, f"fault {index}"))
@@ -167,6 +175,10 @@ class _Phases:
     @property
     def is_healed(self) -> bool:
         return self._healed.is_set()
+
+    def abandon(self) -> None:
+        """End all waits."""
+        self.is_abandoned = True
 
     def schedule_faults(self) -> None:
         """Put the faults and the heal on the clock, which has not begun yet."""
@@ -217,7 +229,7 @@ class _Phases:
 
     @property
     def _is_cut_short(self) -> bool:
-        return self._interrupted.is_set() or bool(self._cluster.doubts)
+        return self._interrupted.is_set() or self.is_abandoned or bool(self._cluster.doubts)
 
     def _heal(self) -> None:
         if not self.is_healed:

@@ -32,6 +32,7 @@ from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import referred_to
 
 _Timed = TypeVar("_Timed", Fault, Op)
+_Pass = Callable[[Shrinker], None]
 
 #: The number of seeds to try for each candidate, once a single seed makes no more progress.
 _SEEDS_TRIED = 3
@@ -56,17 +57,21 @@ _QUANTITIES = tuple(name for name, field in FIELDS.items() if isinstance(field.e
 
 
 def shrink(shrinker: Shrinker) -> None:
-    """Run all passes until none makes the failure smaller, or the budget is used up."""
-    passes: Sequence[Callable[[Shrinker], None]] = _PASSES if shrinker.spec.procedure is None else _PASSES_OF_PROCEDURES
+    """Repeat the passes until a round has removed nothing, also with other seeds, or the budget is used up."""
+    passes: Sequence[_Pass] = _PASSES if shrinker.spec.procedure is None else _PASSES_OF_PROCEDURES
     passes = _PASSES_OF_WHOLE_KAFKA if shrinker.spec.whole_kafka else passes
-    for seeds in (1,) if shrinker.spec.whole_kafka else (1, _SEEDS_TRIED):
-        shrinker.seeds = seeds
-        before = None
-        while before != shrinker.spec and shrinker.seconds_left:
-            before = shrinker.spec
-            for shrinking_pass in passes:
-                if shrinker.seconds_left:
-                    shrinking_pass(shrinker)
+    removing = [] if shrinker.spec.whole_kafka else [one for one in passes if one in _REMOVING]
+    while _gains(shrinker, passes, 1) or _gains(shrinker, removing, _SEEDS_TRIED):
+        pass
+
+
+def _gains(shrinker: Shrinker, passes: Sequence[_Pass], seeds: int) -> bool:
+    """Run each pass once, with so many seeds for each candidate. Return whether the failure has become smaller."""
+    shrinker.seeds, before = seeds, shrinker.size
+    for shrinking_pass in passes:
+        if shrinker.seconds_left:
+            shrinking_pass(shrinker)
+    return shrinker.size != before
 
 
 def keep_related_faults(shrinker: Shrinker) -> None:
@@ -89,6 +94,12 @@ def drop_all_faults(shrinker: Shrinker) -> None:
     """Try no faults at all. Many mistakes need none, and halving would take many runs to show that."""
     if shrinker.spec.schedule:
         shrinker.accepts(faults=[])
+
+
+def drop_sized_writes(shrinker: Shrinker) -> None:
+    """Try whole Kafka without the writes of `--rate`."""
+    if any(operation.sizes for operation in shrinker.spec.operations):
+        shrinker.accepts(workload=[operation for operation in shrinker.spec.operations if not operation.sizes])
 
 
 def keep_the_subject(shrinker: Shrinker) -> None:
@@ -144,13 +155,16 @@ def drop_after_violation(shrinker: Shrinker) -> None:
     spec = best.spec
     faults = [fault for position, fault in enumerate(spec.schedule) if position in best.injected]
     workload = [operation for operation in spec.operations if operation.at_us <= best.end_us]
-    shrinker.accepts(faults=faults, workload=workload)
     ends_us = [(fault.at_us or 0) + fault.duration_us for fault in faults] + [operation.at_us for operation in workload]
     # A run that was not stopped at the violation failed in the final checks, and needs all that is left.
     until_us = best.end_us if best.detected_early else max(ends_us, default=0)
     whole_seconds_us = max(SECOND_US, -(-until_us // SECOND_US) * SECOND_US)
-    if whole_seconds_us < spec.duration_us:
-        shrinker.accepts(duration_us=whole_seconds_us)
+    fewer = {"faults": faults, "workload": workload}
+    shorter = {"duration_us": min(whole_seconds_us, spec.duration_us)}
+    changes: Sequence[dict[str, Any]] = (fewer | shorter, fewer, shorter)
+    if (len(faults), len(workload)) == (len(spec.schedule), len(spec.operations)):
+        changes = changes[-1:] if whole_seconds_us < spec.duration_us else ()
+    shrinker.first_accepted(changes)
 
 
 def fix_times(shrinker: Shrinker) -> None:
@@ -457,17 +471,21 @@ def _rounded(time_us: int) -> int:
     return time_us // step * step
 
 
+#: The time after the violation and the load go first, because that makes each later run cheaper.
 _PASSES = (
-    *(drop_all_faults, keep_related_faults, keep_the_subject),
-    *(drop_after_violation, fix_times, drop_the_beginning, make_steady, drop_generated_settings),
+    *(drop_after_violation, keep_the_subject, drop_all_faults, keep_related_faults),
+    *(fix_times, drop_the_beginning, make_steady, drop_generated_settings),
     *(drop_faults, name_messages, drop_operations, close_gaps, drop_nodes),
     *(simplify_faults, simplify_transactions, simplify_operations, simplify_members),
 )
 
 #: Each run takes seconds, so the passes that need few come first.
 _PASSES_OF_WHOLE_KAFKA = (
-    *(drop_all_faults, drop_after_violation, keep_related_faults, keep_the_subject, fix_times, drop_faults),
+    *(drop_after_violation, drop_sized_writes, keep_the_subject, drop_all_faults, keep_related_faults),
+    *(fix_times, drop_faults),
     *(shorten_fault_period, drop_nodes_in_any_timing, drop_operations, drop_generated_settings, simplify_faults),
 )
+#: These are worth further seeds: without a part, all later random choices differ.
+_REMOVING = (drop_faults, drop_steps, drop_operations, drop_nodes)
 #: The steps name the nodes and decide the length, and only the whole workload shows that the cluster works.
 _PASSES_OF_PROCEDURES = (drop_all_faults, drop_faults, drop_steps, simplify_faults)

@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
+from fencepost.checkers.suite.checker_set import is_found_on_the_way
 from fencepost.harness.checked_run import trials
 from fencepost.harness.checked_run.variants import without_patch
 from fencepost.harness.engines.choice import engine_of
@@ -59,6 +60,7 @@ class FailedRun:
     harm: what the violation did beyond breaking the rule.
     subject: the topics, groups and transactional ids that it is about.
     messages: the type of the message at which each such fault hit, by its position.
+    needs_end: the rule is checked only in the end, although it was broken early.
     related: the positions of the earlier faults on the violation's partitions, groups and nodes, the likeliest first.
     """
 
@@ -70,6 +72,7 @@ class FailedRun:
     subject: frozenset[str] = frozenset()
     messages: dict[int, str] = field(default_factory=dict)
     related: tuple[int, ...] = ()
+    needs_end: bool = False
 
 
 def attempt(candidate: CandidateSpec) -> FailedRun | None:
@@ -105,11 +108,13 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
     related.sort(
         key=lambda place: (place not in in_force, faults[place].time_us > scope.onset_us, -faults[place].time_us)
     )
-    end_us, is_early = result.end_us, result.stopped_at is not None
+    end_us, is_early, needs_end = result.end_us, result.stopped_at is not None, False
     harm = harm_of(violation, violations, result.events) | ({"needs the patch"} if of_patch else set())
-    if result.spec.whole_kafka is not None:  # it cannot stop early
+    if result.spec.whole_kafka is not None:  # it is checked afterwards, so it has gone on
         broken_us = max([violation.time_us, *(result.events[index].time_us for index in violation.events)])
-        end_us, is_early = (broken_us, True) if broken_us < result.spec.duration_us else (end_us, False)
+        needs_end = not is_found_on_the_way(result.header, result.events, rule, result.spec.user_rules)
+        if broken_us < result.spec.duration_us or not needs_end:
+            end_us, is_early = broken_us, True
         harm |= with_topics(result.events)
     return FailedRun(
         spec=result.spec,
@@ -120,6 +125,7 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
         subject=frozenset(scope.topics),
         messages={place: fault.message for place, fault in faults.items() if fault.message},
         related=tuple(related),
+        needs_end=needs_end,
     )
 
 
@@ -231,7 +237,7 @@ class Shrinker:
     def _untried(self, candidates: Iterable[dict[str, Any]], begun: list[tuple[int, str]]) -> Iterator[CandidateSpec]:
         """Yield untried candidates until the time is over, and append each one's index and key to `begun`."""
         best, keys = self.best, set[str]()
-        until_us = best.end_us + best.end_us // 4 + _LATER_US if best.detected_early else None
+        until_us = best.end_us + best.end_us // 4 + _LATER_US if best.detected_early and not best.needs_end else None
         for number, changes in enumerate(candidates):
             changed = _changed(best.spec, changes)
             if changed is None:

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -9,11 +10,16 @@ import pytest
 from command_line import Command, in_process
 from prerequisites import providing
 
+from fencepost import user_rule
 from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.engines.kafka.engine import KafkaEngine
 from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.harness.simulation.spec.operations.reading import read_written
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.history import read_history
+from fencepost.model.configuration.shape import Shape
 
 pytestmark = pytest.mark.needs("jdk25")
 CREATION = {"at": "100ms", "client": 0, "f": "create-topic", "key": "orders", "partitions": 1, "configs": {}}
@@ -90,6 +96,24 @@ def test_a_fault_hits_at_the_very_moment_of_a_change_of_role_or_of_an_fsync(fenc
     appended = next(one for one in events[elected.index :] if (one.f, one.node) == ("raft-append", elected.node))
     assert (pause.node, pause.time_us) == (elected.node, appended.time_us)
     assert first(events, "disk-lost", loss.time_us).node == loss.node
+
+
+@user_rule
+class EarlyWrites:
+    """No write begins after 1.2 s."""
+
+    def on_event(self, event: Event, check: Any) -> None:
+        if event.f == "produce":
+            check(event.time_us < 1_200_000, event, "It is late.")
+
+
+def test_an_attempt_of_shrinking_ends_at_its_time_and_counts_only_earlier_violations() -> None:
+    spec = RunSpec(1, shape=Shape(clients=1), duration_us=5_000_000, faults=[], user_rules=(EarlyWrites,))
+    spec = replace(spec, workload=read_written(WORKLOAD, "the test", 1)).on_whole_kafka("4.4.0")
+    early, late = KafkaEngine().begin(spec), KafkaEngine().begin(spec)
+    assert (early.breaks(EarlyWrites.name, 1_100_000), late.breaks(EarlyWrites.name, 2_000_000)) == (False, True)
+    assert early.events[-1].time_us < 1_500_000
+    assert early.concluded().verdict == "unknown"
 
 
 def test_voters_are_added_and_removed(fencepost: Command) -> None:
