@@ -130,9 +130,12 @@ class Explanations:
         default = int(self._header.properties.get("default.replication.factor", 1))
         return [creation.replication_factor if creation.replication_factor > 0 else default]
 
-    def open_transactions(self, name: str) -> Iterator[Span]:
-        """A transaction may be open there. `NoHangingTransaction` limits one that its producer has not ended."""
-        yield from self._hanging(name) if self._header.has_transactions else ()
+    def open_transactions(self, name: str, read_us: int = 0) -> Iterator[Span]:
+        """A transaction may be open there. `NoHangingTransaction` limits one that its producer has not ended.
+
+        read_us: a read ends then. If a marker was lost before, it sees that transaction as open since its first batch.
+        """
+        yield from self._hanging(name, read_us) if self._header.has_transactions else ()
         for call in self._calls.of(ev.Txn):
             answer = call.answer
             written = [name] if answer.type == INVOKE else [key for key, _, _ in answer.sends]
@@ -140,12 +143,13 @@ class Explanations:
                 is_ended = call.is_ok or (answer.end == "abort" and answer.error == ABORTED_ON_PURPOSE)
                 yield Span(call.asked.time_us, answer.time_us + self._disturbances.spread_us if is_ended else NEVER)
 
-    def _hanging(self, name: str) -> list[Span]:
+    def _hanging(self, name: str, read_us: int) -> list[Span]:
         """A transaction that its producer has ended stays open if a log has lost its marker or its state."""
         logs = (
             log for key, log in self._state.ledger.named.items() if {key, topic_of(key)} & {name, TRANSACTIONS_TOPIC}
         )
-        return [Span(self._open_since_us(log.key, loss.start), NEVER) for log in logs for loss in log.losses()]
+        starts = ((log.key, loss.start, loss.start.event.time_us) for log in logs for loss in log.losses())
+        return [Span(self._open_since_us(key, one) if at_us <= read_us else at_us, NEVER) for key, one, at_us in starts]
 
     def _open_since_us(self, key: str, start: LeaderStart) -> int:
         """Return when the oldest transaction began that has no marker in a new leader's log, or else its start."""

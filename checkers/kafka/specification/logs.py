@@ -66,7 +66,7 @@ class KeptLogs(ObjectChecker):
     def _read(self, call: Call[ev.ListOffsets]) -> Read:
         asked, key, offset = call.asked, call.asked.key, call.answer.offset
         words = f"the {asked.timestamp} offset of {key} was {offset}"
-        stale = self._stale(asked)
+        stale = self._stale(call)
         if asked.timestamp == "earliest":
             return Read("earliest", offset, asked, call.answer, LISTED, words, stale)
         life = self.state.lives.of(topic_of(key))[0]
@@ -99,14 +99,15 @@ class KeptLogs(ObjectChecker):
             f"a search for the first record of {key} since {seconds(max(0, asked.time_us - ago_us))} returned "
             f"{'none' if found < 0 else f'offset {found}'}, although offset {offset} was sent at {seconds(sent_us)}"
         )
-        self.reads[Log(key)].append(Read("skip", offset, asked, call.answer, LISTED, words, self._stale(asked)))
+        self.reads[Log(key)].append(Read("skip", offset, asked, call.answer, LISTED, words, self._stale(call)))
 
-    def _stale(self, asked: ev.ListOffsets) -> list[Span]:
+    def _stale(self, call: Call[ev.ListOffsets]) -> list[Span]:
         """Return when the end that a client may see can be an old one."""
-        stale = self.state.disturbances.of_leader(asked.key)
+        asked, stale = call.asked, self.state.disturbances.of_leader(call.asked.key)
         if asked.timestamp == "earliest" or not is_read_committed(asked):
             return stale
-        return merged([*stale, *Explanations(self.header, self.state).open_transactions(asked.key)])
+        explanations = Explanations(self.header, self.state)
+        return merged([*stale, *explanations.open_transactions(asked.key, call.answer.time_us)])
 
     @cached_property
     def _appends(self) -> list[tuple[str, int, Call[ev.KeyedOperation]]]:

@@ -25,7 +25,6 @@ from fencepost.histories.foreign.context import ReadContext
 from fencepost.histories.foreign.names import NameMapping, mapping_of
 
 if TYPE_CHECKING:
-    from fencepost.harness.results.report.writing import CheckedRun
     from fencepost.histories.foreign.operations import HistoryOp
 
 T = TypeVar("T")
@@ -132,16 +131,7 @@ def convert(options: ConvertOptions) -> int:
 
 
 def _write_run(history: Path, options: ConvertOptions) -> int:
-    from fencepost.harness.results.report.perfetto import write_perfetto
-    from fencepost.harness.results.report.regression_test import (
-        spec_for_test,
-        write_regression_test,
-    )
-    from fencepost.harness.results.report.shiviz import write_shiviz
-    from fencepost.harness.results.report.writing import read_with_report
-    from fencepost.harness.results.runs.report import RunReport
     from fencepost.harness.results.terminal.progress import ProgressDisplay
-    from fencepost.harness.run_options.stored_run import with_missing_reads
     from fencepost.histories.formats import RUN, format_of
 
     to, output = options.to, options.output
@@ -149,25 +139,36 @@ def _write_run(history: Path, options: ConvertOptions) -> int:
         raise InputError(f"--to {to}: {history} is not a Fencepost run; give a run directory, such as store/kraft-7")
     with ProgressDisplay(hidden=output is None and sys.stdout.isatty()) as watch:
         watch.begin(f"converting {history}")
-        if to == PYTEST:
-            spec, notes = with_missing_reads(spec_for_test(history), str(history))
-            remark(*notes)
-            _write(write_regression_test, spec, output)
-        elif to == TEXT:
-            _write_text(history, read_with_report(history, RunReport("unknown")), options)
-        else:
-            _write(
-                {"perfetto": write_perfetto, "shiviz": write_shiviz}[to],
-                read_with_report(history, RunReport("unknown")),
-                output,
-            )
+        {PYTEST: _write_test, TEXT: _write_text}.get(to, _write_for_viewer)(history, options)
     return 0
 
 
-def _write_text(history: Path, run: "CheckedRun", options: ConvertOptions) -> None:
+def _write_test(history: Path, options: ConvertOptions) -> None:
+    from fencepost.harness.results.report.regression_test import spec_for_test, write_regression_test
+    from fencepost.harness.run_options.stored_run import with_missing_reads
+
+    spec, notes = with_missing_reads(spec_for_test(history), str(history))
+    remark(*notes)
+    _write(write_regression_test, spec, options.output)
+
+
+def _write_for_viewer(history: Path, options: ConvertOptions) -> None:
+    from fencepost.harness.results.report.perfetto import write_perfetto
+    from fencepost.harness.results.report.shiviz import write_shiviz
+    from fencepost.harness.results.report.writing import read_with_report
+    from fencepost.harness.results.runs.report import RunReport
+
+    write = {"perfetto": write_perfetto, "shiviz": write_shiviz}[options.to]
+    _write(write, read_with_report(history, RunReport("unknown")), options.output)
+
+
+def _write_text(history: Path, options: ConvertOptions) -> None:
     from fencepost.harness.results.terminal.event_lines import EventFilter, event_line
     from fencepost.harness.runtime.text.words import NodeNames
+    from fencepost.histories.history import read_history
+    from fencepost.histories.store import history_file
 
+    run = read_history(history_file(history))
     selected = EventFilter(options.from_us, options.until_us, options.node, options.key)
     events, names = list(filter(selected.matches, run.events)), NodeNames(run.header)
     if not events:

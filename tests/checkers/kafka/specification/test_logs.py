@@ -19,8 +19,12 @@ def test_the_end_offset_is_that_of_the_next_record(listed: int, is_wrong: bool) 
     assert [one.rule for one in history.results()["kept-logs"].violations] == ["LatestOffsetCommitted"] * is_wrong
 
 
-@pytest.mark.parametrize(("kept", "since"), [(1, "log-append"), (2, "leader-start")])
-def test_a_transaction_is_open_since_its_batch_only_if_a_new_leader_lacks_its_marker(kept: int, since: str) -> None:
+@pytest.mark.parametrize(
+    ("kept", "after_us", "since"), [(1, 0, "log-append"), (1, -1, "leader-start"), (2, 0, "leader-start")]
+)
+def test_a_transaction_is_open_since_its_batch_only_once_a_new_leader_lacks_its_marker(
+    kept: int, after_us: int, since: str
+) -> None:
     history, spans = Log(transactions=True, scheduled_operations=1, recovery_us={"brokers": 1}), []
     history.commit(history.change((1, 2)))
     first, own = len(history.events), {"producer": [7, 0, 0], "transactional": True}
@@ -31,10 +35,11 @@ def test_a_transaction_is_open_since_its_batch_only_if_a_new_leader_lacks_its_ma
             history.ends[node] += 1
     history.reaches(1, 0, 5, (1, 2))
     history.elects(3, 1)
+    read_us = after_us + next(event.time_us for event in history.events[first:] if event.f == "leader-start")
 
     class Watching(KeptLogs):
         def finish(self) -> Result:
-            spans.extend(Explanations(self.header, self.state).open_transactions(KEY))
+            spans.extend(Explanations(self.header, self.state).open_transactions(KEY, read_us))
             return super().finish()
 
     results_of(history.header, history.events, Watching)
