@@ -155,7 +155,8 @@ def acknowledged_records(header: Header, events: Sequence[Event]) -> Iterator[Co
 def committed_offsets(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
     """A group's newest coordinator returns the last acknowledged offset, or one that may have come later.
 
-    Without requireStable, only the commits count that were below its high watermark when the fetch began.
+    Without requireStable, only the commits count that were below its high watermark when the fetch began, and that
+    compaction has not replaced by one above it.
     """
     if header.is_tapped and header.consumer_properties.get("enable.auto.commit") == "true":
         return  # Those commits are not in the history.
@@ -178,7 +179,11 @@ def committed_offsets(header: Header, events: Sequence[Event]) -> Iterator[Count
             own = [(call, end, offset) for call, end, *key, offset in commits if key == [read.key, partition]]
             acknowledged = [one for one in own if one[1].type == OK and one[1].index < began.index]
             if not began.require_stable and not isinstance(read, ev.FinalOffsets):
-                acknowledged = [one for one in acknowledged if _is_exposed(events, one[1], began, read)]
+                exposed = [one for one in acknowledged if _is_exposed(events, one[1], began, read)]
+                is_replaced = found == -1 and len(exposed) < len(own)
+                acknowledged = [
+                    one for one in exposed if not (is_replaced and _is_compacted(events, partition, one[2], read))
+                ]
             if not acknowledged or topic_of(partition) in deleted:
                 continue
             last, ok, expected = max(acknowledged, key=lambda one: one[0].index)
@@ -186,6 +191,17 @@ def committed_offsets(header: Header, events: Sequence[Event]) -> Iterator[Count
             if found not in [offset for call, offset in later if call.index < read.index]:
                 words = f"group {read.key} committed {expected} for {partition}, but reads {found}"
                 yield Counterexample(ok, words, read)
+
+
+def _is_compacted(events: Sequence[Event], partition: str, offset: int, read: ev.OffsetFetch) -> bool:
+    """Whether a replica had compacted the group's last commit of this offset away before the read."""
+    place, is_removed = None, False
+    for event in events[: read.index]:
+        if isinstance(event, ev.OffsetsAccepted) and (event.key, event.offsets.get(partition)) == (read.key, offset):
+            place, is_removed = (event.partition, (event.record_offsets or {}).get(partition)), False
+        elif isinstance(event, ev.LogCompacted) and place is not None:
+            is_removed |= event.key == place[0] and place[1] in event.removed
+    return is_removed
 
 
 def _is_exposed(events: Sequence[Event], ok: Event, began: Event, read: ev.OffsetFetch) -> bool:

@@ -121,6 +121,8 @@ class LogManager:
         if not offsets == checkpoint.value == checkpoint.durable_value:
             checkpoint.write(offsets)
             self._disk.fsync(checkpoint, self._node.schedule, stream=self._node.log_jitter)
+        elif not self._disk.is_stalled:
+            self._disk.commit()  # as the fsync of Kafka's unchanged checkpoint does
 
     # --- logs -----------------------------------------------------------------------------------------------------
 

@@ -286,6 +286,11 @@ class Connection(Transport):
             self.transmit(TO_SERVER, (_CLOSED, None))
         super().leave()
 
+    def abandon(self) -> None:
+        """End the client's side without a close, because its host has lost power. What is on the wire still arrives."""
+        self.on_close = None
+        self.leave()
+
     def sever(self) -> None:
         if self.idle_poll is not None:
             self.idle_poll.wake()

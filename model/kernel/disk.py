@@ -10,13 +10,13 @@ A disk can be slow, stall its fsyncs, or fail. A write to a failed disk ends the
 the log there. No process reads the disk before the next one starts, so the model does that, and records the loss, when
 the old process ends.
 
-Simplifications: files do not share a journal, and truncations and deletions are durable at once. Linux makes them
-durable with the next sync of any changed file, which follows a partition's truncation at once (LogManager.truncateTo).
-Whole Kafka's disks have that journal (`harness/jvm/core/Journal.java`).
+The files of a disk share a journal, as on ext4 and XFS. A truncation or deletion is durable with the next fsync of any
+file, or with the write-back. Until then a power loss can undo it. Only those that Kafka does not sync at once are in
+the journal: a truncation of the metadata log, and the deletion of old segments.
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, ClassVar, Generic, Protocol, TypeVar
+from typing import Any, ClassVar, Generic, NamedTuple, Protocol, TypeVar
 
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.kernel.scheduler import Scheduler, Timer
@@ -147,11 +147,17 @@ class LogFile(Generic[V]):
         if truncations == self._truncations:
             self.synced_end_offset = max(self.synced_end_offset, end_offset)
 
-    def lose_unsynced(self, now_us: int, stream: Stream) -> dict[str, Any] | None:
-        """Lose a random part of the unsynced tail. Return `from_offset` and `end_offset` of the loss, or None."""
+    def durable_from(self, now_us: int, offset: int) -> list[V]:
+        """Return the durable entries from this offset on. Each entry must have one offset."""
         self._age(now_us)
-        end_offset = self.end_offset
-        survives = stream.between(self.synced_end_offset, end_offset) if stream.chance(1, 3) else self.synced_end_offset
+        return self.entries[offset - self.start_offset : max(offset, self.synced_end_offset) - self.start_offset]
+
+    def lose_unsynced(self, now_us: int, stream: Stream | None) -> dict[str, Any] | None:
+        """Lose a random part of the unsynced tail, or all of it without a stream. Return the lost offsets, or None."""
+        self._age(now_us)
+        end_offset, survives = self.end_offset, self.synced_end_offset
+        if stream is not None and stream.chance(1, 3):
+            survives = stream.between(survives, end_offset)
         if survives >= end_offset:
             self.synced_end_offset = end_offset
             return None
@@ -255,6 +261,16 @@ class Cell(Generic[V]):
 FULL, BROKEN = "full", "broken"
 
 
+class _Change(NamedTuple):
+    """An entry of a disk's journal."""
+
+    number: int
+    time_us: int
+    file: DurableFile
+    undo: Callable[..., None]
+    arguments: tuple[Any, ...]
+
+
 class Disk:
     """One node's disk: named files that outlive the process.
 
@@ -265,8 +281,10 @@ class Disk:
     """
 
     __slots__ = (
+        "_changes",
         "_held",
         "_jitter",
+        "_journal",
         "_scheduler",
         "_stalls",
         "_stream",
@@ -302,6 +320,9 @@ class Disk:
         self.on_failure: Callable[[str], None] | None = None
         self.files: dict[str, DurableFile] = {}
         self._stalls = 0
+        #: The changes that are not durable yet, oldest first, and the number of all so far.
+        self._journal: list[_Change] = []
+        self._changes = 0
         #: The stalled fsyncs: (completion time without the stall, schedule function, arguments).
         self._held: list[tuple[int, Callable[..., Timer], tuple[Any, ...]]] = []
 
@@ -324,6 +345,19 @@ class Disk:
     def delete(self, name: str) -> None:
         """Remove a file if it exists."""
         self.files.pop(name, None)
+
+    @property
+    def now_us(self) -> int:
+        return self._scheduler.now_us
+
+    def add_change(self, file: DurableFile, undo: Callable[..., None], *arguments: Any) -> None:
+        """Note a truncation or deletion that nobody syncs. A power loss may call `undo(*arguments)`."""
+        self._changes += 1
+        self._journal.append(_Change(self._changes, self.now_us, file, undo, arguments))
+
+    def commit(self) -> None:
+        """Make all changes durable, for a writer that syncs some file and does nothing else meanwhile."""
+        self._journal.clear()
 
     def fsync(
         self,
@@ -348,15 +382,17 @@ class Disk:
         if self.failure is not None:
             self.write_fails(next((name for name, other in self.files.items() if other is file), ""))
         elif self._stalls:
-            parts = (file, file.written(), callback, args)
+            parts = (file, file.written(), self._changes, callback, args)
             self._held.append((self._scheduler.now_us + latency_us, schedule, parts))
         else:
-            schedule(latency_us, self._finish_fsync, file, file.written(), callback, args)
+            schedule(latency_us, self._finish_fsync, file, file.written(), self._changes, callback, args)
 
     def _finish_fsync(
-        self, file: DurableFile, token: Any, callback: Callable[..., None] | None, args: tuple[Any, ...]
+        self, file: DurableFile, token: Any, changes: int, callback: Callable[..., None] | None, args: tuple[Any, ...]
     ) -> None:
         file.synced(token)
+        if self._journal:
+            self._journal = [change for change in self._journal if change.number > changes]
         if self._scheduler.probes is not None:
             self._scheduler.probes.fsync(file.CONTENT, self.node_id, True)
         if callback is not None:
@@ -383,6 +419,7 @@ class Disk:
 
     def mark_all_synced(self) -> None:
         """Make every write so far durable. The caller has waited for the disk."""
+        self.commit()
         for file in self.files.values():
             file.synced(file.written())
 
@@ -408,18 +445,32 @@ class Disk:
     def power_loss(self, torn: bool = False) -> list[tuple[str, dict[str, Any]]]:
         """Apply a power loss. Return (file name, loss) pairs, sorted by name.
 
+        `undo_changes` must follow. The journal is in order, so no log keeps unsynced data if a change is undone.
         torn: each log loses only its last write, which was half written.
         """
+        written_back_us = self.now_us - self.dirty_expire_us
+        self._journal = [change for change in self._journal if change.time_us > written_back_us]
+        if self._journal and (torn or self._stream.chance(1, 3)):
+            self.commit()
         losses = []
         for name in sorted(self.files):
             file = self.files[name]
             if torn and isinstance(file, LogFile):
                 lost = file.tear(self._scheduler.now_us)
+            elif self._journal and isinstance(file, LogFile):
+                lost = file.lose_unsynced(self._scheduler.now_us, None)
             else:
                 lost = file.lose_unsynced(self._scheduler.now_us, self._stream)
             if lost is not None:
                 losses.append((name, lost))
         return losses
+
+    def undo_changes(self) -> None:
+        """Undo the changes that the power loss has found in the journal, the last one first."""
+        while self._journal:
+            change = self._journal.pop()
+            if any(file is change.file for file in self.files.values()):
+                change.undo(*change.arguments)
 
     def recover(self, first_checked: Mapping[str, int]) -> list[tuple[str, dict[str, Any]]]:
         """Truncate every log at its first damaged entry. Return (file name, loss) pairs, sorted by name.

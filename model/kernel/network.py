@@ -167,7 +167,7 @@ class Network:
                 if closes_sockets:
                     connection.close()
                 else:
-                    connection.sever()
+                    connection.abandon()
                 connection.pending.clear()
                 connection.stream = None
             elif connection.server is node and connection.alive and closes_sockets:

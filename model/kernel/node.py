@@ -102,6 +102,7 @@ class Node(Process):
         self.powered = False
         self.power_losses += 1
         self._observe_lost(self.disk.power_loss(torn))
+        self.disk.undo_changes()
 
     def lose_disk(self) -> None:
         """Replace the host with one that has an empty disk. The new host is powered off."""

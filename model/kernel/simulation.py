@@ -19,7 +19,7 @@ class Latencies:
     link_latency_us: the minimum one-way latency of a message.
     retransmission_us: the first retransmission timeout (TCP_RTO_MIN). The other TCP timeouts are derived from it.
     fsync_latency_us: the minimum time of an fsync.
-    dirty_expire_us: the page cache is written back after this time.
+    dirty_expire_us: the page cache is written back after this time. Linux looks every 5 s for what is 30 s old.
     queue_latency_us: the minimum time to pass work from one thread of a process to another.
     jitter: whether a random time, at most the minimum itself, is added to each minimum.
     """
@@ -27,7 +27,7 @@ class Latencies:
     link_latency_us: int = 250
     retransmission_us: int = 200_000
     fsync_latency_us: int = 1_000
-    dirty_expire_us: int = 30_000_000
+    dirty_expire_us: int = 35_000_000
     queue_latency_us: int = 20
     jitter: bool = True
 

@@ -44,10 +44,11 @@ class MetadataLog:
     witness: the `RaftWitness` of the replica that has opened it.
     """
 
-    __slots__ = ("_epochs", "_starts", "end_offset", "file", "snapshots", "torn_from", "voters", "witness")
+    __slots__ = ("_disk", "_epochs", "_starts", "end_offset", "file", "snapshots", "torn_from", "voters", "witness")
 
     def __init__(self, disk: Disk) -> None:
         self.file: LogFile[RaftBatch] = disk.log(LOG_FILE)
+        self._disk = disk
         self.witness: Any = None
         self.snapshots = SnapshotStore(disk)
         self.voters = VoterHistory()
@@ -175,6 +176,8 @@ class MetadataLog:
         end_offset, old_end_offset = max(end_offset, self.start_offset), self.end_offset
         if end_offset < self.end_offset:
             end_offset = max(self.file.entries[end_offset - self.start_offset].base_offset, self.start_offset)
+            if durable := self.file.durable_from(self._disk.now_us, end_offset):
+                self._disk.add_change(self.file, self._restore, durable)  # KafkaRaftLog.truncateTo does not sync
             self.file.truncate_to(end_offset)
             self.end_offset = end_offset
             self.voters.truncate_to(end_offset)
@@ -183,6 +186,14 @@ class MetadataLog:
             self._epochs.pop()
         if self.witness is not None:
             self.witness.record_truncation(old_end_offset)
+
+    def _restore(self, entries: list[RaftBatch]) -> None:
+        """Undo a truncation in the file, after a power loss. The next process opens it as a new `MetadataLog`."""
+        if self.file.end_offset == entries[0].base_offset:  # unless recovery has found a corrupt batch before them
+            self.file.extend(self._disk.now_us, entries)
+            self.file.synced(self.file.written())
+            if self.witness is not None:
+                self.witness.record_restored(list({batch.base_offset: batch for batch in entries}.values()))
 
     def start_at_snapshot(self, snapshot_id: SnapshotId) -> None:
         """Drop the whole log and all earlier snapshots, and continue at the end of this snapshot."""

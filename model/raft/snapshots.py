@@ -69,6 +69,7 @@ class SnapshotStore:
     def add(self, snapshot: Snapshot, digest: str | None = None) -> None:
         """Rename a durable snapshot's file, so that it can be served and loaded. A downloaded one has no digest."""
         self.discard(snapshot)
+        self._disk.commit()  # Utils.atomicMoveWithFallback syncs the directory
         self._disk.cell(file_name(snapshot.snapshot_id), snapshot)
         self._snapshots[snapshot.snapshot_id] = snapshot
         self._update_ids()

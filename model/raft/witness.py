@@ -52,9 +52,17 @@ class RaftWitness(StateWitness):
             self._record_role()
         if self._appended:
             batches, self._appended = self._appended, []
-            entries = [[batch.base_offset, batch.epoch, batch.digest, len(batch.records)] for batch in batches]
-            value = {"base_offset": batches[0].base_offset, "end_offset": batches[-1].end_offset, "entries": entries}
-            self._node.observe("raft-append", None, value, leader_epoch=self._replica.epoch)
+            self._record_append(batches)
+
+    def record_restored(self, batches: list[RaftBatch]) -> None:
+        """Record batches whose truncation a power loss has undone."""
+        if self._replica.is_voter or self._replica.may_join:
+            self._record_append(batches, restored=True)
+
+    def _record_append(self, batches: list[RaftBatch], **further: bool) -> None:
+        entries = [[batch.base_offset, batch.epoch, batch.digest, len(batch.records)] for batch in batches]
+        value = {"base_offset": batches[0].base_offset, "end_offset": batches[-1].end_offset, "entries": entries}
+        self._node.observe("raft-append", None, value | further, leader_epoch=self._replica.epoch)
 
     def _record_role(self) -> None:
         replica = self._replica

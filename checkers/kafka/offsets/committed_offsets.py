@@ -9,7 +9,8 @@ it has truncated, and which no leader has committed (KAFKA-20634). The next comm
 *CommittedOffsetReadable.* An offset may disappear if it expires or is deleted. These are exempt too:
 
 - A fetch without requireStable may lack a commit that was not below the coordinator's high watermark when it began.
-  The offsets of a transaction count from its COMMIT marker.
+  The offsets of a transaction count from its COMMIT marker. If compaction has removed a commit from the log that the
+  coordinator loaded, the next commit in that log counts instead. A restart can lower the high watermark that far.
 - The offsets of a topic whose deletion a client requested, in a history from before `offset-deleted`.
 - A commit whose record was lost in a loss by design.
 - A commit that compaction had removed from the log that the coordinator loaded, if a later commit, which replaced it,
@@ -25,6 +26,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -109,12 +111,10 @@ class CommittedOffsets(BaseChecker):
         if commit.transaction is not None and is_stable and not isinstance(fetch.invocation, ev.FinalOffsets):
             return False  # StableOffsetFetch checks this.
         self.compared(READABLE)
-        if not is_stable and (offset := self._kafka.exposed_by(commit, fetch)) is not None:
-            lag = exemptions.unexposed_commit(self.state, commit.accepted, offset, fetch.answer)
-            if self.is_exempt(READABLE, lag, fetch.answer, began=fetch.invocation):
-                return False
         # Compaction keeps only the last commit. If that is then lost, the earlier ones do not come back.
         replacements = [other for other in later if other.was_replicated and commit.entry in fetch.compacted]
+        if not is_stable and self._is_unexposed(commit, replacements, fetch):
+            return False
         if commit.log is not None:
             entries = [entry for other in (commit, *replacements) for entry in self._entries_of(other)]
             losses = exemptions.lost_records(self.state, commit.log, entries, fetch.answer, is_by_design=True)
@@ -122,6 +122,18 @@ class CommittedOffsets(BaseChecker):
                 self._balance.lost(commit.ok, (commit.loss.cause.reason if commit.loss else None) or LOST_WITH_LOG)
                 return False
         return True
+
+    def _is_unexposed(self, commit: Commit, replacements: list[Commit], fetch: Fetch) -> bool:
+        """Whether the high watermark had not passed a commit, or the oldest of its replacements that the log has."""
+        kept = (other for other in reversed(replacements) if other.entry not in fetch.compacted)
+        # A transaction that has not committed replaces nothing.
+        shown = next((other for other in kept if self._kafka.exposed_by(other, fetch) != NEVER), commit)
+        for one in (commit,) if shown is commit else (commit, shown):
+            if (offset := self._kafka.exposed_by(one, fetch)) is not None:
+                lag = exemptions.unexposed_commit(self.state, one.accepted, offset, fetch.answer)
+                if self.is_exempt(READABLE, lag, fetch.answer, began=fetch.invocation):
+                    return True
+        return False
 
     def _entries_of(self, commit: Commit) -> list[LogEntry]:
         """Return a commit's record, and its replicated COMMIT markers."""

@@ -88,9 +88,15 @@ class BatchFile(LogFile[RecordBatch]):
         if self.entries and self.entries[0].base_offset < start_offset:
             self.synced_end_offset = max(self.synced_end_offset, self.entries[0].end_offset)
 
-    def remove_old_segments(self) -> None:
-        """Remove the segments that lie wholly below the start (UnifiedLog.deleteLogStartOffsetBreachedSegments)."""
+    def remove_old_segments(self) -> list[int]:
+        """Remove the segments wholly below the start, and return their first offsets (UnifiedLog.deleteOldSegments)."""
+        removed = self._older_starts[:-1]
         del self._older_starts[:-1]
+        return removed
+
+    def restore_segments(self, starts: list[int]) -> None:
+        """Undo `remove_old_segments`. Their records return with the next `load`."""
+        self._older_starts[:0] = [start for start in starts if start < self.oldest_segment]
 
     def make_start_durable(self) -> None:
         """Remove everything below the start from the disk, so that no checkpoint is needed for it."""

@@ -94,6 +94,7 @@ class LogDirectory:
         """Store the recovery points and the log start offsets, before anything else happens to a log."""
         self.recovery_points.store(self.current_recovery_points(disk))
         self.log_starts.store(self.current_log_starts(disk))
+        disk.commit()
 
     def shut_down(self, disk: Disk, clean_shutdown: CleanShutdown) -> None:
         """Flush the logs, write the checkpoints, and then the clean-shutdown file."""

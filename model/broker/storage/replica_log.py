@@ -307,6 +307,7 @@ class ReplicaLog:
             self.witness.record_compaction(end_offset, batches)
         producers = self.producers
         self._file.replace_start(end_offset, batches)
+        self._node.disk.commit()
         self._replay()
         self.producers, self.compacted_end = producers, end_offset
 
@@ -319,13 +320,18 @@ class ReplicaLog:
         self.set_start(start_offset, why)
         self._raise_local_start(start_offset)
         if why == "fault":
-            self._file.make_start_durable()
+            self._make_start_durable()
         elif why in ("time", "size"):
-            self._file.remove_old_segments()
+            self.remove_old_segments()
 
     def remove_old_segments(self) -> None:
-        """Remove the segments below the log start offset from the disk."""
-        self._file.remove_old_segments()
+        """Remove the segments below the log start offset from the disk. Kafka renames them, and syncs nothing."""
+        if removed := self._file.remove_old_segments():
+            self._node.disk.add_change(self._file, self._file.restore_segments, removed)
+
+    def _make_start_durable(self) -> None:
+        self._file.make_start_durable()
+        self._node.disk.commit()
 
     def set_start(self, start_offset: int, why: str = "request") -> None:
         """Store a log start offset, without deleting the local records below it."""
@@ -337,7 +343,7 @@ class ReplicaLog:
     def delete_local_before(self, offset: int) -> None:
         """Raise the start of a tiered log's local part. Its starts are durable at once, unlike in Kafka."""
         self._raise_local_start(offset)
-        self._file.make_start_durable()
+        self._make_start_durable()
 
     def _raise_local_start(self, offset: int) -> None:
         if offset > self.local_start_offset:
@@ -369,6 +375,7 @@ class ReplicaLog:
         """Store the epoch checkpoint. Every change of the cache ends here."""
         self._note_latest_epoch()
         self._checkpoint.store(tuple(self.epochs))
+        self._node.disk.commit()
 
     # --- reading --------------------------------------------------------------------------------------------------
 

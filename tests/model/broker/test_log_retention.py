@@ -1,8 +1,11 @@
 """Retention in a running cluster."""
 
+from copy import deepcopy
+
 import pytest
 from live_cluster import MS, SECOND, LiveCluster
 
+from fencepost.model.kernel.randomness import Stream
 from fencepost.model.protocol.data import DeleteRecordsRequest
 
 BROKERS = (1, 2, 3)
@@ -62,6 +65,27 @@ def test_an_emptied_log_goes_on_at_its_end_after_a_restart() -> None:
         live.cluster.nodes[broker].start()
     live.run(10 * SECOND)
     assert live.produce("d").base_offset == 3
+
+
+@pytest.mark.parametrize(("is_synced", "outcomes"), [(False, {0, 2}), (True, {2})])
+def test_a_power_loss_can_bring_expired_segments_back_until_a_checkpoint(is_synced: bool, outcomes: set[int]) -> None:
+    live = cluster(SMALL_SEGMENTS)
+    found = set()
+    write(live, "abc")
+    live.run(SECOND)
+    node, log = live.cluster.nodes[1], live.replica(1).log
+    file = node.disk.log(log.name)
+    log.delete_before(2, "time")
+    if is_synced:
+        log.directory.checkpoint(node.disk)
+    for seed in range(10):
+        disk = deepcopy(node.disk, {id(node.scheduler): node.scheduler, id(node): node})
+        disk._stream = Stream(seed, "disk")
+        disk.power_loss()
+        disk.undo_changes()
+        disk.files["log-directory-0"].load(disk)
+        found.add(disk.log(log.name).start_offset)
+    assert (file.start_offset, found) == (2, outcomes)
 
 
 def test_nothing_above_the_high_watermark_expires() -> None:

@@ -177,6 +177,27 @@ def test_a_host_that_loses_power_sends_nothing_again() -> None:
         assert two.seen == []
 
 
+def test_a_request_on_the_wire_arrives_after_its_sender_has_lost_power() -> None:
+    simulation, network, one, two = connected()
+    network.links.slow_down(1, 2, 200 * MS)
+    one.ping(2, 1)
+    one.power_off()
+    simulation.scheduler.run_until(1_000 * MS)
+    assert (kinds(one), kinds(two)) == ([], [("ping", 1)])
+
+
+def test_a_host_without_power_is_silent_and_resets_the_connection_once_it_is_back() -> None:
+    simulation, _, one, two = connected()
+    two.power_off()
+    one.ping(2, 1, timeout_us=60_000 * MS)
+    simulation.scheduler.run_until(1_000 * MS)
+    assert kinds(one) == []
+    two.start()
+    one.ping(2, 2, timeout_us=60_000 * MS)
+    simulation.scheduler.run_until(2_000 * MS)
+    assert (kinds(one), kinds(two)) == ([("lost", 1), ("lost", 2)], [])
+
+
 def test_a_reset_drops_undelivered_data_of_closed_connections() -> None:
     simulation, network, one, two = connected()
     network.links.cut(1, 2)

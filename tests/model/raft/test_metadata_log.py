@@ -152,3 +152,55 @@ def test_reopening_finds_the_same_epochs():
     assert [again.end_offset_for_epoch(epoch) for epoch in range(6)] == [
         log.end_offset_for_epoch(epoch) for epoch in range(6)
     ]
+
+
+@pytest.mark.parametrize(
+    ("then", "outcomes"),
+    [
+        ("nothing", {(1, 2, 2, 2), (1,)}),
+        ("append", {(1, 2, 2, 2), (1,), (1, 3)}),
+        ("truncation", {(1, 2, 2, 2), ()}),
+        ("unfinished fsync", {(1, 2, 2, 2), (1,)}),
+        ("fsync", {(1,)}),
+        ("snapshot", {(1,)}),
+        ("write-back", {(1,)}),
+    ],
+)
+def test_a_power_loss_can_undo_a_truncation_until_some_file_is_synced(then, outcomes):
+    found = set()
+    for seed in range(60):
+        scheduler = Scheduler()
+        disk = Disk(scheduler, Stream(seed, "disk"), 1_000, 30_000_000)
+        log = filled((1, 1), (2, 2), (2, 1), disk=disk)
+        disk.mark_all_synced()
+        log.append(0, make_batch(4, 2, ("never synced",)))
+        log.truncate_to(1)
+        if then == "append":
+            log.append(0, make_batch(1, 3, ("new",)))
+        elif then == "truncation":
+            log.truncate_to(0)
+        elif then == "snapshot":
+            add_snapshot(log, 1, 1)
+        elif "fsync" in then:
+            disk.fsync(disk.cell("other", 0), scheduler.schedule)
+        scheduler.run_until({"fsync": 10_000, "write-back": 30_000_000}.get(then, 0))
+        disk.power_loss()
+        disk.undo_changes()
+        found.add(tuple(batch.epoch for batch in MetadataLog(disk).file.entries))
+    assert found == outcomes
+
+
+def test_an_fsync_does_not_commit_a_truncation_after_its_start():
+    ends = set()
+    for seed in range(20):
+        scheduler = Scheduler()
+        disk = Disk(scheduler, Stream(seed, "disk"), 1_000, 30_000_000)
+        log = filled((1, 1), (2, 1), disk=disk)
+        disk.mark_all_synced()
+        disk.fsync(disk.cell("other", 0), scheduler.schedule)
+        log.truncate_to(1)
+        scheduler.run_until(10_000)
+        disk.power_loss()
+        disk.undo_changes()
+        ends.add(MetadataLog(disk).end_offset)
+    assert ends == {1, 2}

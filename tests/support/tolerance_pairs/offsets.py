@@ -145,6 +145,35 @@ def older_commits_of_a_new_coordinator(is_wrong):
     return history.checked()
 
 
+def _fetch_after_compaction(compacted_on: int, high_watermark: int, is_stable: bool = False):
+    history = Group()
+    history.commits(5)
+    history.commits(7)
+    history.at_home("log-compacted", compacted_on, 0, end_offset=2, removed=[0])
+    history.coordinates(2, 1, [1, 2])
+    history.at_home("high-watermark", 2, 1, high_watermark=high_watermark, role="leader")
+    history.fetches(-1, epoch=1, f="fetch-offsets", is_stable=is_stable)
+    return history.checked()
+
+
+@pair(causes.NOT_YET_DUE, READABLE)
+def compacted_commit_below_a_stale_high_watermark(is_wrong):
+    """Only the commit of 7 is left, above the high watermark. Outside: the high watermark has passed it."""
+    return _fetch_after_compaction(2, 2 if is_wrong else 1)
+
+
+@pair(causes.NOT_YET_DUE, READABLE)
+def commit_that_the_coordinator_has_compacted(is_wrong):
+    """Outside: only another replica has."""
+    return _fetch_after_compaction(1 if is_wrong else 2, 1)
+
+
+@pair(causes.NOT_YET_DUE, READABLE)
+def compacted_commit_and_an_unstable_fetch(is_wrong):
+    """Outside: the fetch has requireStable."""
+    return _fetch_after_compaction(2, 1, is_stable=is_wrong)
+
+
 @pair(causes.DELETED_TOPIC, "DeletionRequested")
 def offset_deleted_with_its_topic(is_wrong):
     """Outside: it was committed after the coordinator had learned of the deletion."""
