@@ -154,8 +154,8 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="delete topics by id",
         stake=Stake.RECORDS,
         trigger=Trigger(
-            "A controller removes a topic just after it has read a forwarded request that a later one had overtaken. "
-            "It concerns that topic.",
+            "A controller removes a re-created topic just after it has read a forwarded request that a later one had "
+            "overtaken. It concerns that topic.",
         ),
     ),
     KnownBug(

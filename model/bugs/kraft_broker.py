@@ -97,8 +97,8 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="restart the broker",
         stake=Stake.SERVICE,
         trigger=Trigger(
-            "A controller accepts a registration that a later one had overtaken. It concerns that broker until it "
-            "registers again.",
+            "A controller accepts a registration that one of the running process had overtaken. It concerns that "
+            "broker until it registers again.",
             MISSING_BROKER,
         ),
     ),

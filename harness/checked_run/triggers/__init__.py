@@ -17,7 +17,7 @@ from fencepost.harness.simulation.spec.spec import RunSpec, is_own_build
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import Poll
-from fencepost.model.bugs.catalogue import is_known_for, rules_of
+from fencepost.model.bugs.catalogue import all_entries, is_known_for, rules_of
 from fencepost.model.bugs.released import client_flaws_of, flaws_of
 
 #: Importing these registers their finders.
@@ -49,6 +49,9 @@ def triggered_flaws(
     """Return those of the flaws that explain each subject. A subject is left out unless they explain it entirely."""
     rules = {violation.rule for violation in violations}
     suspects = {flaw for flaw in flaws if any(is_known_for(flaw, rule) for rule in rules)}
+    # KAFKA-18137 includes TXN-PARTIAL-LOAD, and has the same trigger.
+    patches = {flaw: set(all_entries()[flaw].patches) for flaw in suspects}
+    suspects -= {flaw for flaw, own in patches.items() if own and any(own < other for other in patches.values())}
     if not (finders := [finder for finder, found in FINDERS.items() if suspects.intersection(found)]):
         return {}
     history = History(header, events)

@@ -38,7 +38,8 @@ def _late_request(history: History, api: str, commit: Event, key: str | None, se
 @finds("LATE-FORWARDED-REQUEST")
 def _late_deletions(history: History) -> Iterator[Act]:
     for event, _, _, fields in history.records("RemoveTopicRecord"):
-        if _late_request(history, "Envelope", event, None):
+        is_recreated = fields["topic_id"] in history.metadata.view.ids_of(fields["topic_name"])[1:]
+        if is_recreated and _late_request(history, "Envelope", event, None):
             keys = [key_of(name) for name in history.metadata.updates if name.endswith(fields["topic_id"])]
             yield from (Act(event.time_us, "LATE-FORWARDED-REQUEST", key) for key in (fields["topic_name"], *keys))
 
@@ -54,7 +55,13 @@ def _late_proposals(history: History) -> Iterator[Act]:
 @finds("LATE-REGISTRATION")
 def _late_registrations(history: History) -> Iterator[Act]:
     for event, change in history.metadata.registrations:
-        if change.is_new_incarnation and _late_request(history, "BrokerRegistration", event, None, change.broker):
+        if not (change.after and _late_request(history, "BrokerRegistration", event, None, change.broker)):
+            continue
+        start = history.last(event.index, ev.NodeStarted, node=change.broker)
+        requests = history.later(start.index if start else -1, ev.ControllerRequest)
+        earlier = (one for one in requests if one.index < event.index)
+        running = {one.incarnation_id for one in earlier if (one.api, one.from_) == ("register-broker", change.broker)}
+        if change.is_new_incarnation and running - {change.after.incarnation}:
             end = history.registration_after(change.broker, event.index)
             yield from history.on_broker("LATE-REGISTRATION", change.broker, event, end)
 
@@ -264,15 +271,16 @@ def _kept_removals(history: History) -> Iterator[Act]:
 
 @finds("ZK-REASSIGNMENT-CHANGED")
 def _stopped_leaders(history: History) -> Iterator[Act]:
-    for update, before, after in history.changes():
-        if before.leader not in before.adding or _has_leader(after):
-            continue
-        following = next(
-            (one for one in history.metadata.updates[update.name] if one.event.index > update.event.index), None
-        )
-        if following and following.after and before.leader not in following.after.replicas:
-            end = history.until(update.name, update.event.index, _has_leader)
-            yield from history.on_partition("ZK-REASSIGNMENT-CHANGED", update.key, update.event, end)
+    for updates in list(history.metadata.updates.values()):
+        for place, update in enumerate(updates):
+            before, after = update.before, update.after
+            if not (before and after and _has_leader(before)) or _has_leader(after):
+                continue
+            # The controller writes the leader and the replicas separately, in either order.
+            near = [one.after for one in updates[max(place - 2, 0) : place + 2] if one.after]
+            if any(before.leader in one.adding for one in near) and before.leader not in near[-1].replicas:
+                end = history.until(update.name, update.event.index, _has_leader)
+                yield from history.on_partition("ZK-REASSIGNMENT-CHANGED", update.key, update.event, end)
 
 
 # --- a new cluster --------------------------------------------------------------------------------------------------

@@ -63,15 +63,15 @@ def _second_elections(history: History) -> Iterator[Act]:
 def _second_elections_of_whole_kafka(history: History) -> Iterator[Act]:
     """Messages do not show a load, but they show that a coordinator has not served between two quick elections.
 
-    The state is complete once the second load has ended, unless the coordinator has written before that.
+    That is weaker evidence, so it counts only while the second load can last.
     """
     for first in history.all(ev.CoordinatorLoaded):
         node, key = first.node, first.key
         roles = history.earlier(first.index, ev.LeaderStart, ev.CoordinatorLoaded, ev.NodeStarted, node=node)
         own = list(islice((one for one in roles if one.key in (key, None)), 2))
         if [type(one) for one in own] == [ev.LeaderStart] * 2 and first.time_us <= own[1].time_us + _LOAD_US:
-            end = history.following(first, ev.CoordinatorUnloaded, key=key)
-            yield from history.on_partition("GROUP-ELECTED-TWICE", key, first, end)
+            acts = history.on_partition("GROUP-ELECTED-TWICE", key, first)
+            yield from (act._replace(until_us=own[0].time_us + _LOAD_US) for act in acts)
 
 
 @finds("KAFKA-19862")

@@ -44,7 +44,9 @@ def _stale_settings(history: History) -> Iterator[Act]:
         yield Act(one.start.time_us, one.flaw, WHOLE_CLUSTER, time_of(one.end), node=one.node, rules=_OF_IMAGES)
         raises = history.later(one.start.index, ev.LogStart, node=one.node) if one.name in _RETENTION else ()
         for raised in filter(one.lasts_at, raises):
-            if one.topic in (None, topic_of(raised.key)):
+            topic = topic_of(raised.key)
+            is_overridden = one.name.removeprefix("log.") in history.metadata.view.own_settings("topic", topic)
+            if one.topic in (None, topic) and not is_overridden:
                 yield Act(raised.time_us, one.flaw, raised.key, rules=_OF_DELETIONS)
     for read in history.all(ev.DescribeConfig):
         if read.type == OK and _shows_only(history, read, [one for one in stale if one.lasts_at(read)]):

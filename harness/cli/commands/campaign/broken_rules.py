@@ -54,8 +54,9 @@ def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: Repl
     for flaws, group in groups.items():
         screen.heading(_group_words(campaign, flaws, group), style="bold", hang=2)
         for breach in group:
-            remark = f" ({cause_words(breach)})" if not flaws and breach.violation.flaws is None else ""
-            remark = " (accepted)" if flaws and breach.outcome.is_accepted else remark
+            is_open = breach.violation.flaws is None
+            is_plain = not (is_open or breach.outcome.is_accepted)  # the heading says it all
+            remark = "" if is_plain else " (accepted)" if flaws else f" ({cause_words(breach)})"
             screen.heading((f"  {breach.violation.rule}", "bold"), f" {_runs_words(breach)}{remark}", hang=4)
             # One run often breaks several rules. Its worst says what happened.
             is_worst = breach is next(one for one in breaches if one.outcome is breach.outcome)

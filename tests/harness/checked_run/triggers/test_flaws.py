@@ -129,8 +129,10 @@ def _records_after_loss(has_trigger: bool) -> Failure:
 @written("LATE-FORWARDED-REQUEST")
 def _late_deletion(has_trigger: bool) -> Failure:
     cluster = Cluster()
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    cluster.create("new")
     cluster.late("Envelope" if has_trigger else "BrokerRegistration")
-    return cluster, at(cluster.commit(("RemoveTopicRecord", {"topic_id": "id"})), "TopicLastsUntilDeleted", "t")
+    return cluster, at(cluster.commit(("RemoveTopicRecord", {"topic_id": "new"})), "TopicLastsUntilDeleted", "t")
 
 
 @written("LATE-ALTER-PARTITION")
@@ -144,7 +146,8 @@ def _late_proposal(has_trigger: bool) -> Failure:
 def _late_registration(has_trigger: bool) -> Failure:
     cluster = Cluster()
     cluster.late("BrokerRegistration")
-    cluster.now_us += 0 if has_trigger else 2_000_000
+    running = {"api": "register-broker", "from": 1, "incarnation_id": "b" if has_trigger else "a"}
+    cluster.observe("controller-request", 101, running)
     return cluster, at(cluster.register(1), "EventuallyUnfenced", node=1)
 
 
@@ -381,6 +384,18 @@ def test_a_resent_batch_explains_no_other_duplicate_of_its_topic(read: str, is_k
         cluster.of_replica("log-append", node, role="leader", records=["a"], producer=[7, epoch, 0])
     final = cluster.client("ok", "final-read", "t-0", {"records": list(enumerate(read))})
     assert is_accepted(cluster, at(final, "duplicate", "t-0")) == is_known
+
+
+@pytest.mark.parametrize(("elections", "delay_us", "is_known"), [(2, 0, True), (1, 0, False), (2, 3_000_000, False)])
+def test_a_second_election_of_a_coordinator_counts_only_while_it_can_load(
+    elections: int, delay_us: int, is_known: bool
+) -> None:
+    cluster = Cluster()
+    for epoch in range(elections):
+        cluster.of_replica("leader-start", 1, epoch)
+    loaded = cluster.observe("coordinator-loaded", 1, {"loaded_to": 5, "log_end_offset": 5}, "t-0")
+    violation = Violation("GroupStateMatchesLog", "", (), loaded.time_us + delay_us, 1, "t-0")
+    assert is_accepted(cluster, violation) == is_known
 
 
 def test_a_flaw_line_names_its_violation_and_the_release_with_the_fix() -> None:

@@ -99,6 +99,7 @@ OTHER_TIMING = {
     "ONLY-VOTER-UNSYNCED": "the power fails before the creation is acknowledged, and the client's retry succeeds",
     "REMOVED-LEADER-STAYS": "another controller than the added one wins the last election",
     "SLEPT-THROUGH-CREATION": "the proposals that wait at the paused controller are for the older topic",
+    "STALE-LEADER-ADDRESS": "the restarted broker reaches the moved leader, and is unfenced 0.1 s after its start",
     "TXN-SECOND-LOAD": "the second load begins before the other broker is elected",
 }
 #: Java's clients act in another way than the model's.

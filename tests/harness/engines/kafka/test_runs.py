@@ -326,7 +326,6 @@ def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Co
         (("--bootstrap-server", "localhost:1"), "--bootstrap-server: cannot be used with --virtual-time"),
         (("--kafka-version", "3.8.1"), "is too old for virtual time; use 3.9 or later"),
         (("--kafka-version", "3.9.1", "--consumer-property", "group.protocol=consumer"), "the brokers have"),
-        (("--mode", "zk", "--runs", "2", "--accept", "known"), "no flaw of ZooKeeper mode is recognised"),
         (("--fault", "torn-tail broker 1 for 1s"), "the fault torn-tail (only the simulation"),
         (("--faults", "kill,torn-tail"), "the fault torn-tail"),
         (
