@@ -321,7 +321,7 @@ class KeptOffsets(ObjectChecker):
             life = self.state.lives.lasting(topic_of(subject.key))
             kept = [one for one in writes if one.is_certain and life and one.began.index >= life.known_from]
             finals = [read for read in self.reads.get(subject, ()) if read.is_final and not read.doubt]
-            is_asked = any(isinstance(one.began, ev.KafkaOperation) for one in kept)
+            is_asked = any(isinstance(one.began, ev.CommitOffsets | ev.Txn) for one in kept)
             if is_asked and subject.consumer is None and not finals and not self._is_offline(subject.group):
                 self.gap(f"a write was not read back at the end: {subject}")
             elif kept and finals and self._may_have_expired(subject, kept[-1], finals[-1]):

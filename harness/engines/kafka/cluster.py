@@ -58,6 +58,7 @@ class VirtualCluster(MemberCluster):
                 self.zookeepers,
                 self._voter,
                 self.clock.wall_us,
+                setup.has_old_group_coordinator,
             )
             self.listeners[TAP_HOST] = self.evidence.take_message
             self.evidence.watch(jvm)

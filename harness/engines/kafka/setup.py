@@ -19,6 +19,7 @@ from fencepost.model.configuration.modelled import ClientConfig
 
 #: The recovery period is this much longer than the clients' timeouts.
 _RECOVERY_MARGIN_US = 120_000_000
+_REBALANCE_PROTOCOLS = "group.coordinator.rebalance.protocols"
 _IDLE_INTERVAL, _IDLE_FETCH_MS = "metadata.max.idle.interval.ms", 500
 #: A ZooKeeper server keeps these to itself. It makes any other setting a property of the whole JVM.
 _OF_ONE_ZOOKEEPER = ("tickTime", "initLimit", "syncLimit", "minSessionTimeout", "maxSessionTimeout")
@@ -73,6 +74,13 @@ class VirtualSetup:
     def levels(self) -> dict[str, int]:
         """The feature levels of the format that differ from those of a new cluster."""
         return Pace(self.spec, is_virtual=True).features() if self.spec.mode == "kraft" else {}
+
+    @property
+    def has_old_group_coordinator(self) -> bool:
+        """Whether the brokers run the group coordinator from before KIP-848, which is the default in Kafka 3."""
+        servers = self.servers()
+        is_new = not self.kafka.release.startswith("3.") or "consumer" in servers.get(_REBALANCE_PROTOCOLS, "")
+        return servers.get("group.coordinator.new.enable", str(is_new)).lower() == "false"
 
     @property
     def zookeeper(self) -> dict[str, str]:

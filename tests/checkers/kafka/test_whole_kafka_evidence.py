@@ -210,3 +210,11 @@ def test_a_topic_need_not_have_the_setting_of_a_user_with_its_name(f, key, verdi
     history.asks("describe-config", "a", {}, result={"entries": {}})
     history.asks("describe-client", "user:a", {}, result={"entries": {"n": "1"}})
     assert result_of(history.header, history.events, KeptMetadata).verdict == verdict
+
+
+@pytest.mark.parametrize(("f", "verdict"), [("delete-group", "valid"), ("commit-offsets", "unknown")])
+def test_only_an_offset_that_was_committed_needs_a_final_read(f, verdict):
+    history = whole_kafka()
+    history.asks("fetch-offsets", "g", {"partitions": [KEY]}, result={"offsets": {KEY: -1}})
+    history.asks(f, "g", {"offsets": {KEY: 2}}, result={"offsets": {KEY: 2}})
+    assert result_of(history.header, history.events, KeptOffsets).verdict == verdict

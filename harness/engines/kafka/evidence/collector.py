@@ -80,6 +80,7 @@ class EvidenceCollector:
         zookeepers: Sequence[int],
         identity_of: Callable[[int], Voter],
         wall_us: Callable[[], int],
+        has_old_group_coordinator: bool = False,
     ) -> None:
         journal = self._journal = Journal(recorder, wall_us)
         self._recorder, self._zookeepers = recorder, zookeepers
@@ -92,7 +93,7 @@ class EvidenceCollector:
         self._control_requests = ControlRequests(journal, self._ensemble)
         self._roles = ReplicaRoles(journal)
         replicas, numbers = self._roles.replicas, count()
-        self._groups = GroupCoordinators(journal, of_coordinators, replicas, numbers)
+        self._groups = GroupCoordinators(journal, of_coordinators, replicas, numbers, has_old_group_coordinator)
         self._transactions = TransactionCoordinators(journal, of_coordinators, replicas, numbers)
         coordinators: dict[str, Coordinator] = {one.TOPIC: one for one in (self._groups, self._transactions)}
         self._folders = LogFolders(journal, self._quorum, replicas, coordinators, self._controllers.follow)

@@ -68,7 +68,11 @@ _Groups = dict[str, _Group]
 
 
 class GroupCoordinators(Coordinators[_Groups]):
-    """Follows the groups of both protocols, and their offsets."""
+    """Follows the groups of both protocols, and their offsets.
+
+    is_old: the coordinator from before KIP-848. It appends tombstones with acks=0, so its response to a deletion
+        promises no copy (GroupMetadataManager.cleanupGroupMetadata). A fetch of the deleted offset is still wrong.
+    """
 
     TOPIC, LOADED, UNLOADED = OFFSETS_TOPIC, ev.CoordinatorLoaded, ev.CoordinatorUnloaded
 
@@ -78,8 +82,10 @@ class GroupCoordinators(Coordinators[_Groups]):
         schemas: CoordinatorSchemas,
         replicas: dict[tuple[int, str], Replica],
         numbers: Iterator[int],
+        is_old: bool,
     ) -> None:
         super().__init__(journal, schemas, replicas, numbers)
+        self._is_old = is_old
         self._messages = GroupMessages(journal.metadata, schemas)
         #: By node, then by the number of the exchange.
         self._open: dict[int, dict[int, list[_Open]]] = {}
@@ -240,7 +246,7 @@ class GroupCoordinators(Coordinators[_Groups]):
             for one in self._waiting(load, record.owner, "delete-offsets")
             if partition in self._messages.parts(one.exchange.request)
         ]
-        if len(requests) == 1:
+        if len(requests) == 1 and not self._is_old:
             requests[0].writes.setdefault(partition, write)
         if requests:
             why = "group" if requests[0].event.api == "delete-group" else "offsets"

@@ -9,12 +9,15 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
+from fencepost.checkers.state.metadata_view import identity
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
 from fencepost.harness.real.kafka.observation.metadata_znodes import ZnodeRecords, partition_state
 from fencepost.harness.real.zookeeper.transaction_log import FILE_HEADER_BYTES, Transaction, transactions_in
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.partition_names import is_stand_in_id
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.metadata_records import offset_of
 
@@ -103,11 +106,34 @@ class Ensemble:
         checksums = {one.path: 0 if one.data is None else zlib.crc32(one.data, one.version) for one in changes}
         self._journal.add(ev.ZkCommitted, server, None, {"zxid": zxid, "znodes": checksums})
         records = self._records.of(changes)
-        if (sender := self.sessions.get(transaction.session)) is not None:
+        sender = self.sessions.get(transaction.session)
+        if not self._take_leaders_write(sender, transaction, records) and sender is not None:
             written = {change.path: change.data for change in changes if change.data is not None}
             self._record_sender(sender, transaction, written, records)
         if records:
             self._journal.commit(server, records[-1][0] + 1, records)
+
+    def _take_leaders_write(
+        self, sender: int | None, transaction: Transaction, records: Sequence[Sequence[Any]]
+    ) -> bool:
+        """Record the proposal if a partition's leader has written its own ISR, as it does before KIP-497.
+
+        Topics had no ids then. A controller checks its epoch, and that of the leader rises with each of its changes.
+        """
+        if [kind for _, kind, _ in records] != ["PartitionRecord"] or any(transaction.checked_paths()):
+            return False
+        fields, metadata = records[0][2], self._journal.metadata
+        topic_id, leader, epoch = fields["topic_id"], fields["leader"], fields["leader_epoch"]
+        if not is_stand_in_id(topic_id) or sender not in (None, leader):
+            return False
+        key = f"{metadata.name_of(topic_id)}-{fields['partition']}"
+        before = metadata.partitions.get(identity(key, topic_id))
+        if before is None or (before.leader, before.leader_epoch) != (leader, epoch):
+            return False
+        isrs = {"isr": fields["isr"], "maximal_isr": sorted({*before.isr, *fields["isr"]}), "broker_epochs": None}
+        epochs = {"leader_epoch": epoch, "partition_epoch": before.partition_epoch}
+        self._journal.add(ev.IsrProposed, leader, key, {"topic_id": topic_id, **isrs}, None, **epochs)
+        return True
 
     def _record_sender(
         self, sender: int, transaction: Transaction, written: dict[str, bytes], records: Sequence[Sequence[object]]

@@ -1,5 +1,6 @@
 """What the evidence makes of files and messages, above all of those that come late or in an unusual order."""
 
+import json
 import uuid
 from base64 import urlsafe_b64encode
 from pathlib import Path
@@ -16,7 +17,7 @@ from fencepost.harness.real.kafka.observation.metadata_records import MetadataSc
 from fencepost.harness.real.kafka.observation.metadata_znodes import ZnodeRecords
 from fencepost.harness.real.run.clock import RunClock
 from fencepost.harness.real.run.recorder import RunRecorder
-from fencepost.harness.real.zookeeper.transaction_log import ZnodeChange
+from fencepost.harness.real.zookeeper.transaction_log import Transaction, ZnodeChange
 from fencepost.harness.results.analysis.causes.messages import error_of, words_of
 from fencepost.harness.results.analysis.sentences import records_words
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded
@@ -189,6 +190,25 @@ def test_a_folder_without_a_topic_id_belongs_to_the_newest_topic_of_its_name(clu
         change, file = (FileChange.OPENED, "/0.log") if data else (FileChange.MOVED, "")
         cluster.evidence.take_file(FileChanged(0, 1, change, f"data/old-0{file}", 0, b""))
     assert [one.topic_id for one in cluster.all(ev.LogOpened) if one.key == "old-0"] == ["zxid:1", "zxid:3"]
+
+
+@pytest.mark.parametrize(("sender", "epoch", "is_proposal"), [(1, 0, True), (2, 0, False), (1, 1, False)])
+def test_only_the_leader_of_a_topic_without_an_id_writes_its_own_isr(
+    cluster: Cluster, sender: int, epoch: int, is_proposal: bool
+) -> None:
+    ensemble, topic = cluster.evidence._ensemble, "/brokers/topics/old"
+
+    def commits(zxid: int, path: str, held: dict[str, Any], version: int = 0) -> None:
+        change = ZnodeChange(zxid=zxid, path=path, data=json.dumps(held).encode(), version=version)
+        transaction = SimpleNamespace(zxid=zxid, session=zxid, changes=lambda: [change], checked_paths=list)
+        ensemble._record(201, cast(Transaction, transaction))
+
+    state = {"leader": 1, "leader_epoch": 0, "controller_epoch": 1, "isr": [1, 2]}
+    ensemble.sessions[3] = sender
+    commits(1, topic, {"partitions": {"0": [1, 2]}})
+    commits(2, f"{topic}/partitions/0/state", state)
+    commits(3, f"{topic}/partitions/0/state", {**state, "isr": [1], "leader_epoch": epoch}, version=1)
+    assert (len(cluster.all(ev.IsrProposed)), len(cluster.all(ev.MetadataWrite))) == (is_proposal, not is_proposal)
 
 
 @pytest.mark.parametrize(("timestamp", "starts"), [(-2, [(1, 2)]), (-1, [])])
