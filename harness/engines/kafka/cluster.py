@@ -105,7 +105,7 @@ class VirtualCluster(MemberCluster):
 
     def _voter(self, node: int) -> tuple[int, str, str]:
         """Return a controller's id, directory id and host, as a voter set has them."""
-        return node, self.directory_of(node), self._listening_name(node)
+        return node, self.directory_of(node), self.listening_name(node)
 
     def _start_ensemble(self) -> None:
         zookeeper.write_files([self.host(node) for node in self.zookeepers], _ZOOKEEPER, self.setup.zookeeper)

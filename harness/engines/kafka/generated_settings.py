@@ -30,6 +30,8 @@ _TASK_RANGES: Ranges = {
     "log.flush.start.offset.checkpoint.interval.ms": (500, 8000),
     "log.segment.delete.delay.ms": (50, 4000),
 }
+#: The model connects at once. With Kafka's 10 to 30 s, one attempt at a silent address would outlast all timeouts.
+_SHORT_CONNECTS = {"socket.connection.setup.timeout.ms": "1000", "socket.connection.setup.timeout.max.ms": "3000"}
 #: Once a minute, each node deletes the segments of the metadata log that a snapshot covers.
 _SHORT_METADATA_LOG = {"metadata.log.segment.ms": "3000", "metadata.max.retention.ms": "1"}
 #: Segments roll and fetches fill within a run.
@@ -45,6 +47,8 @@ def with_cluster_of_seed(spec: RunSpec) -> RunSpec:
     chosen = without_settings(chosen, [name for name in settings_of_model(chosen) if name in generated])
     if _is_long(spec):
         chosen = _with_kafkas_timeouts(chosen, generated)
+    else:
+        chosen = replace(chosen, further=FurtherSettings(servers=_SHORT_CONNECTS) | chosen.further)
     fitted = {name: within_range(name, text, spec) for name, text in chosen.properties.items() if name in generated}
     rng = Stream(spec.seed, "servers")
     tasks = random_settings(rng, _TASK_RANGES, 2) | (_SHORT_METADATA_LOG if rng.chance(1, 2) else {})

@@ -1,6 +1,5 @@
 """The servers of a cluster in virtual time: their settings and log directories, and how they join it."""
 
-from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -40,7 +39,6 @@ class MemberCluster(ProgramCluster):
         self._is_dynamic = setup.config.kafka.quorum_dynamic and not self.zookeepers
         self._storage: Path | None = None
         self._directories: dict[int, LogDirectories] = {}
-        self._moves = Counter[int]()
 
     # --- settings and formatting --------------------------------------------------------------------------------------
 
@@ -54,13 +52,9 @@ class MemberCluster(ProgramCluster):
         identity = servers.kraft_identity(self, node)
         if self._is_dynamic:
             del identity["controller.quorum.voters"]
-            identity["listeners"] = identity["listeners"].replace(name_of(node), self._listening_name(node))
+            identity["listeners"] = identity["listeners"].replace(name_of(node), self.listening_name(node))
             identity["controller.quorum.bootstrap.servers"] = ",".join(map(self._controller_address, self._bootstrap()))
         return identity
-
-    def _listening_name(self, node: int) -> str:
-        """The lists of bootstrap servers keep the first name, which follows a server when it moves."""
-        return name_of(node, self._moves[node])
 
     def _bootstrap(self) -> list[int]:
         """Generated faults can replace all first voters. A node finds no leader if its list has none of the others."""
@@ -122,7 +116,7 @@ class MemberCluster(ProgramCluster):
 
     def move_controller(self, node_id: int) -> None:
         self.kill(node_id)
-        self._moves[node_id] += 1
+        self.moves[node_id] += 1
         self.clock.jvm.move(node_id)
         self._write_settings(node_id)
         self.start_node(node_id)
@@ -131,7 +125,7 @@ class MemberCluster(ProgramCluster):
         """Return whether the voter set in the leader's log has the node's present name."""
         sets = (one for one in reversed(self.recorder.events) if isinstance(one, RaftVoters))
         newest = next((one.voters for one in sets if one.node == self.observer.controller), ())
-        return not self._moves[node_id] or any(voter[2] == self._listening_name(node_id) for voter in newest)
+        return not self.moves[node_id] or any(voter[2] == self.listening_name(node_id) for voter in newest)
 
     def voters(self) -> dict[int, str]:
         return self.observer.voters if self._is_dynamic else {}

@@ -57,7 +57,7 @@ class VirtualObserver(ObservedMetadata):
 
     def probe(self, controllers: Iterable[int]) -> None:
         """Send each controller the requests of `CONTROLLER_PROBES`, until it has answered them."""
-        addresses = {node: f"{self._cluster.host(node).address}:{CONTROLLER_PORT}" for node in controllers}
+        addresses = {node: f"{self._cluster.listening_name(node)}:{CONTROLLER_PORT}" for node in controllers}
         self._cluster.clock.jvm.tell(OBSERVER_HOST, json.dumps({"probed": addresses}))
 
     def _addresses(self, among: Container[int]) -> str:

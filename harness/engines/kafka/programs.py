@@ -1,6 +1,7 @@
 """A cluster inside the JVM, as far as Fencepost's own Java programs concern it: the clients and the observer."""
 
 import json
+from collections import Counter
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Protocol
@@ -9,7 +10,7 @@ from fencepost.harness.engines.kafka.clock import VirtualClock
 from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
 from fencepost.harness.engines.kafka.hosts import VirtualHost, VirtualLinks
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged, Message, Said, Syncing, VirtualJvm
+from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged, Message, Said, Syncing, VirtualJvm, name_of
 from fencepost.harness.real.kafka.observation.cluster import ObservedCluster
 from fencepost.harness.real.kafka.servers import BROKER_PORT
 from fencepost.harness.real.run.recorder import RunRecorder
@@ -39,6 +40,7 @@ class ProgramCluster(ObservedCluster):
     programs: by the id of their host.
     listeners: get the JSON that the tap sends in the name of a host.
     evidence: records the servers' messages and files. It is None only to measure what that costs.
+    moves: how often each server has moved to a host with another name.
     """
 
     clock: VirtualClock
@@ -50,6 +52,7 @@ class ProgramCluster(ObservedCluster):
         self.programs: dict[int, Program] = {}
         self.listeners: dict[int, Callable[[Any], None]] = {}
         self.evidence: EvidenceCollector | None = None
+        self.moves = Counter[int]()
         self._hosts: dict[int, VirtualHost] = {}
         self._doubts: list[str] = []
         #: How each failing disk fails, and the nodes at which a write has met that.
@@ -128,6 +131,10 @@ class ProgramCluster(ObservedCluster):
         self.kill(node_id)
         self._lose_unsynced(node_id)
         super().lose_log_directory(node_id)
+
+    def listening_name(self, node: int) -> str:
+        """Return a server's present name. Lists of bootstrap servers keep its first one, which follows it."""
+        return name_of(node, self.moves[node])
 
     def change_address(self, node_id: int) -> bool:
         self.clock.jvm.change_address(node_id)
