@@ -113,7 +113,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("UncleanReplicaExcluded", "LeaderCandidateCompleteness", "LeaderCompleteness", "NoAckedRecordLost"),
         (FetchesBeforeRegistration,),
         also=("StrongIsr",),
-        releases=Affected(first="3.5", seen=("3.9.1", "4.4.0"), read=("4.3.0",), caveat="only in virtual time"),
+        releases=Affected(first="3.5", seen=("3.9.1", "4.3.0", "4.4.0"), caveat="only in virtual time"),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a restart, two late requests and a power loss put a replica without its records into the ISR",
         stake=Stake.RECORDS,

@@ -5,6 +5,7 @@ read from one run's history and logs, and is model-labelled.
 """
 
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -54,8 +55,12 @@ SHOWN = {
     "REMOVED-VOTER-ANSWERS": "NoUnexplainedExit",
     "REVIVED-SETTING": "NoAckedRecordLost",
 }
-#: A flaw -> the index of the fault without which its schedule is a control run.
-CONTROLS = {"FETCH-BEFORE-REGISTRATION": 1, "KAFKA-9199": 1}
+#: A flaw -> a pattern, and the replacement that makes its schedule a control run.
+CONTROLS = {
+    "FETCH-BEFORE-REGISTRATION": (r".*sent:FollowerFetchRequest.*", ""),
+    "KAFKA-9199": (r'.*"shutdown".*"node 2".*', ""),
+    "RAFT-UNSYNCED-START": ("syncing:log", "synced:log"),
+}
 #: The same as `SHOWN` for older releases.
 SHOWN_EARLIER = {"KAFKA-20839": "NoUnexplainedExit"}  # each controller finds no metadata.version
 #: The same for the schedule's own seed alone. The first is the harm of REMOVED-LEADER-STAYS, which follows its own.
@@ -204,9 +209,7 @@ def test_the_control_run_of_a_flaw_is_valid(fencepost: Command, name: str, engin
     if "real" in engine:
         with providing("kafka"):
             kafka_artifacts(NEWEST)
-    schedule = json.loads((FOLDER / f"{name}.json").read_text())
-    del schedule["faults"][CONTROLS[name]]
-    Path("control.json").write_text(json.dumps(schedule))
+    Path("control.json").write_text(re.sub(*CONTROLS[name], (FOLDER / f"{name}.json").read_text()))
     _, out, err = fencepost(*engine, "--json", "--schedule", "control.json", "--kafka-version", NEWEST, "--seed", "1")
     assert out, err
     assert json.loads(out)["verdict"] == "valid"
