@@ -5,7 +5,7 @@ from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import NEVER_US, VerificationGuard
 from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.producer_state import ProducerEntry
-from fencepost.model.bugs.affected import Affected, Condition
+from fencepost.model.bugs.affected import Affected, Condition, Product
 from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.client.producer import Producer
 from fencepost.model.protocol import errors
@@ -130,6 +130,27 @@ BUGS: tuple[KnownBug, ...] = (
         trigger=Trigger(
             "A producer writes records again in a new epoch, to a leader that has reopened or truncated its log since "
             "their first copy. It concerns that partition, if the topic has no other duplicates.",
+            ("ProducerOrder",),
+        ),
+    ),
+    KnownBug(
+        "KAFKA-14397",
+        "any",
+        "The Java producer takes a batch for refused if a retriable error arrives just after its delivery timeout. It "
+        "then writes its later batches again with a new epoch, although the leader may have them.",
+        "PR apache/kafka#12922, which was not merged; Sender.completeBatch in 4.3.0",
+        (),
+        (),
+        also=("duplicate",),
+        releases=Affected(
+            first="3.4", seen=("4.4.0",), read=("4.3.0",), caveat="only in virtual time", product=Product.CLIENT
+        ),
+        harm="an idempotent producer writes records twice after an earlier batch has timed out",
+        workaround="max.in.flight.requests.per.connection=1",
+        stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A producer writes records again in a new epoch, and another batch of that write times out. It concerns "
+            "that partition, if the topic has no other duplicates.",
             ("ProducerOrder",),
         ),
     ),

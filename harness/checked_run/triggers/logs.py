@@ -8,6 +8,7 @@ from fencepost.harness.kafka_code.part import Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.partition_names import topic_of
+from fencepost.model.protocol.errors import TIMED_OUT
 from fencepost.model.raft.metadata_log import LOG_FILE
 
 _LIFE = ev.NodeStarted, ev.NodeStopped
@@ -109,14 +110,22 @@ def _inherited_log_starts(history: History) -> Iterator[Act]:
             yield from history.on_partition("INHERITED-LOG-START", key, raised)
 
 
-@finds("KAFKA-9199")
+@finds("KAFKA-9199", "KAFKA-14397")
 def _resent_batches(history: History) -> Iterator[Act]:
     """One violation stands for all duplicates of a topic, so each of them must be such a batch."""
-    resent, first = dict[str, ev.LogAppend](), dict[str, ev.LogAppend]()
+    resent, first = dict[str, Act](), dict[str, ev.LogAppend]()
+    expired = {
+        record: set(one.records) for one in history.all(ev.Produce) if one.error == TIMED_OUT for record in one.records
+    }
     for append in (one for one in history.all(ev.LogAppend) if one.role == "leader" and not one.is_of_transaction):
         for record in append.records:
-            if _is_resent(history, first.setdefault(record, append), append):
-                resent[record] = append
+            if not _is_in_later_epoch(first.setdefault(record, append), append):
+                continue
+            rebuilt = history.last(append.index, ev.LogOpened, ev.LogTruncate, node=append.node, key=append.key)
+            if rebuilt is not None and rebuilt.index > first[record].index:
+                resent[record] = Act(append.time_us, "KAFKA-9199", append.key)
+            elif expired.get(record, set()).difference(append.records):
+                resent[record] = Act(first[record].time_us, "KAFKA-14397", append.key)  # the write may end first
     others = {
         topic_of(read.key)
         for read in history.all(ev.FinalRead)
@@ -124,14 +133,11 @@ def _resent_batches(history: History) -> Iterator[Act]:
         for record, copies in Counter(record for _, record in read.records).items()
         if copies > 1 and record not in resent
     }
-    for append in resent.values():
-        if topic_of(append.key) not in others:
-            yield Act(append.time_us, "KAFKA-9199", append.key)
+    yield from (act for act in resent.values() if topic_of(act.object) not in others)
 
 
-def _is_resent(history: History, first: ev.LogAppend, again: ev.LogAppend) -> bool:
-    """Return whether a producer writes a batch again in a new epoch, to a leader that has rebuilt its state since."""
+def _is_in_later_epoch(first: ev.LogAppend, again: ev.LogAppend) -> bool:
+    """Return whether both batches are of one producer, which has bumped its epoch between them."""
     if not (first.producer and again.producer and first.producer[0] == again.producer[0]):
         return False
-    rebuilt = history.last(again.index, ev.LogOpened, ev.LogTruncate, node=again.node, key=again.key)
-    return first.producer[1] < again.producer[1] and rebuilt is not None and rebuilt.index > first.index
+    return first.producer[1] < again.producer[1]

@@ -126,6 +126,17 @@ def _records_after_loss(has_trigger: bool) -> Failure:
     return cluster, at(poll, "NoRecordAfterRevocation", "t-0")
 
 
+@written("KAFKA-14397")
+def _resent_after_timeout(has_trigger: bool) -> Failure:
+    cluster, batch = Cluster(), {"role": "leader", "records": ["b"]}
+    cluster.client("invoke", "produce", "t-0", {"records": ["a", "b"]})
+    cluster.of_replica("log-append", 1, base_offset=1, producer=[7, 0, 1], **batch)
+    cluster.client("info", "produce", "t-0", {"records": ["a", "b"]}, error="TIMED_OUT" if has_trigger else "CRASHED")
+    return cluster, at(
+        cluster.of_replica("log-append", 1, base_offset=2, producer=[7, 1, 0], **batch), "duplicate", "t-0"
+    )
+
+
 @written("LATE-FORWARDED-REQUEST")
 def _late_deletion(has_trigger: bool) -> Failure:
     cluster = Cluster()
