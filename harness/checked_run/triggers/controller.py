@@ -261,10 +261,15 @@ def _keeps_all(replicas: set[int], state: PartitionMetadata) -> bool:
 @finds("REASSIGNMENT-CHANGED")
 def _kept_removals(history: History) -> Iterator[Act]:
     for update, before, after in history.changes():
-        request = history.last(update.event.index, ev.Reassign, key=update.key)
-        listed = set(request.replicas or ()) if request else set()
+        listed = set(before.replicas) | set(after.replicas)
+        requests = history.earlier(update.event.index, ev.Reassign, key=update.key)
+        # Several requests can be under way. The controller stores the replicas in the order of this one.
+        is_asked = any(
+            {*replicas} >= listed and (place == 0 or tuple(replicas) == after.replicas)
+            for place, replicas in enumerate(one.replicas or () for one in requests)
+        )
         is_removed = listed & {*before.removing} & ({*after.removing} | {*before.replicas} - {*after.replicas})
-        if is_removed and listed >= {*before.replicas}:
+        if is_removed and is_asked:
             end = history.until(update.name, update.event.index, partial(_keeps_all, listed))
             yield Act(update.event.time_us, "REASSIGNMENT-CHANGED", update.key, time_of(end))
 

@@ -45,7 +45,7 @@ def print_bugs(bugs: Iterable[KnownBug], as_json: bool) -> None:
 
 
 def _listed(bug: KnownBug) -> dict[str, Any]:
-    data = {name: value for name, value in asdict(bug).items() if name != "patches"}
+    data = {name: value for name, value in asdict(bug).items() if name not in ("patches", "trigger")}
     data["evidence"] = bug.releases.evidence if bug.releases.was_released else None
     return data | {"consumer_config": dict(bug.consumer_config), "kafka_config": dict(bug.kafka_config)}
 
