@@ -269,6 +269,12 @@ class ReplicaState(EventRouter):
     def _log_start(self, event: ev.LogStart) -> None:
         partition, log = self._replica(event)
         log.delete_before(event.log_start_offset)
+        # A leader forgets the epochs below its log start offset, so it cannot tell a follower that ends there of a
+        # divergence. That follower deletes all that differs, and goes on from the leader's log.
+        if partition.newest is not None and log.node not in partition.leaders:
+            leader = partition.replica(partition.newest.node)
+            if log.end == log.start <= min(leader.start, leader.end):
+                log.entries[:] = leader.entries[: log.end]
         partition.note_expiry(event)
 
     @handles()

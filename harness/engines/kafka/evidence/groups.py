@@ -257,10 +257,15 @@ class GroupCoordinators(Coordinators[_Groups]):
             self._add(ev.OffsetExpired, load, record.owner, value)
 
     def _take_changes(self, load: Load[_Groups], write: Write, name: str, records: Sequence[Record]) -> None:
-        """Record a group after each change in a batch, which ends with a member's assignment or with its removal."""
+        """Record a group after each change in a batch, which ends with a member's assignment or with its removal.
+
+        An upgrade first copies the classic members with their assignments. The join that has caused it ends the change.
+        """
         group, has_removed = load.state[name], False
+        is_upgrade = is_copying = False
         for record, following in zip(records, (*records[1:], None), strict=True):
             if record.kind == CLASSIC_GROUP:
+                is_upgrade = is_copying = record.fields is None and following is not None and bool(group.members)
                 self._take_classic_record(load, write, record, is_converted=following is not None)
             elif record.kind == EPOCH and record.fields is None:
                 self._drop(load, write, record, is_converted=following is not None)
@@ -273,11 +278,13 @@ class GroupCoordinators(Coordinators[_Groups]):
                 if is_assigned and record.fields and record.fields["MemberEpoch"] != before:
                     for one in self._waiting(load, name, "consumer-heartbeat"):
                         one.writes.setdefault((member, record.fields["MemberEpoch"]), write)
-                if group.consumer and (is_assigned or following is None or (has_removed and record.kind == EPOCH)):
+                if is_copying and following is not None:
+                    is_copying = not is_assigned or following.kind == CURRENT
+                elif group.consumer and (is_assigned or following is None or (has_removed and record.kind == EPOCH)):
                     is_leave = is_assigned and group.consumer.epoch_of(member or "") == ev.STATIC_LEAVE_EPOCH
                     why = "creation" if group.described is None else "static leave" if is_leave else "write"
-                    self._describe(load, name, why, member if is_assigned else None)
-                    has_removed = False
+                    self._describe(load, name, "upgrade" if is_upgrade else why, member if is_assigned else None)
+                    has_removed = is_upgrade = False
 
     def _describe(self, load: Load[_Groups], name: str, why: str, member: str | None = None) -> None:
         group = load.state[name]

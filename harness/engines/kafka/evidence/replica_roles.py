@@ -120,6 +120,12 @@ class ReplicaRoles:
         """A new follower's files may not show its topic id yet, so the partition keeps this."""
         for partition, source in self._sources.pop(exchange.connection, ()):
             partition.sources[exchange.client] = source
+        # Where nothing is left, the files would show the follower's new start only at its next deletion of segments.
+        for replica, place, answer in self._parts(exchange.client, exchange, of_response=True):
+            is_of_log = place.topic_id or self._is_only_topic(place.topic)
+            is_empty = answer["logStartOffset"] == replica.end_offset <= answer["highWatermark"]
+            if answer["errorCode"] is None and is_of_log and is_empty:
+                replica.raise_start(replica.end_offset)
 
     def _take_earliest_offsets(self, exchange: Exchange) -> None:
         """A follower asks for this before it begins again. After DeleteRecords, nothing else may have shown it."""

@@ -592,3 +592,19 @@ def test_a_member_need_not_have_a_record_whose_loss_was_reported() -> None:
     history.reaches(1, 0, 2, (1, 2))
     assert "WeakIsr" not in history.rules()
     assert any(("WeakIsr", "lost-with-log") in result.unchecked for result in history.results())
+
+
+@pytest.mark.parametrize(("start", "differs"), [(4, False), (3, True)])
+def test_a_follower_may_have_diverged_only_in_what_it_and_its_leader_have_deleted(start: int, differs: bool) -> None:
+    history = led()
+    history.commit(history.change((2, 3), 2))
+    history.leads(2, 1, (2, 3), 2)
+    history.follows(3, 2, 1)
+    history.writes(1, 0, "x", "y", role="leader")
+    history.everyone_writes(1, "a", "b", nodes=(2, 3))
+    history.reaches(2, 1, 4, (2, 3))
+    history.follows(1, 2, 1)
+    for node in (2, 1):
+        history.expires(node, start)
+    history.commit(history.change((1, 2, 3)))
+    assert ("LeaderCandidateCompleteness" in history.rules()) == differs
