@@ -115,4 +115,6 @@ class Coordinators(ABC, Generic[S]):
         if promise not in self._acknowledged:
             self._acknowledged.add(promise)
             value = {"base_offset": batch.base_offset, "end_offset": batch.end_offset, "records": replica.ids_in(batch)}
-            replica.record(ev.ProduceAnswered, value, leader_epoch=batch.header.leader_epoch)
+            # A deposed leader that is elected again answers what has waited, once its new epoch has replicated it.
+            led = replica.role.leader_epoch if isinstance(replica.role, ev.LeaderStart) else -1
+            replica.record(ev.ProduceAnswered, value, leader_epoch=max(batch.header.leader_epoch, led))

@@ -63,14 +63,15 @@ class Partition:
 
 
 class Source(NamedTuple):
-    """A leader when it answered a fetch: its `Replica.compacted_at`, and the index of the next event."""
+    """A leader when it answered a fetch: its `Replica.compacted_at`, the next event's index, and its start offset."""
 
     node: int
     compacted_at: Mapping[int, int]
     index: int  # type: ignore[assignment]  # shadows tuple.index
+    start_offset: int
 
     def lacked(self, offset: int) -> bool:
-        return self.compacted_at.get(offset, self.index) < self.index
+        return offset < self.start_offset or self.compacted_at.get(offset, self.index) < self.index
 
 
 class Replica:
@@ -220,7 +221,7 @@ class Replica:
     def _skip_to(self, batch: Batch, is_leader: bool) -> dict[str, int]:
         """Explain the offsets between the log's end and a batch. Return the fields for that batch's event.
 
-        A follower may skip only what the leader that has sent the batch had compacted away by then.
+        A follower may skip only what the leader that has sent the batch had compacted or deleted by then.
         """
         source, fields = None if is_leader else self.partition.sources.get(self.node), dict[str, int]()
         gap = range(self._end_offset, batch.base_offset)

@@ -110,8 +110,9 @@ class ReplicaRoles:
 
     def _note_sources(self, exchange: Exchange) -> None:
         if exchange.client < FIRST_CLIENT_ID:
+            next_index = self._journal.next_index
             self._sources[exchange.connection] = [
-                (replica.partition, Source(replica.node, replica.compacted_at, self._journal.next_index))
+                (replica.partition, Source(replica.node, replica.compacted_at, next_index, answer["logStartOffset"]))
                 for replica, _, answer in self._parts(exchange.server, exchange, of_response=True)
                 if answer["errorCode"] is None
             ]

@@ -103,8 +103,8 @@ class Cluster:
     def fetch(self, epoch: int) -> int:
         return self.ask("Fetch", 2, 1, {"topicId": str(TOPIC_ID)}, currentLeaderEpoch=epoch)
 
-    def serve(self, number: int, high_watermark: int = 0, error: str | None = None) -> None:
-        self.answer(number, {"topicId": str(TOPIC_ID)}, error, highWatermark=high_watermark, logStartOffset=0)
+    def serve(self, number: int, high_watermark: int = 0, error: str | None = None, start: int = 0) -> None:
+        self.answer(number, {"topicId": str(TOPIC_ID)}, error, highWatermark=high_watermark, logStartOffset=start)
 
     def all(self, kind: type[E]) -> list[E]:
         return [event for event in self.recorder.events if isinstance(event, kind)]
@@ -259,6 +259,19 @@ def test_a_follower_may_not_skip_what_its_leader_compacts_only_after_the_respons
     cluster.write(2, 0, batch(1, "b"))
     copies = [(one.records, one.compacted_by) for one in cluster.all(ev.LogAppend) if one.node == 2]
     assert copies == [(["(no record)"], None), (["b"], None)]
+
+
+@pytest.mark.parametrize(("start", "gaps"), [(2, []), (1, [1])])
+def test_a_follower_may_skip_only_below_its_leaders_log_start_offset(
+    cluster: Cluster, start: int, gaps: list[int]
+) -> None:
+    cluster.write(1, 0, batch(0, "a") + batch(1, "b") + batch(2, "c"))
+    cluster.write(2, 0, batch(0, "a"))
+    number = cluster.fetch(epoch=0)
+    cluster.serve(number, 2, start=start)
+    cluster.evidence.take_message([Moment.RESPONSE_READ, number])
+    cluster.write(2, 0, batch(2, "c"))
+    assert [one.base_offset for one in cluster.all(ev.LogAppend) if one.records == [ev.NO_RECORD]] == gaps
 
 
 def test_a_gap_that_a_power_loss_leaves_before_a_new_segment_stays_visible(cluster: Cluster) -> None:
