@@ -7,6 +7,7 @@ affect the verdict. As in Jepsen, each operation has an INVOKE event, and then O
 from collections import Counter
 from collections.abc import Sequence
 
+from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.kafka.black_box.refusals import is_denied
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
@@ -44,9 +45,8 @@ def _transactions(events: Sequence[Event]) -> dict[str, list[str]]:
     ended = [event for event in events if isinstance(event, Txn) and event.type != INVOKE and event.sends]
     if not ended:
         return {}
-    read = {
-        record for event in events if isinstance(event, FinalRead) and event.type == OK for _, record in event.records
-    }
+    finals = (event for event in events if isinstance(event, FinalRead) and event.type == OK)
+    read = {record for final in finals if is_read_committed(final) for _, record in final.records}
     lines = []
     for type_, outcome in ((OK, "committed"), (FAIL, "aborted"), (INFO, "indeterminate")):
         sends = [event.sends for event in ended if event.type == type_]

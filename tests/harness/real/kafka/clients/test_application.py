@@ -265,6 +265,17 @@ def test_figures_count_the_outcomes_of_the_writes() -> None:
     }
 
 
+@pytest.mark.parametrize(("level", "returned"), [({"isolation_level": "read_committed"}, 1), ({}, 0)])
+def test_figures_of_transactions_count_only_reads_at_read_committed(level: dict[str, str], returned: int) -> None:
+    events = [
+        Event(0, 0, "fail", "txn", 0, key="app", value={"sends": [["orders-0", "a", 0]]}),
+        Event(1, 0, "ok", "final-read", 1, key="orders-0", value={"records": [[0, "a"]], **level}),
+    ]
+    assert figures(Header.of({"release": ""}), events)["txns"] == [
+        f"1 aborted: read_committed returns {returned} of their 1 written record"
+    ]
+
+
 @pytest.mark.parametrize(("rate", "message"), [(20, ""), (100, "only 10.0 writes and reads a second, of --rate 100")])
 def test_a_run_far_below_its_rate_says_so(rate: int, message: str) -> None:
     events = [Event(index, index * 100_000, "invoke", "produce", 0, value={"records": ["a"]}) for index in range(40)]
