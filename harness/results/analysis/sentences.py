@@ -118,6 +118,7 @@ _SENTENCES = {
     "log-append": "{who} appended {records} to {key} at offset {base_offset}, as {role}",
     "log-compacted": "{who} compacted {key} below offset {end_offset}",
     "log-start": "{who} deleted {key} below offset {log_start_offset} (by {why})",
+    "log-start without reason": "{who} deleted {key} below offset {log_start_offset}",
     "log-reset": "{who} discarded its log of {key}, and began again at offset {log_start_offset}",
     "log rebuilt": "{who} rebuilt its log of {key} from the remote store, and began at offset {local_start_offset}",
     "segment-copying": "{who} began to copy {offsets} of {key} to the remote store",
@@ -279,6 +280,8 @@ def _observation(event: Event, who: str, history_index: HistoryIndex) -> str:
                 )
             case ev.SegmentCopying() | ev.StoreEvent() | ev.RemoteRead():
                 value.update(offsets=offsets_words(event.start_offset, event.end_offset))
+            case ev.LogStart() if "why" not in value:
+                kind += " without reason"
             case ev.LogReset(segment=str()):
                 kind = "log rebuilt"
             case ev.NodeStopped(exit_code=int()):
