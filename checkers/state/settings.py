@@ -14,6 +14,7 @@ In ZooKeeper mode, SettingsBoundedTime demands the receipt.
 """
 
 from collections.abc import Iterable, Mapping
+from copy import copy
 from typing import Literal, NamedTuple
 
 from fencepost.checkers.core.routing import EventRouter, handles
@@ -110,6 +111,7 @@ class BrokerSettings(EventRouter):
         #: In a procedure, each broker's own file.
         self._files: dict[int, ev.NodeConfigured] = {}
         self._asked_to_delete: set[str] = set()
+        self._is_caught_up = False
         #: The answers of `numbers` since the last change. Each append asks.
         self._answers: dict[tuple[int, str, str, int], list[int]] = {}
 
@@ -134,6 +136,17 @@ class BrokerSettings(EventRouter):
                 numbers = [int(value) for value in self.values(broker, partition, setting, since)]
             self._answers[question] = sorted(numbers)
         return self._answers[question]
+
+    def caught_up(self) -> "BrokerSettings":
+        """Return a view for the current event, in which each broker knows every committed change."""
+        view = copy(self)
+        view._is_caught_up, view._answers = True, {}
+        return view
+
+    def last_change(self, broker: int, partition: str) -> int:
+        """Return the index of the last event that committed a setting of this topic or broker, or -1."""
+        resources = topic_id_of(partition), f"broker:{broker}", "broker:"
+        return max((one.event for name in resources for one in self._committed.get(name, ())[-1:]), default=-1)
 
     def has_group_settings(self, group: str) -> bool:
         """Whether a group has ever had settings of its own."""
@@ -216,6 +229,8 @@ class BrokerSettings(EventRouter):
 
     def _not_replaced(self, broker: int, commits: list[_Commit], applied: _Applied, since: int) -> list[_Version]:
         """Return the committed versions, from the last one that the broker must know at that event on."""
+        if self._is_caught_up:
+            return [commit.version for commit in commits[-1:]]
         start, first = self._starts.get(broker, -1), 0
         if self.has_receipts and since >= start:
             known = (one.event < start or one.end_offset <= applied.end_offset for one in commits)

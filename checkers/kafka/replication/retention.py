@@ -16,8 +16,8 @@ involved. The history has neither for a real client's batch. Its deletion is a v
 forbid it, and otherwise counts as not checked.
 
 *OnlyExpiredPrefixDeleted.* Whole Kafka gives no reason for a deletion. Another replica's earlier deletion, a
-DeleteRecords, or the timestamps or the sizes of the batches in its files must permit it. Each value counts that was
-ever committed for the topic. Its high watermark is not known there.
+DeleteRecords, or the timestamps or the sizes of the batches in its files must permit it. A replaced value counts until
+the change has had 2.4 s without a disturbance to reach the broker. Its high watermark is not known there.
 
 *DeletedRecordsStayDeleted.* Example: a client deletes the first 60 records, the broker restarts, and consumers read
 them again. After a crash that is no violation, because Kafka checkpoints the log start offset only periodically.
@@ -42,7 +42,7 @@ from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.late_effects import LateEffects, Unanswered
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import ReplicaLog
-from fencepost.checkers.state.settings import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_TIME
+from fencepost.checkers.state.settings import CLEANUP_POLICY, RETENTION_BYTES, RETENTION_TIME, BrokerSettings
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.topic_lives import requests_in
 from fencepost.histories import vocabulary as ev
@@ -110,6 +110,8 @@ class Retention(BaseChecker):
         #: The deletions by time or size of a history without `settings-received`. They are checked at the end,
         #: because a broker can use a setting before a controller has reported it.
         self._deletions: list[tuple[ev.LogStart, int | None]] = []
+        #: Whole Kafka's deletions that only a replaced value permits, with the change's time and the objection.
+        self._outdated: list[tuple[ev.LogStart, int, str]] = []
         #: The deletions that are blamed on the fault `retention`, whose own event follows them.
         self._by_fault: list[ev.LogStart] = []
         self._late_deletions = LateEffects()
@@ -118,7 +120,7 @@ class Retention(BaseChecker):
 
     @property
     def has_pending_checks(self) -> bool:
-        return bool(self._deletions or self._by_fault)
+        return bool(self._deletions or self._by_fault or self._outdated)
 
     def _log(self, event: ev.ReplicaEvent) -> ReplicaLog:
         return self.state.ledger.of(event).replica(event.node)
@@ -171,11 +173,31 @@ class Retention(BaseChecker):
             return
         # Retention reads the clock before it deletes, and a clock fault can end in between.
         ahead_us = self.state.clocks.offsets(event.node, event.time_us - _DELETION_US, event.time_us).highest_us
-        by_time = self._objection(event, event.batch_age_us + ahead_us, is_by_size=False)
-        by_size = self._objection(event, event.file_bytes, is_by_size=True)
-        if by_time and by_size:
-            objections = "; ".join(dict.fromkeys((by_time, by_size)))
-            self._report(ONLY_EXPIRED, event, f"no client had asked for that offset; {objections}")
+        settings, age_us = self.state.settings, event.batch_age_us + ahead_us
+        if objections := self._objections(event, age_us, settings):
+            self._report(ONLY_EXPIRED, event, objections)
+        elif objections := self._objections(event, age_us, settings.caught_up()):
+            changed = settings.last_change(event.node, self.state.ledger.of(event).name)
+            commits = self.state.timeline.earlier(changed + 1, ev.MetadataApplied)
+            self._outdated.append((event, next(commits, event).time_us, objections))
+
+    def _objections(self, event: ev.LogStart, age_us: int, settings: BrokerSettings) -> str | None:
+        """Return why neither the age nor the size permits a deletion, or None."""
+        by_time = self._objection(event, age_us, settings, is_by_size=False)
+        by_size = self._objection(event, event.file_bytes, settings, is_by_size=True)
+        if not (by_time and by_size):
+            return None
+        return "; ".join(dict.fromkeys(("no client had asked for that offset", by_time, by_size)))
+
+    def _check_outdated(self, event: ev.LogStart, changed_us: int, objections: str) -> None:
+        """Report a deletion by a replaced value, unless the change may not have reached the broker yet."""
+        disturbances = self.state.disturbances
+        known_us = event.time_us - disturbances.spread_us
+        for span in reversed(disturbances.of_copies([event.node])):
+            if span.from_us <= event.time_us and known_us <= span.until_us:
+                known_us = min(known_us, span.from_us - disturbances.spread_us)
+        if changed_us < known_us:
+            self._report(ONLY_EXPIRED, event, f"{objections} (the settings last changed at {seconds(changed_us)})")
 
     def _may_be_requested(self, event: ev.LogStart) -> bool:
         """Whether a DeleteRecords can have reached this log. The history may show its effect much later."""
@@ -265,14 +287,14 @@ class Retention(BaseChecker):
         return None if append is None else self.state.clocks.longest_age_us(append, event)
 
     def _check_setting(self, event: ev.LogStart, measured: int | None) -> None:
-        if objection := self._objection(event, _lower_figure(event, measured), is_by_size=event.why == "size"):
+        figure = _lower_figure(event, measured)
+        if objection := self._objection(event, figure, self.state.settings, is_by_size=event.why == "size"):
             self._report(ONLY_EXPIRED, event, objection)
         elif measured is None:
             self.withdraw(ONLY_EXPIRED, NOT_OBSERVED)
 
-    def _objection(self, event: ev.LogStart, figure: int, is_by_size: bool) -> str | None:
+    def _objection(self, event: ev.LogStart, figure: int, settings: BrokerSettings, is_by_size: bool) -> str | None:
         """Return why retention forbids a deletion, or None. figure: the remaining bytes, or the age in microseconds."""
-        settings = self.state.settings
         partition = self.state.ledger.of(event).name
         limit = _lowest_limit(
             settings.numbers(event.node, partition, RETENTION_BYTES if is_by_size else RETENTION_TIME)
@@ -383,6 +405,8 @@ class Retention(BaseChecker):
     def finish(self) -> Result:
         while self._deletions:
             self._check_setting(*self._deletions.pop(0))
+        while self._outdated:
+            self._check_outdated(*self._outdated.pop(0))
         while self._by_fault:
             self._check_fault(self._by_fault.pop(0))
         if (end := self.state.faults.end) is not None and not self.is_left_out(RETURNS):

@@ -73,6 +73,23 @@ def test_retention_is_checked_by_the_age_and_the_size_of_the_batches(of_brokers,
     assert broken_rules(history.header, history.events, Retention) == ["OnlyExpiredPrefixDeleted"] * (not is_allowed)
 
 
+@pytest.mark.parametrize("resource", ["topic:orders", "broker:"])
+@pytest.mark.parametrize(
+    ("deleted_s", "paused", "paused_s", "is_allowed"),
+    [(3, 2, 2, False), (2, 2, 1, True), (3, 1, 2, True), (3, 101, 2, True), (9, 1, 8, False), (200, 1, 2, False)],
+)
+def test_a_replaced_retention_counts_only_until_the_change_has_spread(
+    resource, deleted_s, paused, paused_s, is_allowed
+):
+    history = whole_kafka({"log.retention.ms": "1000"})
+    history.configures(resource, {"retention.ms" if "topic" in resource else "log.retention.ms": "-1"}, reaching=())
+    history.add(FAULT, "pause", node=paused, value={"fault": 0, "nodes": [paused], "duration_us": SECOND_US})
+    deletes(history, 2, batch_age_us=2 * SECOND_US)
+    for place, time_s in ((-2, paused_s), (-1, deleted_s)):
+        history.events[place] = history.events[place]._replace(time_us=time_s * SECOND_US)
+    assert broken_rules(history.header, history.events, Retention) == ["OnlyExpiredPrefixDeleted"] * (not is_allowed)
+
+
 @pytest.mark.parametrize(("asked", "leaders", "followers", "violations"), [(2, 2, 2, 0), (2, 3, 3, 1), (2, 2, 3, 1)])
 def test_a_deletion_may_follow_a_request_or_another_replica(asked, leaders, followers, violations):
     history = whole_kafka()
