@@ -21,6 +21,8 @@ final class Wire {
     private static final long RETRANSMISSION_NS = 208_000_000;
     private static final long HANDSHAKE_RETRANSMISSION_NS = 1_000_000_000;
     private static final long LONGEST_RETRANSMISSION_NS = 120_000_000_000L;
+    /** tcp_syn_linear_timeouts, since Linux 6.5: so many retries of a handshake neither count nor double the timeout. */
+    private static final int LINEAR_RETRIES = 4;
     /** tcp_syn_retries, tcp_retries2 and tcp_orphan_retries. */
     private static final int HANDSHAKE_RETRIES = 6;
     private static final int RETRIES = 15;
@@ -125,7 +127,7 @@ final class Wire {
     /** The first retransmission of data is a probe (RFC 8985), which neither counts nor doubles the timeout. */
     private void retransmitLater(Kind kind) {
         boolean isHandshake = kind == Kind.HANDSHAKE;
-        int retries = isHandshake ? losses : Math.max(0, losses - 1);
+        int retries = Math.max(0, losses - (isHandshake ? LINEAR_RETRIES : 1));
         if (retries >= (isHandshake ? HANDSHAKE_RETRIES : sender.isClosed() ? ORPHAN_RETRIES : RETRIES)) {
             drop();
             sender.timeOut();

@@ -180,14 +180,17 @@ def test_an_open_connection_times_out_after_a_quarter_of_an_hour(jvm: VirtualJvm
     assert (text, 13 * 60 < time_s < 17 * 60) == ("Connection timed out", True)
 
 
-def test_a_handshake_is_repeated_after_one_three_and_seven_seconds(jvm: VirtualJvm) -> None:
-    """See RFC 6298, 2.1 and 5.5."""
+@pytest.mark.parametrize(("cut_s", "connected_s"), [(3.5, 4), (5.5, 7), (7.5, 11)])
+def test_a_handshake_is_repeated_each_second_before_it_backs_off(
+    jvm: VirtualJvm, cut_s: float, connected_s: int
+) -> None:
+    """See RFC 6298, 2.1 and 5.5, and Linux's tcp_syn_linear_timeouts."""
     jvm.start(SERVER, "Programs", "echo")
     jvm.cut(CLIENT, SERVER, True)
     jvm.start(CLIENT, "Programs", "pings", name_of(SERVER))
-    assert until(jvm, 3.5) == []
+    assert until(jvm, cut_s) == []
     jvm.cut(CLIENT, SERVER, False)
-    assert until(jvm, 7.5, CLIENT) == [(7, "pong")]
+    assert until(jvm, connected_s + 0.5, CLIENT) == [(connected_s, "pong")]
 
 
 def test_a_hold_delivers_what_its_sender_has_given_up(jvm: VirtualJvm) -> None:
