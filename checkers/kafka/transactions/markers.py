@@ -51,6 +51,7 @@ from fencepost.checkers.state.transaction_logs import (
     PREPARED,
     Appended,
     State,
+    is_transactional_append,
 )
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories import vocabulary as ev
@@ -109,7 +110,7 @@ class Markers(TransactionChecker):
 
     @handles()
     def _check_append(self, event: ev.LogAppend) -> None:
-        if not event.is_of_transaction:
+        if not is_transactional_append(event):
             return
         new = self.state.transaction_logs.of(event)[0]
         what = "records" if new.verdict is None else f"the marker {new.verdict}"

@@ -28,7 +28,17 @@ from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.transactions.base import is_in_memory
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.transaction_logs import ABORT, COMMIT, COMPLETED, DEAD, EMPTY, ONGOING, PREPARED, State
+from fencepost.checkers.state.transaction_logs import (
+    ABORT,
+    COMMIT,
+    COMPLETED,
+    DEAD,
+    EMPTY,
+    ONGOING,
+    PREPARED,
+    State,
+    is_transactional_append,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.header import Header
@@ -280,7 +290,7 @@ class TransactionRequests(ExchangeChecker):
 
     @handles()
     def _check_append(self, event: ev.LogAppend) -> None:
-        if not (self._verifies and event.is_of_transaction) or event.marker:
+        if not (self._verifies and is_transactional_append(event)) or event.marker:
             return
         record = self.state.transaction_logs.of(event)[0]
         self.compared(ADDED)

@@ -12,7 +12,9 @@ from fencepost.checkers.kafka.specification.metadata import KeptMetadata
 from fencepost.checkers.kafka.specification.offsets import KeptOffsets
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
 from fencepost.checkers.kafka.transactions.fencing import ReplacedProducers
+from fencepost.checkers.kafka.transactions.markers import Markers
 from fencepost.checkers.kafka.transactions.reads import TransactionReads
+from fencepost.checkers.kafka.transactions.requests import TransactionRequests
 from fencepost.harness.engines.kafka.outages import Outages
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INVOKE, OK
@@ -182,6 +184,27 @@ def test_an_expired_id_fences_no_producer(states, expiration_ms, is_fenced):
         writes(state)
     transacts(history)
     assert broken_rules(history.header, history.events, ReplacedProducers) == ["ProducerFencing"] * is_fenced
+
+
+@pytest.mark.parametrize(
+    ("checker", "fields", "broken"),
+    [
+        (Markers, {"transactional": True}, []),
+        (Markers, {"marker": ["COMMIT", 0]}, ["DecisionIsFinal"]),
+        (TransactionRequests, {"transactional": True}, ["WrittenOnlyIfAdded"]),
+        (TransactionRequests, {"marker": ["COMMIT", 0]}, []),
+    ],
+)
+@pytest.mark.parametrize("of_follower", ["r4", "diverged"])
+def test_a_transactional_batch_is_checked_only_on_its_leader(checker, fields, broken, of_follower):
+    history = whole_kafka({"offsets.topic.num.partitions": "1"}, transactions=True)
+    history.header["observations"] += [ev.TxnStateWritten.F, ev.TxnRequest.F]
+    history.writes(1, 0, "r4", role="leader")
+    history.writes(2, 0, of_follower)
+    batch = {"base_offset": 5, "records": ["t"], "producer": [7, 0, 0], **fields}
+    for node, role in ((1, "leader"), (2, "follower")):
+        history.about("log-append", node, {**batch, "role": role}, leader_epoch=0)
+    assert broken_rules(history.header, history.events, checker) == broken
 
 
 @pytest.mark.parametrize(("before", "after", "is_skipped"), [(2, 0, False), (1, 0, True), (0, 2, True)])
