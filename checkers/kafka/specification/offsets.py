@@ -279,14 +279,18 @@ class KeptOffsets(ObjectChecker):
     def cause_of(self, subject: Offset, read: Read, missed: Write | None) -> Cause:
         return next((cause for cause in self._losses(subject, read, missed) if cause is not NO_CAUSE), NO_CAUSE)
 
-    def _losses(self, subject: Offset, read: Read, missed: Write | None) -> Iterator[Cause]:
-        """Yield what the logs show about the loss of the last consumed record, of a commit, or of its transaction."""
+    def _lost_records(self, subject: Offset, read: Read, missed: Write | None) -> Iterator[Cause]:
+        """Yield what the partition's log shows about the loss of the last consumed record."""
         if isinstance(read.argument, Resumed):
             for write in self.writes[subject]:
                 if write.began < read.ended and (missed is None or write.ended >= missed.ended or not write.is_certain):
                     yield loss_at(self.state, subject.key, write.argument.offset - 1)
         if isinstance(read.argument, Resumed) and read.argument.lowest:
             yield loss_at(self.state, subject.key, read.argument.lowest - 1)
+
+    def _losses(self, subject: Offset, read: Read, missed: Write | None) -> Iterator[Cause]:
+        """Yield what the logs show about the loss of the last consumed record, of a commit, or of its transaction."""
+        yield from self._lost_records(subject, read, missed)
         if subject.consumer is None and (writes := self.writes[subject]):
             since = (missed or writes[0]).began
             yield loss_of_commit(self.header, self.state, subject.group, since, subject.key)
@@ -310,6 +314,8 @@ class KeptOffsets(ObjectChecker):
     def note_finding(self, subject: Offset, read: Read, missed: Write | None, reason: Reason | None) -> None:
         if missed and read.f == "fetch":
             self._balance.lost(missed.ended.index, reason)
+        if subject.consumer is None and any(one is not NO_CAUSE for one in self._lost_records(subject, read, missed)):
+            return  # The consumer went back to where the logs diverge (KIP-320), which moves no group's offset.
         # The loss has left this offset, so later reads may show it too.
         offset = read.argument.first if isinstance(read.argument, Resumed) else read.argument[0]
         self.writes[subject].append(Write("set", Stored(offset), read.began, read.ended, is_certain=False))

@@ -88,6 +88,23 @@ def test_only_the_loss_of_the_last_committed_record_explains_a_reset(
     assert broken(history) == rules
 
 
+@pytest.mark.parametrize("consumers", [1, 2])
+@pytest.mark.parametrize(("fetched", "rules"), [(9, []), (3, [READABLE])])
+def test_a_consumer_that_goes_back_after_a_loss_leaves_the_groups_offset(
+    monkeypatch: pytest.MonkeyPatch, consumers: int, fetched: int, rules: list[str]
+) -> None:
+    causes = {8: Cause(LOST_WITH_LOG)}
+    monkeypatch.setattr(offsets, "loss_at", lambda _state, _key, offset: causes.get(offset, NO_CAUSE))
+    history = ClientHistory(clients=[1001, 1002, 1003])
+    history.poll((8, "i"))
+    history.commit(9)
+    history.wait(6)
+    for process in range(1, 1 + consumers):
+        history.ask("poll", None, {"group": "g"}, {"records": {KEY: [[3, "x"]]}}, process=process)
+    history.ask("final-offsets", "g", {"partitions": [KEY]}, {"offsets": {KEY: fetched}})
+    assert broken(history) == rules
+
+
 @pytest.mark.parametrize(("committed", "rules"), [(2, [READABLE]), (3, [])])
 def test_a_consumer_may_reset_an_offset_beyond_all_that_was_read(committed: int, rules: list[str]) -> None:
     history = ClientHistory(clients=[1001, 1002])
