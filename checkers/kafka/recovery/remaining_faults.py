@@ -80,5 +80,12 @@ def blocked_by_transaction(state: SharedState, survivors: Survivors, rule: Rule,
 
 def why_stuck(state: SharedState, survivors: Survivors, owner: str, places: list[str], since: Event) -> Cause:
     """Explain a stuck transactional id (`owner`): its logs have lost its records, or it needs a failed node."""
-    loss = loss_behind(state, FindingBasis(places, {owner: NEVER}, since=since.index))
-    return first_expected([loss or NO_CAUSE, survivors.stuck_transaction(owner, *places)])
+    return first_expected([loss_of_id(state, owner, places, since), survivors.stuck_transaction(owner, *places)])
+
+
+def loss_of_id(state: SharedState, owner: str, places: list[str], since: Event, stuck_by: int = NEVER) -> Cause:
+    """Return a loss that took a state, record or marker of a transactional id, which had not recovered by `since`.
+
+    stuck_by: the index of an event that shows the id stuck. A later loss is not the cause.
+    """
+    return loss_behind(state, FindingBasis(places, {owner: NEVER}, since=since.index, shown_by=stuck_by)) or NO_CAUSE

@@ -10,6 +10,8 @@ Examples of violations:
 for an answer, for twice as long as a change needs to spread. In real time that is only a note, because
 a busy machine stalls too. The state explains a failure if a topic may not exist or may have fewer replicas than
 `min.insync.replicas`, while a transaction is open, and while a member may wait for the members of other clients.
+The failures of a transactional id are a loss by design if a log had lost that id's committed state, records or markers
+before they began, and the id has not committed in a new epoch since.
 """
 
 from collections import defaultdict
@@ -25,6 +27,7 @@ from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.black_box.refusals import is_denied
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
+from fencepost.checkers.kafka.recovery.remaining_faults import loss_of_id
 from fencepost.checkers.kafka.refusals.allowed import RETRIABLE
 from fencepost.checkers.kafka.refusals.lasting import LASTING
 from fencepost.checkers.kafka.specification.checker import uses_specification
@@ -38,6 +41,7 @@ from fencepost.checkers.kafka.specification.explanations import (
 )
 from fencepost.checkers.kafka.specification.polls import Polls
 from fencepost.checkers.kafka.transactions.timeouts import SPURIOUS
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.client_calls import Call
 from fencepost.checkers.state.disturbances import BUSY_US, Span, merged
@@ -109,11 +113,20 @@ class Failures(BaseChecker):
             how = f", the last time with {last.ended.error}" if last.ended.error else ""
             message = (
                 f"From {seconds(span.from_us)} to {seconds(span.until_us)} {what}. It tried "
-                f"{count(len(attempts), 'time')}{how}. No fault and no change of an administrator explains that"
+                f"{count(len(attempts), 'time')}{how}"
             )
-            if self.is_new(last.ended.f, key):
-                self.report(LASTING, message, last.ended, (first.began.index,), key=key)
+            if (cause := self._loss_before(first, last)) is NO_CAUSE:
+                message += ". No fault and no change of an administrator explains that"
+            # A stall that a loss explains must not hide another one of the same id.
+            if self.is_new(last.ended.f, key, cause.reason):
+                self.report(LASTING, message, last.ended, (first.began.index,), key=key, cause=cause)
         return super().finish()
+
+    def _loss_before(self, first: _Attempt, last: _Attempt) -> Cause:
+        """A coordinator that has gone back to an old epoch writes markers that are fenced, so its id stays stuck."""
+        if not isinstance(failure := last.ended, ev.TransactionalOperation):
+            return NO_CAUSE
+        return loss_of_id(self.state, failure.key, self.state.needed_by(failure), last.began, first.ended.index)
 
     def _note(self, stalls: list[_Stall]) -> None:
         stalls.sort(key=lambda stall: stall.span.from_us - stall.span.until_us)

@@ -7,6 +7,7 @@ from partition_history import KEY, PartitionHistory
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.recovery.remaining_faults import blocked_by_transaction
 from fencepost.checkers.kafka.recovery.services import CONSUMED, JOINED
+from fencepost.checkers.kafka.specification.failures import Failures
 from fencepost.checkers.kafka.transactions.reads import TransactionReads
 from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
@@ -252,3 +253,38 @@ def test_each_further_error_of_a_producer_that_a_loss_has_disturbed_is_counted()
     result = result_of(history.header, history.events, TransactionTimeouts)
     assert [excuse.reason for excuse in result.excused] == [LOST_WITH_LOG.name]
     assert (result.violations, result.unchecked) == ([], {("NoSpuriousFatalError", LOST_WITH_LOG.name): 2})
+
+
+@pytest.mark.parametrize(
+    ("steps", "violations", "excused"),
+    [
+        ("loss stall", 0, 1),
+        ("other-loss stall", 1, 0),
+        ("stall loss", 1, 0),
+        ("loss commit stall", 1, 0),
+        ("loss stall commit stall", 1, 1),
+    ],
+)
+def test_a_loss_explains_a_stall_of_its_id_until_the_next_commit(steps: str, violations: int, excused: int) -> None:
+    history = Logs()
+
+    def initialises(answer: str, error: str | None = None) -> None:
+        history.add("invoke", "init-transactions", process=1, key="billing", value={"producer": "p"})
+        history.add(answer, "init-transactions", process=1, key="billing", value={"producer": "p"}, error=error)
+
+    for step in steps.split():
+        if step == "stall":
+            for _ in range(4):
+                initialises(INFO, "TIMED_OUT")
+        elif step == "commit":
+            initialises("ok")
+            history.transaction("billing", epoch=1)
+        else:
+            history.lose(STATES, "billing" if step == "loss" else "audit")
+    events = [event._replace(time_us=event.index * 30_000_000) for event in history.events]
+    header = {**history.header, "target": "kafka", "virtual_time": True}
+    result = result_of(header, events, Failures)
+    assert (len(result.violations), [one.reason for one in result.excused]) == (
+        violations,
+        [LOST_WITH_LOG.name] * excused,
+    )
