@@ -147,9 +147,9 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="after a power loss, start a broker only once it is fenced",
         stake=Stake.DELIVERY,
         trigger=Trigger(
-            "A process that has not registered leads in the epoch of its predecessor, with a log that a power loss "
-            "has shortened. It concerns that replica until it drops those offsets, and the partition for good if it "
-            "leads before.",
+            "A process that has not registered leads with a log that a power loss has shortened. In its predecessor's "
+            "epoch, it concerns that replica until it drops those offsets, and the partition for good if it leads "
+            "before. In a new epoch, it concerns the partition for good.",
             LOST_RECORDS,
         ),
     ),

@@ -63,7 +63,12 @@ def _leaders_before_registration(history: History) -> Iterator[Act]:
             name = name_of(led)
             loss = history.last(led.index, ev.DiskLost, node=node, key=name)
             former = history.last(start.index, ev.LeaderStart, node=node, key=led.key)
-            if not (loss and former and former.index < loss.index and former.leader_epoch == led.leader_epoch):
+            if loss is None:
+                continue
+            if not (former and former.index < loss.index and former.leader_epoch == led.leader_epoch):
+                if led.end_offset < loss.end_offset and _has_kept_loss(history, loss, led):
+                    deletion = history.until(name, led.index, lambda _: False)
+                    yield from history.on_partition("UNREGISTERED-LEADER", led.key, led, deletion)
                 continue
             append = history.following(led, ev.LogAppend, key=led.key)
             is_written = append is not None and append.role == "leader" and append.leader_epoch == led.leader_epoch
@@ -72,6 +77,12 @@ def _leaders_before_registration(history: History) -> Iterator[Act]:
             if append is not None and is_written:
                 end = _repair(history, name, node, append, append.base_offset - _is_cut_inside(history, append))
                 yield from history.on_replica("UNREGISTERED-LEADER", name, node, append, end)
+
+
+def _has_kept_loss(history: History, loss: ev.DiskLost, led: ev.LeaderStart) -> bool:
+    """Return whether a new leader has appended nothing since the loss."""
+    append = history.last(led.index, ev.LogAppend, node=led.node, key=led.key)
+    return append is None or append.index < loss.index
 
 
 def _is_cut_inside(history: History, append: ev.LogAppend) -> bool:

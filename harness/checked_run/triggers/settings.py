@@ -1,7 +1,8 @@
-"""Finds the triggers of the flaws that give a restarted broker a setting that was removed."""
+"""Finds the triggers of the flaws that undo the change or the removal of a setting."""
 
 from collections import defaultdict
 from collections.abc import Iterator
+from itertools import groupby
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.metadata.served_metadata import outdated
@@ -10,7 +11,7 @@ from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.harness.checked_run.triggers.history import History, Record, finds, index_of, only, time_of
 from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.partition_names import topic_of
 
 _DELETED, _REVIVED = "DELETED-TOPIC-SETTINGS", "REVIVED-SETTING"
@@ -55,6 +56,19 @@ def _stale_settings(history: History) -> Iterator[Act]:
         own = [one for one in stale if one.node == described.node and one.lasts_at(described)]
         for flaw in _explaining(history, described, own):
             yield Act(described.time_us, flaw, WHOLE_CLUSTER, events=only(described))
+
+
+@finds("ZK-LOST-SETTING")
+def _overwritten_settings(history: History) -> Iterator[Act]:
+    last: dict[tuple[str, str], int] = {}
+    records = (one for one in history.records("ConfigRecord") if one.fields["resource_type"] == "topic")
+    for (event, topic), together in groupby(records, lambda one: (one.event, one.fields["resource_name"])):
+        names = [one.fields["name"] for one in together]
+        calls = [one for one in history.earlier(event.index, ev.AlterConfig, key=topic) if one.type == INVOKE]
+        asked = {one.name: one.index for one in reversed(calls) if one.name in names}
+        if any(last.get((topic, name), -1) > index for own, index in asked.items() for name in names if name != own):
+            yield Act(event.time_us, "ZK-LOST-SETTING", topic)
+        last |= {(topic, name): event.index for name in names}
 
 
 def _snapshot_end(history: History, start: ev.NodeStarted) -> int:

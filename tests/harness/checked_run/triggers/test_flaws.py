@@ -424,6 +424,17 @@ def test_a_flaw_line_names_its_violation_and_the_release_with_the_fix() -> None:
     assert known.endswith("fixed in Java client 4.3.0")
 
 
+@pytest.mark.parametrize("has_registered", [False, True])
+def test_a_loss_is_known_only_if_the_former_process_of_its_broker_was_elected(has_registered: bool) -> None:
+    cluster = Cluster()
+    cluster.lose(2)
+    if has_registered:
+        cluster.register(2)
+    cluster.change(leader=2)
+    violation = at(cluster.of_replica("leader-start", 2, epoch=1), "LeaderCompleteness", "t-0", 2)
+    assert is_accepted(cluster, violation) != has_registered
+
+
 def test_a_release_with_the_fix_and_the_model_lack_a_flaw_of_the_java_client() -> None:
     specs = on_whole_kafka("4.2.0"), on_whole_kafka("4.3.0"), RunSpec(1).with_release("4.2")
     assert ["KAFKA-20321" in flaws_in_run(spec) for spec in specs] == [True, False, False]
