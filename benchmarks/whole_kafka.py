@@ -1,66 +1,89 @@
-"""Measures what a seed of a campaign costs on the model, on whole Kafka in virtual time, and on servers in real time.
+"""Measures what the search costs on whole Kafka, against the model in the same run.
 
-    python -m benchmarks.whole_kafka [--seeds N] [--real-seeds N] [--seed FIRST] [--release VERSION]
+    python -m benchmarks.whole_kafka [--minutes N] [--seed FIRST] [--release VERSION] [--other FENCEPOST]
 
-Each variant is one campaign with one job, 60 s of faults for each seed, and its default load. The CPU time covers all
-its processes: their start, the recovery, the checkers, and the passes that are repeated. It needs Linux, JDK 25 and
-Maven, and the extra `real`.
+Each engine gets one default campaign with one job, and then the schedule of KAFKA-20734: its first verdict, a replay
+and a shrink. `--other` is the `fencepost` command of another installation, whose whole Kafka is measured too. The CPU
+time covers all processes: their start, the checkers, and the runs that are repeated in a fresh JVM. It needs Linux,
+JDK 25 and Maven. `benchmarks.kafka_mistakes` counts the planted mistakes that seeds find.
 """
 
 import argparse
 import ctypes
 import json
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Sequence
 from contextlib import suppress
-
-from fencepost.harness.engines.kafka.jvms import with_programs
-from fencepost.harness.java.distributions import kafka_class_path
+from typing import Any, NamedTuple
 
 _PR_SET_CHILD_SUBREAPER = 36
+_OWN = (sys.executable, "-m", "fencepost")
+_FLAW = "KAFKA-20734"
 
 
-def _campaign(arguments: Sequence[str], seeds: int) -> tuple[float, float, str]:
-    """Return the CPU time and the wall-clock time of one seed in seconds, and the campaign's verdict."""
-    cpu_s, wall_s = sum(os.times()[2:4]), time.monotonic()
-    store = tempfile.mkdtemp(prefix="fencepost-benchmark-")
-    common = ["--runs", str(seeds), "--jobs", "1", "--duration", "60s", "--no-shrink", "--json", "--store", store]
-    done = subprocess.run([sys.executable, "-m", "fencepost", *arguments, *common], capture_output=True, text=True)
+class Costs(NamedTuple):
+    """What one engine has achieved. The last three are CPU-seconds."""
+
+    seeds: int
+    faults_per_minute: float
+    flaws: int
+    first_verdict_s: float
+    replay_s: float
+    shrink_s: float
+
+
+def _measured(*words: str) -> tuple[dict[str, Any], float]:
+    """Return a command's JSON and its CPU time in seconds. Exits if it prints none."""
+    before_s = sum(os.times()[2:4])
+    done = subprocess.run([*words, "--json"], capture_output=True, text=True)
     with suppress(ChildProcessError):
         while True:
             os.wait()
-    verdict = json.loads(done.stdout)["verdict"] if done.stdout else done.stderr.strip()
-    if done.returncode == 0:
-        shutil.rmtree(store)
-    else:  # a run in real time cannot be repeated
-        verdict += f", stored in {store}"
-    return (sum(os.times()[2:4]) - cpu_s) / seeds, (time.monotonic() - wall_s) / seeds, verdict
+    if not done.stdout:
+        sys.exit(f"{' '.join(words)}: {done.stderr.strip()}")
+    return json.loads(done.stdout), sum(os.times()[2:4]) - before_s
+
+
+def _costs(fencepost: Sequence[str], search: Sequence[str], run: Sequence[str], options: argparse.Namespace) -> Costs:
+    """search, run: the words of this engine's campaign, and of its single run."""
+    with tempfile.TemporaryDirectory(prefix="fencepost-benchmark-") as folder:
+        common = ("--kafka-version", options.release, "--store", folder)
+        limits = ("--seed", str(options.seed), "--time-limit", f"{options.minutes}m", "--jobs", "1", "--no-shrink")
+        verdict, first_s = _measured(*fencepost, *run, *common, "--schedule", _FLAW)
+        _, replay_s = _measured(*fencepost, "replay", verdict["run_directory"])
+        _, shrink_s = _measured(*fencepost, "shrink", verdict["run_directory"], "--store", folder, "--jobs", "1")
+        campaign, search_s = _measured(*fencepost, *search, *common, *limits)
+    faults = sum(campaign["coverage"]["faults"].values())
+    flaws = {flaw["id"] for group in campaign.get("flaws", ()) for flaw in group["flaws"]}
+    return Costs(campaign["done"], faults * 60 / search_s, len(flaws), first_s, replay_s, shrink_s)
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Print a line for each variant."""
+    """Print a line for each engine, with each figure's ratio to the model's."""
     parser = argparse.ArgumentParser(description="Measure the cost of whole Kafka in virtual time.")
-    parser.add_argument("--seeds", type=int, default=10)
-    parser.add_argument("--real-seeds", type=int, default=2)
+    parser.add_argument("--minutes", type=int, default=20, help="of each campaign")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--release", default="4.2.0")
+    parser.add_argument("--release", default="4.4.0")
+    parser.add_argument("--other", metavar="FENCEPOST")
     options = parser.parse_args(arguments)
-    with_programs(kafka_class_path(version=options.release))  # so that no variant pays for a download or a compilation
     ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # a process that outlives its parent counts too
-    seed, real = ("--seed", str(options.seed)), ("real", "kafka", "--kafka-version", options.release)
-    variants = {
-        "real time": _campaign([*real, *seed], options.real_seeds),
-        "virtual time": _campaign([*real, *seed, "--virtual-time"], options.seeds),
-        "model": _campaign(["campaign", "--kafka-version", options.release, *seed], options.seeds),
-    }
-    print(f"{'For each seed':<14}{'CPU':>9}{'Wall':>9}{'Ratio':>7}  Verdict")
-    for name, (cpu_s, wall_s, verdict) in variants.items():
-        print(f"{name:<14}{cpu_s:7.1f} s{wall_s:7.1f} s{cpu_s / variants['real time'][0]:7.2f}  {verdict}")
+    whole = ("real", "kafka", "--virtual-time")
+    installations = {"whole Kafka": _OWN, **({"other": (options.other,)} if options.other else {})}
+    for fencepost in installations.values():  # so that no figure pays for a download or a compilation
+        with tempfile.TemporaryDirectory(prefix="fencepost-benchmark-") as folder:
+            _measured(*fencepost, *whole, "--kafka-version", options.release, "--schedule", _FLAW, "--store", folder)
+    model = _costs(_OWN, ("campaign", "--as-released"), ("run", "--as-released"), options)
+    rows = {"model": model} | {name: _costs(words, whole, whole, options) for name, words in installations.items()}
+    print(f"{'':<12}", *(f"{name:>20}" for name in Costs._fields))
+    for name, costs in rows.items():
+        cells = (
+            f"{own:.1f} ({own / usual:.2f}x)" if usual else f"{own:.1f}"
+            for own, usual in zip(costs, model, strict=True)
+        )
+        print(f"{name:<12}", *(f"{cell:>20}" for cell in cells))
 
 
 if __name__ == "__main__":
