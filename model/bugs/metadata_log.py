@@ -149,7 +149,7 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="remove a topic's settings before you delete it",
         stake=Stake.RECORDS,
         trigger=Trigger(
-            "A node starts, and replays both a topic's setting and its deletion. It concerns that node's image, reads "
+            "A node applies a topic's setting and its deletion at once, as at its start. It concerns its image, reads "
             "of that setting, and the records that it deletes, until the topic is deleted again.",
         ),
     ),

@@ -143,7 +143,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         also=("duplicate",),
         releases=Affected(
-            first="3.4", seen=("4.4.0",), read=("4.3.0",), caveat="only in virtual time", product=Product.CLIENT
+            first="3.4", seen=("4.4.0",), read=("4.3.0",), caveat="no command repeats it", product=Product.CLIENT
         ),
         harm="an idempotent producer writes records twice after an earlier batch has timed out",
         workaround="max.in.flight.requests.per.connection=1",

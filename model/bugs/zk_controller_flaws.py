@@ -99,7 +99,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("DeletionRequested",),
         (OverwritesSettings,),
         also=("MetadataWritesLinearizable",),
-        releases=Affected(first="2.3", seen=("3.9.1",), read=("3.9",), caveat="only in virtual time"),
+        releases=Affected(first="2.3", seen=("3.9.1",), read=("3.9",), caveat="no command repeats it"),
         harm="of two concurrent changes of settings, one is lost",
         workaround="change the settings of a topic one at a time",
         stake=Stake.METADATA,

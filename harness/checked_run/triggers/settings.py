@@ -87,13 +87,17 @@ def _of_deleted_topics(history: History) -> Iterator[_Stale]:
             continue
         topic = fields["topic_name"]
         for setting in written.pop(topic, {}).values():
-            for start in history.all(ev.NodeStarted) if setting.fields["value"] is not None else ():
+            name, value = setting.fields["name"], setting.fields["value"]
+            if value is not None and setting.event is record.event:  # each node applies both at once
+                end = next((one.event for one in records if one.offset > record.offset and _removes(one, topic)), None)
+                nodes = dict.fromkeys((*history.header.controllers, *history.header.brokers))
+                yield from (_Stale(_DELETED, node, topic, name, value, record.event, end) for node in nodes)
+            for start in history.all(ev.NodeStarted) if value is not None else ():
                 # A starting broker has caught up when it is unfenced.
                 caught_up = _unfenced_after(history, start) or start
                 if record.event.index < caught_up.index and _snapshot_end(history, start) <= setting.offset:
                     later = (one for one in records if one.event.index > caught_up.index)
                     end = next((one.event for one in later if _removes(one, topic)), None)
-                    name, value = setting.fields["name"], setting.fields["value"]
                     yield _Stale(_DELETED, start.node, topic, name, value, start, end)
 
 

@@ -265,7 +265,7 @@ OTHER_SKIPS = {
     "deadlines.py": 2,
     # No log is left to compare: its records are lost, its topic is deleted, or its nodes are down.
     "guarantees/checker.py": 2,
-    "transactions/reads.py": 3,
+    "transactions/reads.py": 4,
     # What the comparison needs has not come about: a group at rest, a log that can be written, a known position.
     "groups/convergence.py": 3,
     "groups/delivery.py": 2,
