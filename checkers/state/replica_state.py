@@ -221,7 +221,10 @@ class ReplicaState(EventRouter):
         base, epoch, entries = event.base_offset, event.leader_epoch, log.entries
         # A follower jumps over the offsets that its leader (`compacted_by`) has removed.
         if base > len(entries) and event.compacted_by is not None:
-            _skip_removed(partition, log, base, partition.replica(event.compacted_by))
+            leader = partition.replica(event.compacted_by)
+            if base <= min(leader.start, leader.end):  # The follower deletes all that it had, as in `_log_start`.
+                entries[:] = leader.entries[: len(entries)]
+            _skip_removed(partition, log, base, leader)
         if base > len(entries):
             wrote = f"replica {event.node} of {event.key} wrote at {base}"
             raise ContradictoryHistoryError(f"{wrote}, but its log ends at {log.end}")

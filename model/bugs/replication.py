@@ -364,7 +364,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaController.onPartitionReassignment (B3 to B6) and Partition.maybeIncrementLeaderHW of 3.9",
         ("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"),
         (ForgetsLeavingReplicas,),
-        releases=Affected(first="2.4", seen=("3.9.1",), caveat="only the commit, in virtual time; no record was lost"),
+        releases=Affected(first="2.4", seen=("3.9.1",), caveat="only the commit; no command repeats it"),
         harm="a controller failover during a reassignment loses acknowledged records",
         stake=Stake.RECORDS,
     ),

@@ -88,10 +88,11 @@ def _of_deleted_topics(history: History) -> Iterator[_Stale]:
         topic = fields["topic_name"]
         for setting in written.pop(topic, {}).values():
             name, value = setting.fields["name"], setting.fields["value"]
-            if value is not None and setting.event is record.event:  # each node applies both at once
+            if value is not None:
                 end = next((one.event for one in records if one.offset > record.offset and _removes(one, topic)), None)
                 nodes = dict.fromkeys((*history.header.controllers, *history.header.brokers))
-                yield from (_Stale(_DELETED, node, topic, name, value, record.event, end) for node in nodes)
+                late = (node for node in nodes if _applies_at_once(history, node, setting, record))
+                yield from (_Stale(_DELETED, node, topic, name, value, record.event, end) for node in late)
             for start in history.all(ev.NodeStarted) if value is not None else ():
                 # A starting broker has caught up when it is unfenced.
                 caught_up = _unfenced_after(history, start) or start
@@ -99,6 +100,13 @@ def _of_deleted_topics(history: History) -> Iterator[_Stale]:
                     later = (one for one in records if one.event.index > caught_up.index)
                     end = next((one.event for one in later if _removes(one, topic)), None)
                     yield _Stale(_DELETED, start.node, topic, name, value, start, end)
+
+
+def _applies_at_once(history: History, node: int, setting: Record, removal: Record) -> bool:
+    """Return whether both are committed together, or a node has fetched nothing beyond the first before the second."""
+    last = history.last(removal.event.index, ev.RaftAppend, node=node)
+    has_missed = last is not None and last.end_offset <= setting.offset + 1 < removal.offset
+    return setting.event is removal.event or has_missed
 
 
 def _removes(record: Record, topic: str) -> bool:
