@@ -80,7 +80,8 @@ class ServerStates:
         """Take note of a server's answer."""
         _, before = self._states.get(node, ("", 0))
         # The epoch is the upper half of the zxid. A server that is looking reports none, and keeps its last one.
-        epoch = status.zxid >> 32 or before
+        # A follower reports its last transaction, which may be older than its epoch.
+        epoch = status.zxid >> 32 if status.state == "leading" else max(status.zxid >> 32, before)
         if self._states.get(node) != (status.state, epoch):
             self._states[node] = status.state, epoch
             value = {"state": status.state, "leader": None, "last_zxid": status.zxid}

@@ -239,8 +239,11 @@ def _out_of_range(spec: RunSpec) -> Iterator[str]:
 
 
 def within_range(name: str, text: str, spec: RunSpec) -> str:
-    """Return the value of a broker's or a topic's setting, or the release's minimum if it is a smaller size or time."""
-    release = spec.release.name if spec.release else RELEASES[-1]
+    """Return the value of a broker's or a topic's setting, or the release's minimum if it is a smaller size or time.
+
+    Kafka 3 takes segments of the model's sizes too, but then fails at real batches, which are larger.
+    """
+    release = spec.release.name if spec.release and not name.endswith("segment.bytes") else RELEASES[-1]
     known = definitions("broker", release).get(name) or definitions("topic", release).get(name)
     least = known and _LEAST.match(known.valid)
     # A workload also sends wrong values on purpose, such as negative ones.

@@ -9,7 +9,11 @@ from fencepost.harness.engines.kafka.generated_settings import BUSY_LOGS, with_c
 from fencepost.harness.engines.kafka.generation import completed
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.obstacles.virtual_obstacles import operation_obstacles, virtual_obstacles
+from fencepost.harness.simulation.obstacles.virtual_obstacles import (
+    operation_obstacles,
+    virtual_obstacles,
+    within_range,
+)
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.harness.simulation.spec_reading import spec_from_data
@@ -90,3 +94,8 @@ def test_a_generated_reboot_takes_at_least_a_second() -> None:
     specs = (replace(spec_in("kraft", seed), draw_from="power-loss", duration_us=20_000_000) for seed in (1, 2, 3))
     losses = [one for spec in specs for one in completed(spec).schedule if one.kind == "power-loss" and not one.remains]
     assert min(min(one.duration_us, 20_000_000 - (one.at_us or 0)) for one in losses) == 1_000_000
+
+
+@pytest.mark.parametrize(("text", "fitted"), [("172", "1048576"), ("2000000", "2000000"), ("-5", "-5")])
+def test_a_generated_segment_holds_a_real_batch_on_every_release(text: str, fitted: str) -> None:
+    assert within_range("segment.bytes", text, spec_in("zk", 1)) == fitted
