@@ -55,6 +55,8 @@ class LoggedGroups(ExchangeChecker):
         super().__init__(header, state)
         #: By coordinator and group.
         self._groups: dict[tuple[int, str], _Group] = {}
+        #: Likewise, the states of consumer groups that were dropped, each with the index of that event.
+        self._dropped: dict[tuple[int, str], list[tuple[int, list[_Snapshot]]]] = {}
         #: (coordinator, group, generation) -> the assignments in its SyncGroup requests
         self._proposals: dict[tuple[int, str, int], list[Mapping[str, Sequence[str]]]] = {}
 
@@ -98,6 +100,9 @@ class LoggedGroups(ExchangeChecker):
 
     @handles()
     def _check_change(self, snapshot: _Snapshot) -> None:
+        if snapshot.is_dropped:
+            former = snapshot.index, self._group(snapshot).snapshots
+            self._dropped.setdefault((snapshot.node, snapshot.key), []).append(former)
         earlier = self._group(snapshot).snapshots if self.is_due(snapshot) else []
         self._groups[snapshot.node, snapshot.key] = _Group(earlier)
         if snapshot.is_dropped:
@@ -131,7 +136,10 @@ class LoggedGroups(ExchangeChecker):
             return
         group = self._group(response)
         if request.api == "consumer-heartbeat":
-            states = _since(group.snapshots, request)
+            # A response waits until its records are replicated. The group may change its protocol meanwhile.
+            dropped = self._dropped.get((response.node, response.key), ())
+            former = [state for index, states in dropped if index > request.index for state in states]
+            states = _since([*former, *group.snapshots], request)
             # The response may be from a load that has ended since the request.
             is_known = bool(states) and states[0].index < request.index
             problem = _heartbeat_problem(states, request, response) if states else None

@@ -37,8 +37,8 @@ class Members(TappedGroup):
         value = {"assignment": {"m": share}}
         self.observe("group-assignment", 1, "g", value, generation=generation, coordinator_epoch=0)
 
-    def stores(self, why: str, sender: str | None = "m", **members: dict[str, Any]) -> None:
-        value = {"why": why, "member": sender, "state": "Stable", "partition": HOME, "members": members, "held": None}
+    def stores(self, why: str, sender: str | None = "m", state: str = "Stable", **members: dict[str, Any]) -> None:
+        value = {"why": why, "member": sender, "state": state, "partition": HOME, "members": members, "held": None}
         epochs = {"group_epoch": 9, "assignment_epoch": 9, "coordinator_epoch": 0}
         self.observe("consumer-group-changed", 1, "g", value | {"topics": {TOPIC: [TOPIC_ID, 1]}}, **epochs)
 
@@ -137,4 +137,20 @@ def test_only_an_empty_group_takes_a_commit_without_an_epoch(members: dict[str, 
     history = Members()
     history.stores("load", None, **members)
     history.accepts(7)
+    assert history.broken() == broken
+
+
+@pytest.mark.parametrize(("is_asked_first", "broken"), [(True, []), (False, [TRUE])])
+def test_only_a_request_from_before_a_downgrade_may_get_the_earlier_state(
+    is_asked_first: bool, broken: list[str]
+) -> None:
+    history = Members()
+    history.stores("creation", m=member(3))
+    if is_asked_first:
+        history.reads("consumer-heartbeat", 3)
+    history.stores("downgrade", None, "Dead", m=member(3))
+    history.stores("creation", m=member(5))
+    if not is_asked_first:
+        history.reads("consumer-heartbeat", 3)
+    history.responds(member="m", generation=3)
     assert history.broken() == broken

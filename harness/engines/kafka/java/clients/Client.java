@@ -7,9 +7,11 @@ import fencepost.core.Simulation;
 import fencepost.launcher.Driver;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -28,6 +30,7 @@ public final class Client {
     /** The exit code after an operation that asks for a crash. Fencepost starts the process again at once. */
     private static final int CRASHED = 99;
     private static final int CONTROLLER_PATIENCE_MS = 6_000;
+    private static final long CLOSER_PAUSE_NS = 10_000_000;
     /** A workload names an assignor by its protocol. */
     private static final Map<String, String> ASSIGNORS = Map.of(
         "range", RangeAssignor.class.getName(), "roundrobin", RoundRobinAssignor.class.getName(),
@@ -39,6 +42,8 @@ public final class Client {
     /** default.api.timeout.ms */
     final Duration patience;
     private final Map<Map<String, Object>, KafkaProducer<byte[], byte[]>> sharedProducers = new HashMap<>();
+    /** A shared producer, once for each lane that has more records to hand to it. */
+    final List<KafkaProducer<byte[], byte[]>> inUse = new ArrayList<>();
     private Admin admin;
     private Admin groupAdmin;
     private Admin ownAdmin;
@@ -118,7 +123,12 @@ public final class Client {
     /** Makes the next `sharedProducer` a new one. The old one finishes the writes of other lanes. */
     void replaceProducer(Map<String, Object> further) {
         KafkaProducer<byte[], byte[]> old = sharedProducers.remove(further);
-        if (old != null) new Thread(() -> old.close(patience), "closer").start();
+        if (old != null) new Thread(() -> closeWhenUnused(old), "closer").start();
+    }
+
+    private void closeWhenUnused(KafkaProducer<byte[], byte[]> producer) {
+        while (inUse.contains(producer)) LockSupport.parkNanos(CLOSER_PAUSE_NS);
+        producer.close(patience);
     }
 
     KafkaProducer<byte[], byte[]> newProducer(Map<String, Object> further) {

@@ -37,15 +37,18 @@ final class Writes {
         KafkaProducer<byte[], byte[]> producer = client.sharedProducer(settings);
         TopicPartition partition = operation.partition();
         List<Future<RecordMetadata>> sent = new ArrayList<>();
-        for (int index = 0; index < records.size(); index++) {
-            if (index > 0 && operation.has("batches") && index % operation.number("count", 1) == 0) {
-                Thread.sleep(Duration.ofNanos(operation.number("linger_us", 0) * 1_000));
-            }
-            try {
+        client.inUse.add(producer);
+        try {
+            for (int index = 0; index < records.size(); index++) {
+                if (index > 0 && operation.has("batches") && index % operation.number("count", 1) == 0) {
+                    Thread.sleep(Duration.ofNanos(operation.number("linger_us", 0) * 1_000));
+                }
                 sent.add(handOver(producer, Values.recordFor(partition, records.get(index), sizes.get(index))));
-            } catch (KafkaException | ExecutionException refused) {
-                throw new Failure(refused, sent.isEmpty() ? Certainty.NEVER_SENT : Certainty.IN_DOUBT);
             }
+        } catch (KafkaException | ExecutionException refused) {
+            throw new Failure(refused, sent.isEmpty() ? Certainty.NEVER_SENT : Certainty.IN_DOUBT);
+        } finally {
+            client.inUse.remove(producer);
         }
         List<Long> offsets = new ArrayList<>();
         try {
