@@ -29,6 +29,7 @@ class Injected(Declared, f="", section=Section.FAULTS):
     remains: bool = False
     sticky: bool = False
     new_address: bool = False
+    removed: bool = False
     latency_us: int = 0
     delay_us: int = 0
     offset_us: int = 0

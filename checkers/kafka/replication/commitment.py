@@ -21,6 +21,7 @@ over at offset 4, and keeps the high watermark 0. As a leader it has no record a
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, MESSAGES_AND_FILES, Layer, Rule
@@ -167,6 +168,7 @@ class Commitment(BaseChecker):
                 f"{seconds(event.time_us)}, but the members {lacking} of its ISR had never appended that record",
                 event,
                 against=copies.first_append(entry),
+                details=Details(nodes=tuple(lacking)),
             )
 
     @handles(OK)

@@ -205,7 +205,7 @@ def _is_last_known(before: PartitionMetadata, leader: int) -> bool:
 @finds("DROPPED-DIRECTORY")
 def _dropped_directories(history: History) -> Iterator[Act]:
     for failure in history.all(ev.Injected):
-        if not (failure.f == "log-directory-failure" and failure.value.get("removed")) or failure.node is None:
+        if not (failure.f == "log-directory-failure" and failure.removed) or failure.node is None:
             continue
         node, stop = failure.node, history.following(failure, ev.NodeStopped)
         if stop is None or stop.how != "shutdown" or not (registered := history.registration_after(node, stop.index)):
@@ -298,5 +298,6 @@ def _skipped_bootstraps(history: History) -> Iterator[Act]:
     for claim in history.all(ev.ControllerClaimed):
         own = history.earlier(claim.index, ev.MetadataWrite, ev.NodeStarted, node=claim.node)
         writes = takewhile(lambda one: isinstance(one, ev.MetadataWrite), own)
-        if any(fields.get("name") == _VERSION for write in writes for _, fields in write.value["records"]):
+        records = (record for write in writes if isinstance(write, ev.MetadataWrite) for record in write.records)
+        if any(fields.get("name") == _VERSION for _, fields in records):
             yield Act(claim.time_us, "KAFKA-20839", WHOLE_CLUSTER)

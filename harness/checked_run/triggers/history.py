@@ -72,11 +72,13 @@ class History(EventIndex):
                 is_removal = kind == "RemoveTopicRecord" and fields["topic_id"] in view.created
                 named = {"topic_name": view.name_of(fields["topic_id"])} if is_removal else {}
                 found.records.append(Record(event, offset, kind, {"topic_name": "", **fields, **named}))
-            for change in view.changes.partitions if view.changes else ():
+            if view.changes is None:
+                continue
+            for change in view.changes.partitions:
                 name = change.partition
                 min_isr = int(view.setting(topic_of(name), "min.insync.replicas", "1"))
                 found.updates[name].append(Update(event, name, change.before, change.after, min_isr))
-            found.registrations.extend((event, change) for change in (view.changes.brokers if view.changes else ()))
+            found.registrations.extend((event, change) for change in view.changes.brokers)
         return found
 
     def records(self, *kinds: str) -> list[Record]:

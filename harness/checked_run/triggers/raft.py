@@ -53,9 +53,10 @@ class _UnsyncedTail:
     is_counted: bool = False
 
 
-@finds(
-    _MISSED, UNSYNCED_START, _AWAY, _CANDIDATE, _STORED_LEADER, _ANSWERS, _NEEDED, _STAYS, _ADDRESS, ONLY_VOTER_UNSYNCED
-)
+_OF_VOTER_CHANGES = _MISSED, _AWAY, _CANDIDATE, _STORED_LEADER, _ANSWERS, _NEEDED, _STAYS, _ADDRESS
+
+
+@finds(*_OF_VOTER_CHANGES, UNSYNCED_START, ONLY_VOTER_UNSYNCED)
 def raft_triggers(history: History) -> list[Act]:
     """Return the triggers of all flaws of Raft."""
     scan = _Scan(history)

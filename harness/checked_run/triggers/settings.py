@@ -88,12 +88,13 @@ def _of_deleted_topics(history: History) -> Iterator[_Stale]:
         topic = fields["topic_name"]
         for setting in written.pop(topic, {}).values():
             name, value = setting.fields["name"], setting.fields["value"]
-            if value is not None:
-                end = next((one.event for one in records if one.offset > record.offset and _removes(one, topic)), None)
-                nodes = dict.fromkeys((*history.header.controllers, *history.header.brokers))
-                late = (node for node in nodes if _applies_at_once(history, node, setting, record))
-                yield from (_Stale(_DELETED, node, topic, name, value, record.event, end) for node in late)
-            for start in history.all(ev.NodeStarted) if value is not None else ():
+            if value is None:
+                continue
+            end = next((one.event for one in records if one.offset > record.offset and _removes(one, topic)), None)
+            nodes = dict.fromkeys((*history.header.controllers, *history.header.brokers))
+            late = (node for node in nodes if _applies_at_once(history, node, setting, record))
+            yield from (_Stale(_DELETED, node, topic, name, value, record.event, end) for node in late)
+            for start in history.all(ev.NodeStarted):
                 # A starting broker has caught up when it is unfenced.
                 caught_up = _unfenced_after(history, start) or start
                 if record.event.index < caught_up.index and _snapshot_end(history, start) <= setting.offset:

@@ -22,8 +22,9 @@ def _skipped_markers(history: History) -> Iterator[tuple[ev.TxnStateWritten, ev.
     """Yield each decision with its completion, and a partition that got no marker between them."""
     for completion in (one for one in history.all(ev.TxnStateWritten) if one.state in COMPLETED):
         decision = history.last(completion.index, ev.TxnStateWritten, key=completion.key)
-        for key in decision.partitions if decision is not None and decision.state in PREPARED else ():
-            assert decision is not None
+        if decision is None or decision.state not in PREPARED:
+            continue
+        for key in decision.partitions:
             if index_of(next(_markers(history, decision, key), None)) > completion.index:
                 yield decision, completion, key
 

@@ -54,11 +54,11 @@ class VirtualCluster(MemberCluster):
                 self.recorder,
                 schemas,
                 of_coordinators,
-                self.controllers,
-                self.zookeepers,
-                self._voter,
-                self.clock.wall_us,
-                setup.has_old_group_coordinator,
+                voters=self.controllers,
+                zookeepers=self.zookeepers,
+                identity_of=self._voter,
+                wall_us=self.clock.wall_us,
+                has_old_group_coordinator=setup.has_old_group_coordinator,
             )
             self.listeners[TAP_HOST] = self.evidence.take_message
             self.evidence.watch(jvm)
@@ -229,7 +229,7 @@ class VirtualCluster(MemberCluster):
         return True
 
     def _begin_expiry(self, session: Session, fault: int) -> None:
-        """fault: the index of its event, which is recorded right after `expire_session`."""
+        """Ask for the end of a session. fault: the index of the event that follows `expire_session`."""
         self.recorder.amend_fault(fault, "the session had ended already, or no server answered")
         self.observer.expire(session, partial(self.recorder.amend_fault, fault, None))
 
