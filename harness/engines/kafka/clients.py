@@ -15,6 +15,7 @@ from fencepost.harness.engines.kafka.outages import Outages
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.real.kafka.clients.final_reads import is_final_read, may_read_back, reads_of_written
 from fencepost.harness.simulation.execution.further_reads import outdated_reads
+from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.harness.simulation.spec.timing import recovery_us
 from fencepost.harness.simulation.spec.whole_kafka import Creation
 from fencepost.harness.simulation.workload.clients import brought_forward, without_load
@@ -192,14 +193,24 @@ class VirtualClients:
             process.host.kill()
         self._cluster.forget(self._cluster.client_ids)
         unbegun = [one for (_, kind), lane in self._lanes.items() if kind != _READS for one in lane.unbegun]
-        if not self._is_written or not unbegun or self._cluster.doubts:
+        first = next((one for one in unbegun if must_begin(one, self._spec)), None)
+        if first is None or self._cluster.doubts:
             return []
-        first = unbegun[0]
         return [f"client {first.client} never began its {first.f} of {seconds(first.at_us)}, because it was still busy"]
 
     def afterwards(self) -> None:
         record_descriptions(self._cluster)
         self._cluster.observer.send_stale_requests()
+
+
+def must_begin(operation: Op, spec: RunSpec) -> bool:
+    """Return whether a run is incomplete without this operation.
+
+    Of a generated workload, only the tests of recovery count, unless a lasting fault may keep their client busy.
+    """
+    if spec.whole_kafka is None or not spec.whole_kafka.has_generated_load:
+        return True
+    return operation.quiet == "service" and not any(fault.remains for fault in spec.schedule)
 
 
 def _header_of(cluster: VirtualCluster) -> Header:

@@ -18,9 +18,9 @@ from fencepost.model.configuration.effective import KAFKA_TIMEOUTS, SHORTENED_BY
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.kernel.randomness import Stream
 
-#: With Kafka's own timeouts, a fault period of this length has about as many failovers as a third of a short one.
+#: With Kafka's own timeouts, a much shorter fault period would end before a slow follower leaves the ISR.
 LONG_DURATION_US = 60_000_000
-#: One of this many seeds has Kafka's own timeouts, unless it has a theme. It costs as much as three others.
+#: One of this many seeds has Kafka's own timeouts, unless it has a theme. More would leave a campaign fewer faults.
 _LONG_ONE_IN = 8
 #: The words by which the name of a setting shows that it is a timeout, or belongs to one.
 _OF_TIMEOUTS = ("imeout", "heartbeat", "backoff.m", "wait.m", "lag.time", "max.poll.interval", "tickTime", "Limit")

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from fencepost.harness.engines.kafka.clients import must_begin
 from fencepost.harness.engines.kafka.generated_settings import BUSY_LOGS, with_cluster_of_seed, with_default_settings
 from fencepost.harness.engines.kafka.generation import completed
 from fencepost.harness.engines.kafka.setup import VirtualSetup
@@ -19,6 +20,8 @@ from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.modes import Mode
+from fencepost.histories.workload import Op
+from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.themes import Theme
 
 
@@ -99,3 +102,20 @@ def test_a_generated_reboot_takes_at_least_a_second() -> None:
 @pytest.mark.parametrize(("text", "fitted"), [("172", "1048576"), ("2000000", "2000000"), ("-5", "-5")])
 def test_a_generated_segment_holds_a_real_batch_on_every_release(text: str, fitted: str) -> None:
     assert within_range("segment.bytes", text, spec_in("zk", 1)) == fitted
+
+
+@pytest.mark.parametrize(
+    ("is_generated", "quiet", "remains", "is_needed"),
+    [
+        (True, "service", False, True),
+        (True, "load", False, False),
+        (True, "service", True, False),
+        (False, "load", True, True),
+    ],
+)
+def test_a_run_needs_its_written_operations_and_its_tests_of_recovery(
+    is_generated: bool, quiet: str, remains: bool, is_needed: bool
+) -> None:
+    spec = RunSpec(1).on_whole_kafka(WholeKafka("4.4.0", has_generated_load=is_generated))
+    spec = spec.with_schedule([Fault("kill", at_us=1_000_000, target={"role": "broker"}, remains=True)] * remains)
+    assert must_begin(Op("poll", quiet=quiet), spec) is is_needed

@@ -136,7 +136,7 @@ def test_a_failure_before_any_difference_belongs_to_the_baseline(fencepost: Comm
     build(REFACTORING, package="metadata")
     code, out, error = fencepost(*PATCH[:-1], "--refactoring", "--accept=known", "--runs=1", "--no-shrink")
     told = " ".join(out.split())
-    assert (code, "all accepted" in told, "KAFKA-20734" in told) == (2, True, True), out + error
+    assert (code, "all accepted" in told, "Known flaw KAFKA-20734, in 1 run" in told) == (2, True, True), out + error
     assert "differed from its baseline in 0 of 1 run" in told
 
 
