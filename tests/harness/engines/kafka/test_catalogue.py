@@ -125,13 +125,13 @@ OTHER_RUNTIME = {
 
 
 def places() -> dict[str, tuple[str, Mode]]:
-    """Return the newest release that has each flaw, and its schedule's mode, unless only the other has the flaw."""
+    """Return the newest release that has each flaw in the mode of its schedule, and that mode."""
     clusters: list[tuple[str, Mode]] = [(release, "kraft") for release in (*WITHOUT_ZOOKEEPER, *WITH_ZOOKEEPER)]
     clusters += [(release, "zk") for release in WITH_ZOOKEEPER]
     found: dict[str, tuple[str, Mode]] = {}
     for release, mode in clusters:
         for name in (flaw.bug.bug_id for flaw in flaws_of(release, mode)):
-            if (FOLDER / f"{name}.json").exists() and bug_reproduction(name).run.mode in (mode, "kraft"):
+            if (FOLDER / f"{name}.json").exists() and bug_reproduction(name).run.mode == mode:
                 found.setdefault(name, (release, mode))
     return found
 
