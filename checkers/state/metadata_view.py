@@ -380,6 +380,8 @@ class MetadataView(EventRouter):
                 self._clear_eligible(offset, fields["name"], event, changes)
             case "RegisterBrokerRecord" | "BrokerRegistrationChangeRecord" | "UnregisterBrokerRecord":
                 self._change_broker(offset, kind, fields, event, changes)
+                if "is_migrating" in fields:  # the model has a ZkBrokerRecord for this
+                    self.on_zookeeper[fields["broker_id"]] = fields["is_migrating"]
             case "TopicRecord":
                 self._topic_names[fields["topic_id"]] = fields["name"]
                 self._topic_partitions[fields["topic_id"]] = {}

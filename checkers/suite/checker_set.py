@@ -80,7 +80,7 @@ class CheckerSet:
         self._finished: list[Result] = []
         target, mode = _target(header), header.mode
         kinds = [kind for kind in checkers if target in kind.targets or _has_evidence(header, kind)]
-        if mode != MIGRATION or target is not HistorySource.SIMULATION:
+        if mode != MIGRATION or not (target is HistorySource.SIMULATION or header.is_tapped):
             self._groups = [_Group(header, mode, kinds, self._policy)]
             return
         self._groups = [

@@ -69,7 +69,7 @@ def declared(*options: Option) -> Callable[[Command], Command]:
 # --- the cluster ------------------------------------------------------------------------------------------------------
 
 MODE = Option("--mode", Choice(["kraft", "zk", "migration"]), "Where the metadata is stored: KRaft or ZooKeeper.")
-#: Real clients and real servers cannot follow a migration.
+#: An application's clients cannot follow a migration.
 STEADY_MODE = MODE.here(unset="the schedule's or your files', or kraft", type=Choice(["kraft", "zk"]))
 BROKERS = Option("--brokers", IntRange(1, 3), "Number of brokers.", "from your files, or 3")
 KAFKA_VERSION = Option(

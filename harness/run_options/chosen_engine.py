@@ -65,8 +65,6 @@ def chosen_kafka(options: SimulationOptions, schedule: GivenSchedule | None) -> 
             raise InputError(f"{flag}: changes the model's code, so it cannot be used with --real-kafka")
     if (options.rate or 0) > MAX_RATE:
         raise InputError(f"--rate {options.rate}: must be at most {MAX_RATE:,}")
-    if options.mode == "migration":
-        raise InputError("--mode migration: only the model has it, so it cannot be used with --real-kafka")
     version, home = options.kafka_version, options.kafka_home
     if version is not None and is_version(version) and version.count(".") == 1:
         version = with_patch(version) if options.has_real_defaults else f"{version}.0"
@@ -185,7 +183,7 @@ def _default_release(
         return release_for(spec)
     # The model's seeds choose between its oldest and its newest release of a mode.
     if spec.release is None and (options.has_real_defaults or spec.draws_cluster):
-        return RELEASES[spec.mode]
+        return RELEASES["kraft" if spec.mode == "kraft" else "zk"]
     if options.has_real_defaults and in_files and in_files == spec.release.name:  # type: ignore[union-attr]
         return with_patch(in_files)
     return exact_release(spec)

@@ -87,7 +87,9 @@ class QuietEnd(Declared, f="quiet-end", section=Section.MARKS):
     """The end of the run.
 
     `nodes` has the final state of each node. In a migration, `operator` has that of the simulated administrator.
+    On whole Kafka, `retired` has the servers that this operator has stopped or never started.
     """
 
     nodes: Mapping[str, Any]
     operator: Mapping[str, Any] | None = None
+    retired: Sequence[int] = ()

@@ -44,6 +44,8 @@ class EnsembleCommits:
                     _observe_offset(node, change, transaction)
                     if isinstance(change, txns.CreateTxn):
                         _observe_owner(node, change.path, change.data, transaction)
+            if self.is_claimed and any(change.path == znodes.CONTROLLER for change in changes_of(transaction.body)):
+                node.at_point("migration.claim-committed")
             # If the quorum loses /controller in any other way, that is no rollback, and no broker may be elected.
             if was_claimed and not self.is_claimed and is_by_operator:
                 node.observe("migration-released")

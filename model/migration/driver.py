@@ -59,7 +59,7 @@ ZK_MIGRATION, SYNC_KRAFT_TO_ZK, KRAFT_CONTROLLER_TO_BROKER_COMM, DUAL_WRITE = (
 )
 
 #: The failpoint that is hit on entering each state.
-_POINTS = {
+STATE_POINTS = {
     INACTIVE: "migration.inactive",
     WAIT_FOR_CONTROLLER_QUORUM: "migration.wait-for-controller-quorum",
     WAIT_FOR_BROKERS: "migration.wait-for-brokers",
@@ -181,7 +181,7 @@ class MigrationDriver:
         if state != self.state:
             self.state = state
             self._node.observe("migration-state", value={"state": state}, leader_epoch=self._epoch)
-            self._node.at_point(_POINTS[state])
+            self._node.at_point(STATE_POINTS[state])
 
     # --- the states, in their order -----------------------------------------------------------------------------------
 

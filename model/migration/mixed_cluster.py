@@ -10,8 +10,10 @@ from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.kernel.node import Node
 from fencepost.model.migration.controller import MigratingController
 from fencepost.model.migration.controller_node import MigrationControllerNode
+from fencepost.model.migration.driver import DUAL_WRITE
 from fencepost.model.migration.guarded_admin import GUARDED
 from fencepost.model.migration.hybrid_requests import RolledBackRequests
+from fencepost.model.raft.base import ElectionState
 from fencepost.model.raft.metadata_log import LOG_FILE
 from fencepost.model.zk_broker.control_requests import ControlRequests
 from fencepost.model.zk_controller import znodes
@@ -72,6 +74,28 @@ class MixedCluster(ZkCluster):
     def is_claimed_by_quorum(self) -> bool:
         """Whether a KRaft controller holds /controller, by what the ensemble has committed."""
         return self._commits.is_claimed
+
+    def dual_writers(self) -> list[int]:
+        """Return the controllers whose driver is in DUAL_WRITE."""
+        drivers = {node_id: node.driver for node_id, node in self.migration_controllers.items()}
+        return [node_id for node_id, driver in drivers.items() if driver is not None and driver.state == DUAL_WRITE]
+
+    def has_written_everything(self, node_id: int) -> bool:
+        """Return whether a controller has written all committed metadata to ZooKeeper."""
+        return self.migration_controllers[node_id].has_written_everything
+
+    def stored_epoch(self, node_id: int) -> int:
+        """Return the quorum epoch on a controller's disk."""
+        state: ElectionState = self.migration_controllers[node_id].disk.cell("quorum-state", ElectionState()).value
+        return state.leader_epoch
+
+    def is_removed(self, node_id: int) -> bool:
+        """Return whether a rollback keeps this controller from starting."""
+        return self.migration_controllers[node_id].is_removed
+
+    def set_removed(self, node_id: int, is_removed: bool) -> None:
+        """Keep a controller from starting, or allow that again."""
+        self.migration_controllers[node_id].is_removed = is_removed
 
     def session_of(self, node_id: int) -> int | None:
         """Return a server's ZooKeeper session id, or None. A KRaft controller has one while it has a driver."""

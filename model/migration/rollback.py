@@ -10,19 +10,37 @@ it deletes /controller, so that the brokers elect a controller, and finally /mig
 Kafka 3.9's manual lets the controllers stop in any order, which can lose the last ISR changes.
 """
 
-from fencepost.model.migration.controller_node import MigrationControllerNode
-from fencepost.model.migration.driver import DUAL_WRITE
-from fencepost.model.migration.mixed_cluster import MixedCluster
+from collections.abc import Sequence
+from typing import Protocol
+
 from fencepost.model.protocol.zookeeper import SetDataOp
-from fencepost.model.raft.base import ElectionState
 from fencepost.model.zk_controller import znodes
-from fencepost.model.zookeeper.data_tree import DataTree
+
+
+class MigratingQuorum(Protocol):
+    """The controllers of a migration, in the model or of whole Kafka. Nothing starts one that is removed."""
+
+    @property
+    def controllers(self) -> Sequence[int]: ...
+    def start_node(self, node_id: int) -> None: ...
+    def kill(self, node_id: int) -> None: ...
+    def is_removed(self, node_id: int) -> bool: ...
+    def set_removed(self, node_id: int, is_removed: bool) -> None: ...
+
+    def dual_writers(self) -> list[int]:
+        """Return the controllers whose driver is in DUAL_WRITE."""
+
+    def has_written_everything(self, node_id: int) -> bool:
+        """Return whether a controller has written all committed metadata to ZooKeeper."""
+
+    def stored_epoch(self, node_id: int) -> int:
+        """Return the quorum epoch on a controller's disk."""
 
 
 class QuorumRemoval:
     """One rollback."""
 
-    def __init__(self, cluster: MixedCluster) -> None:
+    def __init__(self, cluster: MigratingQuorum) -> None:
         self._cluster = cluster
         #: The controller that stops last.
         self._last: int | None = None
@@ -31,23 +49,22 @@ class QuorumRemoval:
 
     def end_controllers(self) -> bool:
         """Stop all controllers permanently. Advance as far as possible, and return whether that is done."""
-        controllers = self._cluster.migration_controllers
-        if all(node.is_removed for node in controllers.values()):
+        cluster, last = self._cluster, self._last
+        if all(map(cluster.is_removed, cluster.controllers)):
             return True
-        last = None if self._last is None else controllers[self._last]
-        if last is None or last.driver is None or last.driver.state != DUAL_WRITE:
+        if last is None or last not in cluster.dual_writers():
             self._begin()
             return False
-        others = [node for node in controllers.values() if node is not last]
+        others = [node for node in cluster.controllers if node != last]
         for node in others:
-            self._cluster.kill(node.node_id)
-        if not last.has_written_everything and self.must_wait_for_writes():
+            cluster.kill(node)
+        if not cluster.has_written_everything(last) and self.must_wait_for_writes():
             return False
-        if any(_epoch(node) > _epoch(last) for node in others):
+        if any(cluster.stored_epoch(node) > cluster.stored_epoch(last) for node in others):
             self._begin()
             return False
-        last.is_removed = True
-        self._cluster.kill(last.node_id)
+        cluster.set_removed(last, True)
+        cluster.kill(last)
         return True
 
     def must_wait_for_writes(self) -> bool:
@@ -56,13 +73,13 @@ class QuorumRemoval:
 
     def _begin(self) -> None:
         """Choose the controller that stops last, and prevent the others from restarting."""
-        controllers = self._cluster.migration_controllers
-        writing = [node for node in controllers.values() if node.driver is not None and node.driver.state == DUAL_WRITE]
-        self._last = writing[0].node_id if len(writing) == 1 else None
-        for node in controllers.values():
-            was_removed, node.is_removed = node.is_removed, self._last not in (None, node.node_id)
-            if was_removed and not node.is_removed:
-                self._cluster.start_node(node.node_id)
+        cluster, writing = self._cluster, self._cluster.dual_writers()
+        self._last = writing[0] if len(writing) == 1 else None
+        for node in cluster.controllers:
+            was_removed = cluster.is_removed(node)
+            cluster.set_removed(node, self._last not in (None, node))
+            if was_removed and not cluster.is_removed(node):
+                cluster.start_node(node)
 
     # --- the znodes ---------------------------------------------------------------------------------------------------
 
@@ -71,15 +88,8 @@ class QuorumRemoval:
         return True
 
     @staticmethod
-    def raised_epoch(tree: DataTree) -> SetDataOp | None:
+    def raised_epoch(stored: int, migration: znodes.MigrationZnode) -> SetDataOp | None:
         """Return the write that raises /controller_epoch above the quorum's epoch; None if it is not lower."""
-        stored, migration = tree.get(znodes.CONTROLLER_EPOCH), tree.get(znodes.MIGRATION)
-        if stored is None or migration is None or int(stored.data) >= migration.data.kraft_controller_epoch:
+        if stored >= migration.kraft_controller_epoch:
             return None
-        return SetDataOp(znodes.CONTROLLER_EPOCH, str(migration.data.kraft_controller_epoch + 1))
-
-
-def _epoch(node: MigrationControllerNode) -> int:
-    """Return the quorum epoch stored on the node's disk."""
-    state: ElectionState = node.disk.cell("quorum-state", ElectionState()).value
-    return state.leader_epoch
+        return SetDataOp(znodes.CONTROLLER_EPOCH, str(migration.kraft_controller_epoch + 1))

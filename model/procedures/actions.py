@@ -3,6 +3,7 @@
 from fencepost.model.broker.lifecycle import RUNNING
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.procedures.operated import OperatedCluster
 from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
 from fencepost.model.zookeeper.server import ZooKeeperServer
 
@@ -10,7 +11,7 @@ from fencepost.model.zookeeper.server import ZooKeeperServer
 class Actions:
     """Performs one action at a time. None blocks: the caller repeats it until it has had its effect."""
 
-    def __init__(self, cluster: SimulatedCluster) -> None:
+    def __init__(self, cluster: OperatedCluster) -> None:
         self._cluster = cluster
         #: After this time the operator continues with the next node in any case.
         self.timeout_us = 2 * cluster.config.broker_session_timeout_us + cluster.config.replica_lag_time_max_us

@@ -21,7 +21,7 @@ class MigrationCluster(MixedCluster):
     ) -> None:
         super().__init__(setup, zookeeper, consumer_config)
         self.operator = Operator(Hosts(self, "migration", Procedure(()), self._config_of))
-        self.plan = MigrationPlan(self, self.operator, until_us)
+        self.plan = MigrationPlan(self, self.operator, self.simulation.streams("operator"), until_us)
         self.on_new_server = self._adopt
 
     def _config_of(self, _: NodeSettings) -> NodeConfig:

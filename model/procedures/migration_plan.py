@@ -15,11 +15,12 @@ quorum (see `rollback`), and restart each broker without the migration.
 The operator pauses between steps until `until_us`. After that, the remaining steps follow without pauses.
 """
 
-from typing import Any
+from typing import Any, Protocol
 
-from fencepost.model.migration.driver import DUAL_WRITE
-from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT, ZOOKEEPER, MixedCluster
-from fencepost.model.migration.rollback import QuorumRemoval
+from fencepost.model.kernel.randomness import Stream
+from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT, ZOOKEEPER
+from fencepost.model.migration.rollback import MigratingQuorum
+from fencepost.model.procedures.base_operator import BaseOperator
 from fencepost.model.procedures.migration_steps import (
     AWAIT,
     DELETE,
@@ -30,11 +31,13 @@ from fencepost.model.procedures.migration_steps import (
     START,
     stage_of,
 )
-from fencepost.model.procedures.operator import Operator
+from fencepost.model.procedures.operated import OperatedCluster
 from fencepost.model.procedures.steps import ABOVE_QUORUM, Action, Condition, ProcedureStep
 from fencepost.model.zk_controller import znodes
 
 PHASES = (START, HYBRID, AWAIT, KRAFT, FINALISE)
+#: The restart of the controllers would cure most flaws of the dual writes, and so hide them.
+CHECKED_PHASES = (START, HYBRID, AWAIT, KRAFT, AWAIT, FINALISE)
 EARLY_ROLLBACK = (ZOOKEEPER, REMOVE)
 LATE_ROLLBACK = (AWAIT, HYBRID, REMOVE_ALL, DELETE, ZOOKEEPER)
 #: The late rollback in the wrong order: the brokers leave before the quorum is removed.
@@ -49,14 +52,28 @@ _POLL_US = 20_000
 _PAUSES = 16
 
 
-class MigrationPlan:
-    """Works through the phases, in each of them node by node. Faults can change the plan while it runs."""
+class MigratedCluster(OperatedCluster, MigratingQuorum, Protocol):
+    """A cluster of either engine."""
 
-    def __init__(self, cluster: MixedCluster, operator: Operator, until_us: int) -> None:
+
+class MigrationPlan:
+    """Works through the phases, in each of them node by node. Faults can change the plan while it runs.
+
+    stream: chooses the pauses.
+    """
+
+    def __init__(
+        self,
+        cluster: MigratedCluster,
+        operator: BaseOperator,
+        stream: Stream,
+        until_us: int,
+        phases: tuple[str, ...] = PHASES,
+    ) -> None:
         self._cluster, self._operator = cluster, operator
         self._until_us = until_us
-        self._stream = cluster.simulation.streams("operator")
-        self._phases: tuple[str, ...] = PHASES
+        self._stream = stream
+        self._phases = phases
         self._phase = 0
         #: The phases of a requested rollback that has not begun yet.
         self._requested_rollback: tuple[str, ...] = ()
@@ -94,7 +111,7 @@ class MigrationPlan:
             return "the migration is rolled back already"
         if self._is_finalised or self._phases[self._phase :] in ((), (FINALISE,)):
             return "the migration is over, or about to be"
-        is_early = not self._is_quorum_in_control() and any(
+        is_early = not self._cluster.dual_writers() and any(
             self._mode_of(broker_id) == ZOOKEEPER
             for broker_id in self._cluster.brokers
             if broker_id != self._node or broker_id in self._rushed
@@ -219,7 +236,7 @@ class MigrationPlan:
             return [ProcedureStep(Action.STOP, (node_id,)) if stage == REMOVE else ProcedureStep(Action.STOP_QUORUM)]
         if stage == DELETE:
             steps = [ProcedureStep(Action.DELETE_ZNODE, path=path) for path in (znodes.CONTROLLER, znodes.MIGRATION)]
-            if self._cluster.composer(QuorumRemoval)(self._cluster).must_compare_epochs():
+            if self._operator.quorum_removal().must_compare_epochs():
                 steps.insert(0, ProcedureStep(Action.SET_ZNODE, path=znodes.CONTROLLER_EPOCH, value=ABOVE_QUORUM))
             return steps
         action = Action.WAIT if self._is_set_up(stage, node_id) else Action.RESTART
@@ -237,15 +254,11 @@ class MigrationPlan:
         is_ahead = self._mode_of(node_id) == KRAFT and stage == HYBRID and not self._rolls_back
         return is_ahead or self._stage_of(node_id) == stage
 
-    def _is_quorum_in_control(self) -> bool:
-        drivers = (node.driver for node in self._cluster.migration_controllers.values())
-        return any(driver is not None and driver.state == DUAL_WRITE for driver in drivers)
-
     def _nodes(self, step: str) -> tuple[int, ...]:
         """Return the nodes of a phase. The first controller stands for the whole quorum."""
         if step == DELETE and self._has_deleted_znodes:
             return ()  # The operator has only gone back for a broker.
-        controllers = self._cluster.controllers
+        controllers = tuple(self._cluster.controllers)
         brokers = tuple(broker_id for broker_id in self._cluster.brokers if broker_id not in self._held)
         return brokers if step in _BROKER_STAGES else controllers[:1] if step in _QUORUM_STAGES else controllers
 

@@ -1,38 +1,28 @@
-"""The operator, who takes the steps of a procedure or of a generated migration.
+"""The operator, who takes the steps of a procedure or of a generated migration."""
 
-A step becomes a list of *tasks*. Each is polled until it returns None; until then it returns what it waits for. A
-restart, for example, has three tasks for each node: stop it, start it with its new file, and wait for it.
-"""
-
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from functools import partial
 
 from fencepost.histories.vocabulary.procedures import StepBegan, StopRequested
 from fencepost.histories.vocabulary.zookeeper import MigrationStep
 from fencepost.histories.workload import Op
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.migration.mixed_cluster import ZOOKEEPER, MixedCluster
 from fencepost.model.migration.rollback import QuorumRemoval
-from fencepost.model.procedures.actions import Actions, are_isrs_complete, is_up
+from fencepost.model.procedures.actions import are_isrs_complete, is_up
+from fencepost.model.procedures.base_operator import UNMET, BaseOperator, NodeTask, Task
 from fencepost.model.procedures.health import Health
 from fencepost.model.procedures.hosts import Hosts
 from fencepost.model.procedures.migration_steps import stage_of
-from fencepost.model.procedures.nodes import ConfiguredNode
 from fencepost.model.procedures.requests import Requests
 from fencepost.model.procedures.settings import MIGRATION, ROLES
 from fencepost.model.procedures.steps import ABOVE_QUORUM, Action, Condition, Files, Group, ProcedureStep
 from fencepost.model.procedures.upgrades import UPDATE_FEATURE
 from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
+from fencepost.model.zk_controller import znodes
+from fencepost.model.zookeeper.data_tree import DataTree
 
-_Task = Callable[[], str | None]
 _NO_ENSEMBLE = "ZooKeeper has no leader"
-_UNMET = {
-    Condition.READY: "not all nodes are ready",
-    Condition.LEADER: "no leader is elected",
-    Condition.CAUGHT_UP: "the quorum does not catch up",
-    Condition.IN_SYNC: "partitions stay under-replicated or offline",
-    Condition.FULL_ISRS: "partitions stay under-replicated",
-    Condition.DUAL_WRITES: "the quorum does not take over from ZooKeeper",
-}
 #: These can name a node that was removed.
 OF_FORMER_NODES = (Action.REMOVE_VOTER, Action.UNREGISTER_BROKER)
 #: These take their nodes one after the other.
@@ -67,20 +57,16 @@ class Nemesis:
         raise NotImplementedError
 
 
-class Operator:
-    """Takes one step at a time.
+class Operator(BaseOperator):
+    """Takes all kinds of step, in the model."""
 
-    progress_us: when the operator last got further.
-    """
-
-    _step: ProcedureStep
+    hosts: Hosts
+    _cluster: SimulatedCluster
 
     def __init__(self, hosts: Hosts) -> None:
-        self.hosts, self._cluster = hosts, hosts.cluster
+        super().__init__(hosts.cluster, hosts)
         self.nemesis = Nemesis()
-        self._actions = Actions(hosts.cluster)
         self._requests = Requests(hosts, self._actions)
-        self._tasks: list[_Task] = []
         self._number = 0
         #: node -> the stage of a migration with which a procedure last started it
         self._stages: dict[int, str] = {}
@@ -93,21 +79,12 @@ class Operator:
 
     def begin(self, step: ProcedureStep, number: int = 0) -> None:
         """Begin a step. number: its number in a procedure, from 1. Only such a step is recorded, and has a point."""
-        self._step, self._number, self._tasks = step, number, [self._plan]
+        self._number = number
         if number:
             self._cluster.recorder.fault(
                 self._cluster.now_us, StepBegan.F, None, {"step": number, "action": step.words}
             )
-        self._begin_task()
-
-    def advance(self) -> str | None:
-        """Work on the current step. Return what it waits for, or None if it is done."""
-        while self._tasks:
-            if obstacle := self._tasks[0]():
-                return obstacle
-            del self._tasks[0]
-            self._begin_task()
-        return None
+        super().begin(step)
 
     def supervise(self, node_id: int) -> None:
         """Start a node that should run, unless a fault keeps it down."""
@@ -115,20 +92,14 @@ class Operator:
             self._cluster.start_node(node_id)
 
     def announce_stage(self, stage: str, node_id: int) -> None:
-        """Record that a stage of a migration begins."""
-        cluster = self._cluster
-        assert isinstance(cluster, MixedCluster)
-        cluster.recorder.observe(
-            cluster.now_us, MigrationStep.F, None, None, {"step": stage, "node": node_id}, None, None
-        )
-        probes = cluster.simulation.scheduler.probes
+        super().announce_stage(stage, node_id)
+        probes = self._cluster.simulation.scheduler.probes
         if probes is not None and MigrationStep.F in probes.observations:
             probes.observed(MigrationStep.F, node_id)
 
     def _begin_task(self) -> None:
-        self._actions.begin()
+        super()._begin_task()
         self._requests.begin()
-        self.progress_us, self._has_waited = self._cluster.now_us, False
         #: When the znode of the current step was created or written, before the step changed it.
         self._seen_zxid: int | None = None
 
@@ -150,10 +121,6 @@ class Operator:
             self._tasks += self._tasks_for(part)
         return None
 
-    def _next_poll(self) -> str | None:
-        had_waited, self._has_waited = self._has_waited, True
-        return None if had_waited else "it is under way"
-
     def _members(self, group: Group) -> Sequence[int]:
         cluster, health = self._cluster, self.health
         active = (health.quorum_leaders or cluster.roles()["active-controller"])[:1]
@@ -167,19 +134,17 @@ class Operator:
         }
         return members[group]
 
-    def _tasks_for(self, node_ids: Sequence[int]) -> list[_Task]:
-        if self._step.action is Action.STOP_QUORUM:
-            assert isinstance(self._cluster, MixedCluster)
-            return [partial(self._stop_quorum, self._cluster.composer(QuorumRemoval)(self._cluster))]
+    def _tasks_for(self, node_ids: Sequence[int]) -> list[Task]:
         if self._step.request:
             return [self._administer]
         if self._step.feature:
             return [self._plan_update]
-        tasks: dict[Action, Sequence[Callable[[Sequence[int]], str | None]]] = {
-            Action.START: (self._start, self._wait),
-            Action.STOP: (self._stop,),
+        return super()._tasks_for(node_ids)
+
+    def _node_tasks(self) -> dict[Action, Sequence[NodeTask]]:
+        return {
+            **super()._node_tasks(),
             Action.KILL: (self._stop,),
-            Action.RESTART: (self._stop, self._start, self._wait),
             Action.ADD: (self._add, self._format, self._start, self._wait),
             Action.REMOVE: (self._stop, self._remove),
             Action.DRAIN: (self._requests.drain,),
@@ -192,11 +157,11 @@ class Operator:
             Action.WIPE: (self._stop, self._change_disks),
             Action.RESTORE: (self._stop, self._change_disks),
             Action.BACK_UP: (self._change_disks,),
-            Action.SET_ZNODE: (self._set_znode,),
-            Action.DELETE_ZNODE: (self._delete_znode,),
-            Action.WAIT: (self._wait,),
         }
-        return [partial(task, node_ids) for task in tasks[self._step.action]]
+
+    def quorum_removal(self) -> QuorumRemoval:
+        assert isinstance(self._cluster, MixedCluster)
+        return self._cluster.composer(QuorumRemoval)(self._cluster)
 
     def _reach_point(self, node_ids: Sequence[int]) -> None:
         """Report the point `step:N`, for which faults can wait."""
@@ -206,32 +171,16 @@ class Operator:
 
     # --- processes and disks ------------------------------------------------------------------------------------------
 
-    def _stop(self, node_ids: Sequence[int]) -> str | None:
-        running = list(filter(self._cluster.is_running, node_ids))
-        for node_id in node_ids:
-            node = self.hosts.nodes[node_id]
-            was_enabled, node.is_enabled = node.is_enabled, False
-            if self._step.action is Action.KILL:
-                self._cluster.kill(node_id)
-            elif self._number and was_enabled and node.running:
-                node.observe(StopRequested.F)
-            self._actions.stop(node_id)
-        return f"node {running[0]} does not stop" if running else None
+    def _disable(self, node_id: int) -> None:
+        node = self.hosts.nodes[node_id]
+        was_enabled, node.is_enabled = node.is_enabled, False
+        if self._step.action is Action.KILL:
+            self._cluster.kill(node_id)
+        elif self._number and was_enabled and node.running:
+            node.observe(StopRequested.F)
 
-    def _start(self, node_ids: Sequence[int]) -> str | None:
-        for node_id in node_ids:
-            if self._step.settings and self.hosts.nodes[node_id].is_enabled:
-                return f"node {node_id} is started already, so it does not read its new settings; restart it"
-        for node_id in node_ids:
-            if not self.hosts.nodes[node_id].is_enabled:
-                self.hosts.configure(node_id, self._step.settings)
-                self._launch(self.hosts.nodes[node_id])
-        if self._step.until is not Condition.STARTED:
-            self._tasks.insert(1, self._next_poll)
-        return None
-
-    def _launch(self, node: ConfiguredNode) -> None:
-        node.is_enabled, cluster = True, self._cluster
+    def _launch(self, node_id: int) -> None:
+        node, cluster = self.hosts.nodes[node_id], self._cluster
         if self._number and isinstance(cluster, MixedCluster) and not node.settings.is_zookeeper:
             stage = stage_of(node.settings)
             if stage != self._stages.get(node.node_id, ZOOKEEPER):
@@ -285,24 +234,13 @@ class Operator:
                 return f"no step has backed up node {source}"
         return None
 
-    def _wait(self, node_ids: Sequence[int]) -> str | None:
-        step, cluster = self._step, self._cluster
-        if step.duration_us:
-            if not self._has_waited:
-                self._has_waited, self.progress_us = True, cluster.now_us + step.duration_us
-            return None if cluster.now_us >= self.progress_us else "its time has not passed"
-        # Like a script, the operator goes on after a timeout.
-        if (step.until is None or step.may_time_out) and self._actions.has_timed_out:
-            return None
-        has_replicas = any(node_id in cluster.brokers for node_id in node_ids)
-        condition = step.until or (Condition.IN_SYNC if has_replicas else Condition.READY)
+    def _holds(self, condition: Condition, node_ids: Sequence[int]) -> bool:
         if condition is Condition.FULL_ISRS:
-            is_met = all(is_up(cluster, node_id) for node_id in node_ids) and are_isrs_complete(cluster)
-        else:
-            is_met = self.health.holds(condition, node_ids)
-        if is_met:
-            return None
-        return _UNMET[condition] + (self._without_migration() if condition is Condition.DUAL_WRITES else "")
+            return all(is_up(self._cluster, node_id) for node_id in node_ids) and are_isrs_complete(self._cluster)
+        return self.health.holds(condition, node_ids)
+
+    def _why_unmet(self, condition: Condition) -> str:
+        return UNMET[condition] + (self._without_migration() if condition is Condition.DUAL_WRITES else "")
 
     def _without_migration(self) -> str:
         """Name the nodes that the quorum waits for because of their files (KIP-866)."""
@@ -333,7 +271,7 @@ class Operator:
     def _plan_update(self) -> str | None:
         step = self._step
         if not (leaders := self.health.quorum_leaders):
-            return _UNMET[Condition.LEADER]
+            return UNMET[Condition.LEADER]
         level = self.hosts.nodes[leaders[0]].own_config.supported[step.feature] if step.level is None else step.level
         direction = "upgrade" if step.action is Action.UPGRADE_FEATURE else "downgrade"
         operation = Op(UPDATE_FEATURE, key=step.feature, name=direction, value=str(level))
@@ -349,13 +287,8 @@ class Operator:
 
     def _change_voters(self, node_ids: Sequence[int]) -> str | None:
         if not (leaders := self.health.quorum_leaders):
-            return _UNMET[Condition.LEADER]
+            return UNMET[Condition.LEADER]
         return self._requests.change_voter(node_ids[0], self._step.action is Action.ADD_VOTER, leaders[0])
-
-    def _stop_quorum(self, removal: QuorumRemoval) -> str | None:
-        if not removal.end_controllers():
-            return "no controller has written all metadata to ZooKeeper"
-        return self._stop(self._cluster.controllers)
 
     def _delete_znode(self, _: Sequence[int]) -> str | None:
         """Delete a znode with all below it, as `deleteall` does. A broker may create it again at once."""
@@ -383,9 +316,16 @@ class Operator:
             value = znode.data._replace(
                 **{name: tuple(own) if isinstance(own, list) else own for name, own in value.items()}
             )
-        operation = QuorumRemoval.raised_epoch(leader.peer.tree) if value == ABOVE_QUORUM else SetDataOp(path, value)
+        operation = _raised_epoch(leader.peer.tree) if value == ABOVE_QUORUM else SetDataOp(path, value)
         if operation is None or znode.data == value or self._seen_zxid not in (None, znode.mzxid):
             return None
         self._seen_zxid = znode.mzxid
         self._actions.write_znode(leader, operation)
         return f"{path} is not written"
+
+
+def _raised_epoch(tree: DataTree) -> SetDataOp | None:
+    stored, migration = tree.get(znodes.CONTROLLER_EPOCH), tree.get(znodes.MIGRATION)
+    if stored is None or migration is None:
+        return None
+    return QuorumRemoval.raised_epoch(int(stored.data), migration.data)

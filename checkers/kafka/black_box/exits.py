@@ -34,6 +34,8 @@ UNEXPLAINED_EXIT = Rule(
 
 #: The repair of a log directory begins with a shutdown.
 _STOPS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS | Trait.RESTARTS_REPEATEDLY | Trait.FAILS_LOG_DIRECTORY
+#: These steps of a migration name a node, but do not shut it down.
+_WITHOUT_STOP = ("start-controller", "await-dual-writes", "remove-quorum", "delete-znodes")
 #: How long a server may take to exit after a failed write.
 _EXIT_US = 60_000_000
 
@@ -46,7 +48,7 @@ class Exits(BaseChecker):
     rules = (UNEXPLAINED_EXIT,)
     due = MappingProxyType({UNEXPLAINED_EXIT: ev.NodeStopped})
     targets = (HistorySource.REAL_KAFKA, HistorySource.REAL_ZOOKEEPER)
-    consumes = frozenset({ev.NodeStarted.F, ev.UpgradeRestart.F})  # through the timeline
+    consumes = frozenset({ev.NodeStarted.F, ev.UpgradeRestart.F, ev.MigrationStep.F})  # through the timeline
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
@@ -75,12 +77,15 @@ class Exits(BaseChecker):
             self.report(UNEXPLAINED_EXIT, f"Server {words}, and no fault explains that.{log_words(stop)}", stop)
 
     def _was_requested(self, stop: ev.NodeStopped, started_us: int) -> bool:
-        """Whether an upgrade or a fault has stopped the server on purpose.
+        """Whether an upgrade, a migration or a fault has stopped the server on purpose.
 
         Only an unrequested exit has an exit code. Earlier releases recorded none, so its absence proves no request.
         """
         if stop.exit_code is not None:
             return False
+        steps = (step for step in self.state.timeline.all(ev.MigrationStep) if step.node_ == stop.node)
+        if any(step.step not in _WITHOUT_STOP and started_us <= step.time_us for step in steps):
+            return True
         restart = self.state.timeline.last(stop.index, ev.UpgradeRestart, node=stop.node)
         return (restart is not None and started_us <= restart.time_us) or any(
             stop.node in fault.nodes

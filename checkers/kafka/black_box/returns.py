@@ -94,7 +94,8 @@ class Returns(BaseChecker):
         examined = {one.node: one for one in timeline.all(ev.ServerExamined)}
         found = {absence.node: absence for absence in _hung(examined.values())}
         found |= {absence.node: absence for absence in absences(timeline, heal, polled, removed, _MISSED_POLLS_US)}
-        self._note_unexamined(examined, {*found, *heal.outside})
+        found = {node: absence for node, absence in found.items() if node not in end.retired}
+        self._note_unexamined(examined, {*found, *heal.outside, *end.retired})
         for absence in found.values():
             words = (
                 f"All faults ended at {seconds(heal.time_us)}, but at {seconds(end.time_us)} server {absence.node} "

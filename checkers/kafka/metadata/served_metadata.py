@@ -15,7 +15,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import ZK
+from fencepost.checkers.core.rule import WITH_ZOOKEEPER
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.recovery.liveness import METADATA
 from fencepost.checkers.kafka.registers.rules import COMMITTED
@@ -76,7 +76,7 @@ class ServedMetadata(BaseChecker):
     def _is_committed(
         self, served: ev.PartitionServed, topic_id: str, states: Sequence[tuple[int, PartitionMetadata]]
     ) -> bool:
-        is_zookeeper = self.header.mode == ZK
+        is_zookeeper = self.header.mode in WITH_ZOOKEEPER  # After a handover, a broker may still have such a state.
         is_deleted = is_zookeeper and _may_be_deleted(served.key, topic_id, self.state.metadata, self.state.requests)
         if is_zookeeper and served.leader == NO_LEADER and (not served.isr or is_deleted):
             return True  # A new partition has no state yet, and one that is being deleted has lost it.
@@ -95,12 +95,13 @@ class ServedMetadata(BaseChecker):
     def _may_be_dead(self, state: PartitionMetadata, since: int) -> bool:
         """Whether a broker with this state can have had its leader as fenced. ZooKeeper's controller learns it late."""
         changed, is_unfenced = self._changes.get(state.leader, (since, False))
-        return changed >= since or not is_unfenced or self.header.mode == ZK
+        return changed >= since or not is_unfenced or self.header.mode in WITH_ZOOKEEPER
 
     @handles()
     def _check_description(self, described: ev.BrokerDescribed) -> None:
         self.compared(METADATA)
-        differences = outdated(described, self.state.metadata, self.header.mode == ZK, self.state.requests)
+        is_zookeeper = self.header.mode in WITH_ZOOKEEPER and not self.state.metadata.is_migrated
+        differences = outdated(described, self.state.metadata, is_zookeeper, self.state.requests)
         if (difference := next(differences, None)) is not None:
             message = f"At {seconds(described.time_us)}, long after the faults, broker {described.node} {difference}"
             self.report(METADATA, message, described, cause=lost_majority(self.state))

@@ -88,6 +88,7 @@ class DualWrites(MigrationChecker, DeadlineChecker):
     name = "migration-dual-writes"
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (BEHIND, UP_TO, WHOLE, DUAL_WRITE)
+    tapped_rules = (BEHIND, UP_TO, WHOLE)
     other_claims = MappingProxyType({DUAL_WRITE: ClaimKind.RECOVERY})
     due = MappingProxyType({UP_TO: ev.MigrationWritten})
     views = (View.WHOLE,)

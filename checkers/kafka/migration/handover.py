@@ -55,6 +55,7 @@ class Handover(MigrationChecker):
     name = "migration-hand-over"
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (WHOLE, ONE_SIDE)
+    tapped_rules = rules
     due = MappingProxyType({ONE_SIDE: ev.MigrationClaimed})
     views = (View.WHOLE,)
     needs = frozenset({"metadata-applied", "migration-claimed"})

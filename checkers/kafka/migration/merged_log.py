@@ -105,7 +105,7 @@ class MergedMetadataLog:
                 if event.role == "controller"
                 else _with(event, end_offset=self._quorum_base + event.end_offset)
             )
-        if event.type == OK and isinstance(event, ev.MetadataRead) and event.offset >= 0:
+        if event.type == OK and isinstance(event, ev.MetadataRead) and event.value.get("offset", -1) >= 0:
             return _with(event, offset=self._quorum_base + event.offset)
         if event.f in _OF_SUCCESSION:
             if self._is_quorum_deciding and is_rollback(event, self._header):
@@ -150,8 +150,11 @@ class MergedMetadataLog:
             if not self._quorum.holds("ConfigRecord", fields)
         ]
         removals = [(self._quorum_base - len(gone) + position, *removal) for position, removal in enumerate(gone)]
+        # Only the quorum has the id of an ACL, by which whole Kafka removes it.
         new = [
-            (offset, kind, fields) for offset, kind, fields in self._early if not self._zookeeper.holds(kind, fields)
+            (offset, kind, fields)
+            for offset, kind, fields in self._early
+            if "id" in fields or not self._zookeeper.holds(kind, fields)
         ]
         return [*removals, *new]
 

@@ -179,6 +179,7 @@ class MigrationProgress(MigrationChecker, DeadlineChecker):
     name = "migration-progress"
     claim = ClaimKind.RECOVERY
     rules = (COMPLETES, ROLLBACK_COMPLETES, STAYS_ROLLED_BACK, DUAL_WRITE)
+    tapped_rules = (COMPLETES, ROLLBACK_COMPLETES, STAYS_ROLLED_BACK)
     due = MappingProxyType({DUAL_WRITE: ev.MigrationClaimed})
     views = (View.QUORUM,)
     needs = frozenset({"migration-state"})

@@ -16,6 +16,7 @@ Entry = tuple[Any, ...]
 _NO_LEADER_CHANGE = -2
 _REPLICAS = ("replicas", "adding_replicas", "removing_replicas")
 _STATE = ("leader", "leader_epoch", "isr", "leader_recovery_state")
+_ACL = ("principal", "operation", "permission", "resource_type")
 
 
 class MetadataTables:
@@ -86,7 +87,8 @@ def entries_of(kind: str, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
     if kind in ("UserScramCredentialRecord", "RemoveUserScramCredentialRecord"):
         return [(("credential", fields["name"], fields["mechanism"]), fields.get("salt"))]
     if kind in ("AccessControlEntryRecord", "RemoveAccessControlEntryRecord"):
-        return [(("acl", *fields.values()), True if kind == "AccessControlEntryRecord" else None)]
+        entry = "acl", *(fields[name] for name in _ACL), fields.get("pattern", fields["resource_name"])
+        return [(entry, True if kind == "AccessControlEntryRecord" else None)]
     return [(("producer-ids",), fields["next_producer_id"])] if kind == "ProducerIdsRecord" else []
 
 
@@ -96,6 +98,7 @@ def takes_over(kind: str, fields: dict[str, Any]) -> bool:
 
 
 def _partition(topic_id: str, index: int, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
+    fields = {"leader_recovery_state": "RECOVERED", **fields}  # whole Kafka's evidence lacks it
     return [
         ((name, topic_id, index), tuple(_plain(fields[field]) for field in parts))
         for name, parts in (("replicas", _REPLICAS), ("state", _STATE))

@@ -107,7 +107,8 @@ class Decisions(BaseChecker):
             # A candidate that restarts during its election has voted for itself, but may not have recorded that.
             agreed = {event.node, *self._votes.get((epoch, event.node), ())}.intersection(voters)
             self._check_majority(event, f"became the leader of epoch {epoch}", agreed, len(voters))
-        elif isinstance(event, ev.ZkState) and event.state == "leading":
+        elif isinstance(event, ev.ZkState) and event.state == "leading" and not self.header.is_tapped:
+            # Whole Kafka's evidence has no promises of ZooKeeper servers.
             epoch, self._servers = event.current_epoch, self._sizes.get(event.node, self._servers)
             self._check_majority(event, f"began to lead epoch {epoch}", self._epochs.get(epoch, set()), self._servers)
 

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import ZK, Rule
+from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.recovery.liveness import ISR, LEADER_ELECTED, REASSIGNED, UNFENCED
 from fencepost.checkers.kafka.recovery.liveness_zookeeper import REGISTERED
@@ -61,7 +61,8 @@ class CommittedRecovery(BaseChecker):
         heal, end = state.faults.heal, state.faults.end
         if heal is None or end is None:
             return self.not_applicable()
-        is_zookeeper, due_us = self.header.mode == ZK, heal.time_us + heal.quiet_us
+        is_zookeeper = self.header.mode in WITH_ZOOKEEPER and not state.metadata.is_migrated
+        due_us = heal.time_us + heal.quiet_us
         self.compared(REGISTERED if is_zookeeper else UNFENCED)
         self.compared(ISR)
         self.compared(LEADER_ELECTED, int(not is_zookeeper))

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
 from fencepost.checkers.state.event_index import NOW, EventIndex
 from fencepost.checkers.state.metadata_view import BrokerChange, MetadataView, PartitionMetadata, identity
 from fencepost.harness.kafka_code.part import Act
@@ -66,7 +67,7 @@ class History(EventIndex):
         """The last committed state, and the changes that led to it."""
         view = MetadataView(self.header)
         found = _Metadata(view, [], defaultdict(list), [])
-        for event in self.all(ev.MetadataApplied):
+        for event in self._commits():
             view.feed(event)
             for offset, kind, fields in view.new_records:
                 is_removal = kind == "RemoveTopicRecord" and fields["topic_id"] in view.created
@@ -80,6 +81,12 @@ class History(EventIndex):
                 found.updates[name].append(Update(event, name, change.before, change.after, min_isr))
             found.registrations.extend((event, change) for change in view.changes.brokers)
         return found
+
+    def _commits(self) -> Iterable[ev.MetadataApplied]:
+        if self.header.mode != "migration":
+            return self.all(ev.MetadataApplied)
+        merged = map(MergedMetadataLog(self.header), self.events)
+        return (event for event in merged if isinstance(event, ev.MetadataApplied))
 
     def records(self, *kinds: str) -> list[Record]:
         """Return the committed records of these types."""

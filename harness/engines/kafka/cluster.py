@@ -78,7 +78,7 @@ class VirtualCluster(MemberCluster):
             self._start()
 
     def _start(self) -> None:
-        nodes = list(dict.fromkeys((*self.controllers, *self.brokers)))
+        nodes = self._first_servers()
         self.start_program(OBSERVER_HOST)
         self.start_program(_OPERATORS_HOST)
         if self.zookeepers:
@@ -102,6 +102,9 @@ class VirtualCluster(MemberCluster):
             self._await(nodes, lambda _: observer.controller is not None)
         for node in (*nodes, *self.zookeepers):
             self.clock.jvm.write_back(node)
+
+    def _first_servers(self) -> list[int]:
+        return list(dict.fromkeys((*self.controllers, *self.brokers)))
 
     def _voter(self, node: int) -> tuple[int, str, str]:
         """Return a controller's id, directory id and host, as a voter set has them."""
@@ -163,11 +166,11 @@ class VirtualCluster(MemberCluster):
         if self.evidence is None:
             return super()._shows_recovery(events, removed)
         metadata = self.evidence.metadata
-        is_out_of_service = any(unrecovered(metadata, events, self.brokers, bool(self.zookeepers)))
+        is_out_of_service = any(unrecovered(metadata, events, self.brokers, self.is_on_zookeeper))
         return not is_out_of_service and super()._shows_recovery(events, metadata.removed)
 
     def examine(self, outside: Sequence[int], wait: Callable[[Callable[[], bool]], bool]) -> None:
-        examination = Examination(self, self.observer, outside)
+        examination = Examination(self, self.observer, [*outside, *self.retired])
         if wait(examination.has_passed):
             examination.record()
 

@@ -15,7 +15,7 @@ def record_descriptions(cluster: VirtualCluster) -> None:
     if cluster.evidence is None:
         return
     metadata, clock, events = cluster.evidence.metadata, cluster.clock, cluster.recorder.events
-    requests = AdminRequests(Header(mode="zk" if cluster.zookeepers else "kraft"), metadata)
+    requests = AdminRequests(Header(mode="zk" if cluster.is_on_zookeeper else "kraft"), metadata)
     for event in events:
         if isinstance(event, ev.DeleteTopic):
             requests.take(event)
@@ -26,7 +26,7 @@ def record_descriptions(cluster: VirtualCluster) -> None:
             value, is_late = cluster.observer.describe(broker), clock.now_us >= until_us or bool(cluster.doubts)
             if value is not None:
                 described = ev.BrokerDescribed(0, 0, OBSERVE, ev.BrokerDescribed.F, node=broker, value=value)
-                if is_late or not any(outdated(described, metadata, bool(cluster.zookeepers), requests)):
+                if is_late or not any(outdated(described, metadata, cluster.is_on_zookeeper, requests)):
                     cluster.recorder.observe(0, described.f, broker, None, value, None, None)
                     break
             elif is_late:

@@ -43,8 +43,18 @@ def completed(spec: RunSpec) -> RunSpec:
         added = suited_to_settings(list(_further_writes(VirtualSetup(drawn), times)), drawn, config)
         added += [one | Op(queue="descriptions") for one in group_descriptions(times)]
         added += denial(times.faults_us, next(iter(TOPICS))) if principals_of(spec) else []
-        spec = spec.with_operations(sorted([*spec.operations, *added], key=attrgetter("at_us")))
+        kept = (
+            spec.operations
+            if given.faults is None or spec.mode != "migration"
+            else filter(_keeps_quotas, spec.operations)
+        )
+        spec = spec.with_operations(sorted([*kept, *added], key=attrgetter("at_us")))
     return replace(spec, whole_kafka=kafka)
+
+
+def _keeps_quotas(operation: Op) -> bool:
+    """In a migration, the removal of a quota would fail a run without any fault (MIG-QUOTA-REMOVAL)."""
+    return operation.f != "alter-client" or operation.value is not None
 
 
 def _further_writes(setup: VirtualSetup, times: Phases) -> Iterator[Op]:

@@ -38,9 +38,10 @@ class Examination:
     def __init__(self, cluster: ProgramCluster, observer: VirtualObserver, outside: Collection[int]) -> None:
         self._cluster, self._observer, self._jvm = cluster, observer, cluster.clock.jvm
         self._nodes = [node for node in dict.fromkeys(servers(cluster)) if node not in outside]
-        quorum = list(cluster.zookeepers or cluster.voters() or cluster.controllers)
+        voters = list(cluster.voters() or (node for node in cluster.controllers if node not in cluster.retired))
+        quorums = [quorum for quorum in (cluster.zookeepers, voters) if quorum]
         #: Without a quorum, servers rightly wait for ever.
-        self._has_quorum = 2 * sum(node not in outside for node in quorum) > len(quorum)
+        self._has_quorum = all(2 * sum(node not in outside for node in one) > len(one) for one in quorums)
         self._began_us = self._jvm.now_us
         self._next_look_us = self._began_us + _FIRST_INTERVAL_US
         if self._has_quorum:

@@ -31,9 +31,9 @@ class MemberCluster(ProgramCluster):
         shape = setup.spec.shape
         self.racks = shape.node_racks()
         self.brokers, self.client_ids = shape.broker_ids(), shape.client_ids()
-        if setup.spec.mode == "zk":
+        if setup.spec.mode != "kraft":
             self.zookeepers = shape.zookeeper_ids()
-        else:
+        if setup.spec.mode != "zk":
             self.controllers = shape.controller_ids()
         self.first_voters = self.controllers
         self._is_dynamic = setup.config.kafka.quorum_dynamic and not self.zookeepers
@@ -87,11 +87,14 @@ class MemberCluster(ProgramCluster):
         self._directories[node].format(keeps_voters=not self._is_dynamic or node in self.first_voters)
         self._write_settings(node)
 
+    def _settings_of(self, node: int) -> dict[str, str]:
+        return self.setup.servers(node)
+
     def _write_settings(self, node: int) -> None:
         identity = self._identity(node)
         if principals_of(self.setup.spec):
             identity = with_principals(identity, self.host(node).address, node in self.brokers)
-        settings = {**self.setup.servers(node), **identity, **self._directories[node].properties}
+        settings = {**self._settings_of(node), **identity, **self._directories[node].properties}
         write_properties(self.host(node).disk.folder / servers.SERVER_PROPERTIES, settings)
 
     # --- brokers and voters -------------------------------------------------------------------------------------------

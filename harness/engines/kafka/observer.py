@@ -12,6 +12,7 @@ from fencepost.harness.real.kafka.observation.metadata import ObservedMetadata, 
 from fencepost.harness.real.kafka.servers import BROKER_PORT, CONTROLLER_PORT
 from fencepost.harness.real.zookeeper.servers import CLIENT_PORT, ServerStates, status_in
 from fencepost.histories.partition_names import is_stand_in_id, topic_of
+from fencepost.model.zk_controller import znodes
 from fencepost.nemesis.kinds.kind import servers as servers_of
 
 #: The hosts of the observer, and of the reader of /controller. No fault hits them.
@@ -46,6 +47,7 @@ class VirtualObserver(ObservedMetadata):
         self._answers: dict[str, Mapping[str, Any]] = {}
         #: What to call when each session has been ended.
         self._expiring: dict[int, Callable[[], None]] = {}
+        self._on_written: Callable[[str, str | None], None] = lambda *_: None
         cluster.programs[OBSERVER_HOST] = cluster.programs[CONTROLLER_READER_HOST] = self
 
     def command(self) -> list[str]:
@@ -85,6 +87,8 @@ class VirtualObserver(ObservedMetadata):
                 self._take_metadata(node, message)
             case "silent":
                 self.take_outcome(node, message["error"])
+            case "quorum" if cluster.is_on_zookeeper:
+                pass  # the quorum of a migration does not decide yet, or no longer
             case "quorum":
                 self.take_leader(node, message["epoch"])
                 if node == self.controller:
@@ -99,6 +103,9 @@ class VirtualObserver(ObservedMetadata):
                     self.controller, self._controller_epoch = node, message["epoch"]
             case "session-ended":
                 self._expiring.pop(message["session"], lambda: None)()
+            case "znode-written":
+                self._answers["znode-written"] = message
+                self._on_written(message["path"], message["error"])
             case "probed":
                 self.probed.add((node, message["request"]))
             case "failed":
@@ -136,8 +143,13 @@ class VirtualObserver(ObservedMetadata):
 
     def delete_controller(self) -> bool:
         """Delete /controller, and return whether that has succeeded. Virtual time passes meanwhile."""
-        answer = self._ask(CONTROLLER_READER_HOST, {}, "controller-deleted")
+        answer = self._ask(CONTROLLER_READER_HOST, {"path": znodes.CONTROLLER, "text": None}, "znode-written")
         return answer is not None and answer["error"] is None
+
+    def write_znode(self, path: str, text: str | None, on_answer: Callable[[str, str | None], None]) -> None:
+        """Ask for a write, or with None for a deletion. on_answer: gets the path and the error of each answer."""
+        self._on_written = on_answer
+        self._cluster.clock.jvm.tell(CONTROLLER_READER_HOST, json.dumps({"path": path, "text": text}))
 
     def expire(self, session: Session, on_end: Callable[[], None]) -> None:
         """Take a session over and close it, as an operator would. `on_end` is called if that has ended it."""
@@ -156,12 +168,12 @@ class VirtualObserver(ObservedMetadata):
         cluster, controller = self._cluster, self.controller
         if controller is None:
             return
-        port = BROKER_PORT if cluster.zookeepers else CONTROLLER_PORT
+        port = BROKER_PORT if cluster.is_on_zookeeper else CONTROLLER_PORT
         request = {
             "node": controller,
             "address": f"{cluster.host(controller).address}:{port}",
             "broker": cluster.brokers[0],
-            "has_heartbeats": not cluster.zookeepers,
+            "has_heartbeats": not cluster.is_on_zookeeper,
         }
         answer = self._ask(OBSERVER_HOST, request, "stale-requests")
         if answer:

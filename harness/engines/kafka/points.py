@@ -23,6 +23,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.partition_names import topic_of
+from fencepost.model.migration.driver import STATE_POINTS
 from fencepost.nemesis.core.events import OBSERVED, RECEIVED, SENT, SENT_NEW, SYNCED, SYNCING, is_general
 from fencepost.nemesis.core.faults import Fault
 
@@ -69,11 +70,13 @@ class Points:
 
     zookeeper_states: those that the observer has last seen.
     faults: the run's schedule.
+    is_near: whether the next message may lead to an observation of this name.
     """
 
     def __init__(self, cluster: ProgramCluster, zookeeper_states: Mapping[int, str]) -> None:
         self._zookeeper_states = zookeeper_states
         self.faults: Sequence[Fault] = ()
+        self.is_near: Callable[[str], bool] = lambda _: True
         self._cluster, self._jvm = cluster, cluster.clock.jvm
         #: An awaited general point -> the points that it stands for, each with its hook.
         self._awaited: dict[str, list[tuple[str, Hook]]] = {}
@@ -116,7 +119,8 @@ class Points:
         fired = self._cluster.fired_faults
         begun = {None, *(self.faults[index].name for index in fired)}
         stops = bool(self._awaited) and any(
-            COUNTERPARTS.get(trigger.point, trigger.point).startswith(OBSERVED)
+            (general := COUNTERPARTS.get(trigger.point, trigger.point)).startswith(OBSERVED)
+            and self.is_near(general.removeprefix(OBSERVED))
             and trigger.from_us <= until_us
             and trigger.after in begun
             and (index in fired) == (trigger is fault.until)
@@ -207,6 +211,8 @@ class Points:
                 return (event.role == "follower") == (point == "broker.follower-appended")
             case ev.HighWatermark(), "broker.high-watermark":  # a new leader shows its first one without an advance
                 return event.role == "leader" and event.high_watermark > self._high_watermarks.get(event.key, 0)
+            case ev.MigrationState(), _ if not is_general(point):
+                return STATE_POINTS.get(event.state) == point
             case ev.TxnStateWritten(), _ if not is_general(point):
                 return AFTER_STATE[event.why] == point
             case ev.LogAppend(), "coordinator.appended":

@@ -73,6 +73,11 @@ class ProgramCluster(ObservedCluster):
         """The addresses of all brokers."""
         return ",".join(f"{self.host(broker).address}:{BROKER_PORT}" for broker in self.brokers)
 
+    @property
+    def is_on_zookeeper(self) -> bool:
+        """Whether ZooKeeper has the metadata that counts. A migration changes that."""
+        return bool(self.zookeepers)
+
     def start_program(self, host_id: int) -> None:
         """Start a program on a host that is no node of the cluster."""
         self.host(host_id).start(self.programs[host_id].command())

@@ -17,6 +17,7 @@ from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
 from fencepost.harness.engines.kafka.first_difference import Side
 from fencepost.harness.engines.kafka.jvms import NO_AGENT, borrowed_jvm, heap_mb_for, options_for
 from fencepost.harness.engines.kafka.message_list import begin_message_list, listed_messages
+from fencepost.harness.engines.kafka.migration.cluster import MigratingCluster
 from fencepost.harness.engines.kafka.patch import MeasuredBuild
 from fencepost.harness.engines.kafka.principals import principals_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
@@ -97,7 +98,8 @@ class KafkaRun(EngineRun):
         agent = agent._replace(options=agent.options + inspecting)
         with borrowed_jvm(self._class_path, self._is_fresh or bool(inspecting), agent, heap_mb_for(self._setup)) as jvm:
             jvm.begin(self.spec.seed, _file_system_of(self.spec))
-            cluster = VirtualCluster(self._setup, jvm, self._class_path, self._has_evidence)
+            kind = MigratingCluster if self.spec.mode == "migration" else VirtualCluster
+            cluster = kind(self._setup, jvm, self._class_path, self._has_evidence)
             if cluster.evidence is not None and self._is_fresh:
                 self._evidence, cluster.evidence.keeps_messages = cluster.evidence, True
             if self.build is not None:

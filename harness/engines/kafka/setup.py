@@ -94,7 +94,7 @@ class VirtualSetup:
             name for name in self.spec.zookeeper_properties if not name.startswith(("fencepost.", *_OF_ONE_ZOOKEEPER))
         )
         settings = known(self.config.zookeeper_properties, set(own)) | dict(self.spec.further.zookeeper)
-        return settings if self.spec.mode == "zk" else {}
+        return settings if self.spec.mode != "kraft" else {}
 
     @cached_property
     def producer(self) -> dict[str, str]:

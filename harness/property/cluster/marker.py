@@ -110,7 +110,7 @@ def _for_whole_kafka(given: _Arguments, named: Collection[str], where: str) -> _
         raise InputError(f'{where}: real_kafka={release!r:.60}: must be a release, such as "4.4.0"')
     if is_before(release, OLDEST_RELEASE):
         raise InputError(f"{where}: real_kafka={release!r}: is too old; use {OLDEST_RELEASE} or later")
-    unfit = ['mode="migration"'] if given.mode == "migration" else [name for name in _OF_MODEL if name in named]
+    unfit = [name for name in _OF_MODEL if name in named]
     if unfit:
         raise InputError(f"{where}: {unfit[0]} cannot be used with real_kafka, which runs Kafka in place of the model")
     return replace(given, kafka_version=release)

@@ -11,7 +11,7 @@ NEEDED = {"log.cleaner.dedupe.buffer.size": "2097152", "auto.create.topics.enabl
 FEW_THREADS = {"num.network.threads": "1", "num.io.threads": "2"}
 AUTHORIZER, _SUPER_USERS = "authorizer.class.name", "super.users"
 #: The model has one name for Kafka's own authorizers.
-_AUTHORIZERS = {
+AUTHORIZERS = {
     "kraft": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "zk": "kafka.security.authorizer.AclAuthorizer",
 }
@@ -26,7 +26,7 @@ def given_settings(spec: RunSpec, node: int | None = None) -> dict[str, str]:
     settings = {name: text for name, text in merged.items() if text is not None and not name.startswith("fencepost.")}
     if settings.get(AUTHORIZER):
         users = [*filter(None, settings.get(_SUPER_USERS, "").split(";")), _EVERYBODY]
-        authorizer = spec.further.servers.get(AUTHORIZER, _AUTHORIZERS[spec.mode])
+        authorizer = spec.further.servers.get(AUTHORIZER, AUTHORIZERS["kraft" if spec.mode == "kraft" else "zk"])
         settings |= {AUTHORIZER: authorizer, _SUPER_USERS: ";".join(dict.fromkeys(users))}
     if node in spec.shape.broker_ids() and (rack := spec.shape.node_racks().get(node)) is not None:
         settings["broker.rack"] = rack

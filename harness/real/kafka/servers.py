@@ -190,7 +190,11 @@ def write_server_properties(host: ServerHost, properties: Mapping[str, str]) -> 
 
 
 def format_command(
-    storage: Path, properties: Mapping[str, str], features: Mapping[str, int], path_of: Callable[[Path], str]
+    storage: Path,
+    properties: Mapping[str, str],
+    features: Mapping[str, int],
+    path_of: Callable[[Path], str],
+    cluster_id: str = CLUSTER_ID,
 ) -> list[str]:
     """Return the main class and the arguments that format a new log directory. The settings are written beside it.
 
@@ -199,7 +203,7 @@ def format_command(
     file = storage.with_name("format.properties")
     write_properties(file, {**properties, "log.dirs": path_of(storage)})
     levels = [f"--feature={name}={level}" for name, level in features.items()]
-    return ["kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", path_of(file), *levels]
+    return ["kafka.tools.StorageTool", "format", f"--cluster-id={cluster_id}", "-c", path_of(file), *levels]
 
 
 def refused_settings(output: str) -> InputError:

@@ -21,6 +21,7 @@ from fencepost.harness.real.run.redaction import redacted
 from fencepost.harness.simulation.obstacles.real_obstacles import NOT_ON_SERVERS
 from fencepost.histories.group_partitions import ABSOLUTE, CoordinatorHash
 from fencepost.histories.workload import Op
+from fencepost.model.procedures.operated import Faults
 
 #: How much of its log is recorded when a server exits.
 _TAIL_LINES, _TAIL_COLUMNS = 3, 200
@@ -202,6 +203,9 @@ class RealCluster:
 
     def delete_controller(self) -> bool:
         return False
+
+    def take_nemesis(self, nemesis: Faults) -> None:
+        """Get what injects the faults, just before the run's clock begins."""
 
     def hold_migration(self, node_id: int | None, held: bool) -> bool:
         return False

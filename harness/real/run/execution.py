@@ -183,6 +183,7 @@ class _Phases:
     def schedule_faults(self) -> None:
         """Put the faults and the heal on the clock, which has not begun yet."""
         self._cluster.fired_faults = self._injector.fired
+        self._cluster.take_nemesis(self._injector)
         _skip_missing_nodes(self._cluster, self._faults, self._injector)
         if isinstance(self._clients, ScriptedClients):
             self._clients.direct(self._injector, self._heal)

@@ -44,6 +44,7 @@ from fencepost.model.configuration.known import (
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import check_defined, whole_number
 from fencepost.model.metadata.records import SCRAM_MECHANISMS
+from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.kinds import KINDS
@@ -58,6 +59,8 @@ OF_STORAGE = (DYNAMIC_QUORUM, LOG_DIRECTORIES, "fencepost.metadata.log.directory
 
 #: Servers in real time do not get these.
 _WITH_KAFKA = ("hold-message", "reset-at-message", "add-partition", "move-controller", "expire-session")
+#: Each needs a new log directory, whose format depends on the stage of its node.
+_NOT_IN_MIGRATION = ("add-broker", "wiped-disk", "log-directory-failure")
 _ACL = ("key", "principal", "operation", "permission")
 _MEMBER = ("protocol", "assignor", "auto_commit", "by_regex", "second_consumer")
 #: The servers take these, although no operation uses them.
@@ -101,14 +104,13 @@ def unsupported_in(mode: Mode) -> Mapping[str, str]:
     modelled = (kind for kind in kinds_with(Trait.SIMULATION_ONLY) if kind not in _WITH_KAFKA)
     return {
         **dict.fromkeys(modelled, "only the simulation can inject this fault"),
-        **{name: OF_OTHER_MODE for name, kind in KINDS.items() if mode not in kind.modes},
+        **dict.fromkeys(_NOT_IN_MIGRATION if mode == "migration" else (), "in a migration, only the model has it"),
+        **{name: OF_OTHER_MODE for name, kind in KINDS.items() if not supports_mode(kind.modes, mode)},
     }
 
 
 def virtual_obstacles(spec: RunSpec) -> list[str]:
     """Return the name of each part of a spec that a run in virtual time cannot follow."""
-    if spec.mode == "migration":
-        return [f"the mode {spec.mode}"]
     is_generating = spec.workload is None and spec.workload_kind in (SHARE, TIERED)
     kinds = named_kinds(spec.draw_from) if spec.faults is None else []
     operations = () if spec.whole_kafka and spec.whole_kafka.has_generated_load else spec.operations

@@ -5,6 +5,7 @@ Kafka has no failpoints. But a run in virtual time sees its messages, its fsyncs
 
 from collections.abc import Mapping
 
+from fencepost.model.migration.driver import STATE_POINTS
 from fencepost.nemesis.core.events import (
     FAULT_BEGAN,
     FAULT_ENDED,
@@ -86,6 +87,9 @@ COUNTERPARTS: Mapping[str, str] = {
     "coordinator.assignment-appended": "observed:group-assignment",
     "transaction.verifying": "sent:AddPartitionsToTxnRequest",
     **dict.fromkeys(AFTER_STATE.values(), "observed:txn-state-written"),
+    **dict.fromkeys(STATE_POINTS.values(), "observed:migration-state"),
+    **dict.fromkeys(("migration.claim-committed", "migration.claimed"), "observed:migration-claimed"),
+    "migration.written": "observed:migration-written",
     "producer.ending": "sent:EndTxnRequest",
     "transaction.decided": "sent:WriteTxnMarkersRequest",
     "transaction.markers-answered": "received:WriteTxnMarkersResponse",

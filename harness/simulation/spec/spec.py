@@ -218,8 +218,8 @@ class RunSpec:
         if numbers_of(kafka.release) < numbers_of(RELEASES[0]):
             raise InputError(f"Kafka {kafka.release} is too old for virtual time; use {RELEASES[0]} or later")
         name, patch = modelled_release(kafka.release)
-        if self.mode == "zk" and name != RELEASES[0]:
-            raise InputError(f"--mode zk: Kafka {kafka.release} cannot run on ZooKeeper; use {RELEASES[0]}")
+        if self.mode in ON_ZOOKEEPER and name != RELEASES[0]:
+            raise InputError(f"--mode {self.mode}: Kafka {kafka.release} cannot run on ZooKeeper; use {RELEASES[0]}")
         return replace(self.with_release(f"{name}.{patch}"), whole_kafka=kafka)
 
     def with_kafka_home(self, home: Path | None) -> "RunSpec":

@@ -67,7 +67,7 @@ _OF_FLAWS = {"scenario", "control", "kafka_version", "kafka_home", "store", "jun
 _NOT_IN_VIRTUAL_TIME = ("scenario", "upgrade_to", "bootstrap_server", "command_config", *COMMANDS)
 #: The options for a cluster that Fencepost starts.
 _MANAGED = (
-    shared.STEADY_MODE,
+    shared.MODE.here("`migration` needs --virtual-time.", "the schedule's or your files', or kraft"),
     *shared.QUORUM,
     shared.BROKERS,
     *shared.BROKER_SETTINGS,
@@ -152,6 +152,8 @@ def kafka(options: RealKafkaOptions) -> int:
         refuse((*_NOT_IN_VIRTUAL_TIME, "control"), "cannot be used with --virtual-time")
         return _in_virtual_time(options, is_campaign)
     refuse([option.name for option in _OF_VIRTUAL_TIME], "use it with --virtual-time")
+    if options.mode == "migration":
+        raise InputError("--mode migration: use it with --virtual-time")
     require_packages("kafka-python", "kio", "kazoo")
     if options.scenario is not None:
         return _reproduce(options.scenario, options)

@@ -2,11 +2,13 @@
 
 from base64 import b64decode
 from bisect import bisect_right
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import Any
 
+from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.kafka.quorum.snapshots import SUFFIX
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.harness.engines.kafka.evidence.control_requests import ControlRequests
@@ -23,6 +25,7 @@ from fencepost.harness.engines.kafka.evidence.messages import (
     Moment,
     Subscription,
 )
+from fencepost.harness.engines.kafka.evidence.migration import MigrationEvidence
 from fencepost.harness.engines.kafka.evidence.quorum import Quorum, Voter
 from fencepost.harness.engines.kafka.evidence.replica_logs import Coordinator
 from fencepost.harness.engines.kafka.evidence.replica_roles import ReplicaRoles
@@ -60,12 +63,14 @@ _OF_KRAFT = (
     ev.LateRequest,
 )
 _OF_ZOOKEEPER = (ev.ZkCommitted, ev.BrokerList, ev.ControlRequest)
+_OF_MIGRATION = (ev.MigrationStep, ev.MigrationState, ev.MigrationClaimed, ev.MigrationWritten, ev.MigrationReleased)
 
 
 class EvidenceCollector:
     """Records what the messages and files of one run show.
 
-    voters, zookeepers: the servers with which the cluster begins. It has only one kind.
+    voters, zookeepers: the servers with which the cluster begins. Only a migration has both kinds.
+    migration: None in other runs.
     identity_of: returns a controller's present id, directory id and address.
     wall_us: returns the time of a correct wall clock.
     keeps_messages: set it before the servers start, if `trace` will be called.
@@ -82,13 +87,15 @@ class EvidenceCollector:
         wall_us: Callable[[], int],
         has_old_group_coordinator: bool = False,
     ) -> None:
-        journal = self._journal = Journal(recorder, wall_us)
-        self._recorder, self._zookeepers = recorder, zookeepers
+        is_migration = bool(voters and zookeepers)
+        journal = self._journal = Journal(recorder, wall_us, zookeepers if is_migration else ())
+        self._recorder, self._voters, self._zookeepers = recorder, voters, zookeepers
         self.keeps_messages = False
         self._seen: list[Seen] = []
-        self._quorum = Quorum(journal, schemas, voters, identity_of)
+        self._quorum = Quorum(journal, schemas, voters, identity_of, is_migration)
+        self.migration = MigrationEvidence(journal, self._quorum, voters) if is_migration else None
         self._controllers = KraftControllers(journal, self._quorum)
-        self._ensemble = Ensemble(journal, zookeepers)
+        self._ensemble = Ensemble(journal, zookeepers, self.migration)
         self._sessions = ZooKeeperSessions(journal, self._ensemble)
         self._control_requests = ControlRequests(journal, self._ensemble)
         self._roles = ReplicaRoles(journal)
@@ -108,13 +115,33 @@ class EvidenceCollector:
             one for part in (self._roles, self._groups, self._transactions) for one in part.subscriptions()
         ]
         of_partitions += MetadataResponses(self._journal, self._quorum).subscriptions()
-        if self._zookeepers:
-            fences = ControllerFences(self._journal, self._ensemble.is_newest_controller, knows_brokers=False)
-            return [*self._control_requests.subscriptions(), *fences.subscriptions(), *of_partitions]
+        return [
+            *(self._of_zookeeper() if self._zookeepers else ()),
+            *(self._of_kraft() if self._voters else ()),
+            *of_partitions,
+        ]
+
+    def _of_zookeeper(self) -> Iterator[Subscription]:
+        fences = ControllerFences(self._journal, self._ensemble.is_newest_controller, knows_brokers=False)
+        yield from self._control_requests.subscriptions()
+        yield from self._of_side(fences.subscriptions(), is_quorum=False)
+
+    def _of_kraft(self) -> Iterator[Subscription]:
         fences = ControllerFences(self._journal, self._quorum.is_newest_leader, knows_brokers=True)
-        of_kraft = [*self._quorum.subscriptions(), *self._controllers.subscriptions()]
-        of_kraft += LateRequests(self._journal).subscriptions()
-        return [*of_kraft, *fences.subscriptions(), *of_partitions]
+        yield from self._quorum.subscriptions()
+        yield from self._of_side(self._controllers.subscriptions(), is_quorum=True)
+        yield from LateRequests(self._journal).subscriptions()
+        yield from self._of_side(fences.subscriptions(), is_quorum=True)
+
+    def _of_side(self, subscriptions: Iterator[Subscription], is_quorum: bool) -> Iterator[Subscription]:
+        """In a migration, the controllers of both modes get AlterPartition and AllocateProducerIds."""
+
+        def take(handler: Callable[[Exchange], Any], exchange: Exchange) -> None:
+            if (exchange.server in self._voters) == is_quorum:
+                handler(exchange)
+
+        for apis, moment, handler in subscriptions:
+            yield apis, moment, handler if self.migration is None else partial(take, handler)
 
     def watch(self, jvm: VirtualJvm) -> None:
         """Have the JVM report what is needed. Call it before a server starts."""
@@ -135,7 +162,11 @@ class EvidenceCollector:
 
     def header(self) -> Header:
         """Return what the history's header says of the evidence, after the run."""
-        of_mode = _OF_ZOOKEEPER if self._zookeepers else _OF_KRAFT
+        of_mode = (
+            *(_OF_ZOOKEEPER if self._zookeepers else ()),
+            *(_OF_KRAFT if self._voters else ()),
+            *(_OF_MIGRATION if self.migration else ()),
+        )
         kinds = (*_OF_BOTH_MODES, *of_mode, *([ev.RaftVoters] if self._quorum.is_dynamic else []))
         refused = dict(sorted(self._journal.refused.items()))
         return Header(observations=[kind.F for kind in kinds], refused_requests=refused, only_voter_commits_early=True)
@@ -173,6 +204,8 @@ class EvidenceCollector:
 
     def take_file(self, changed: FileChanged) -> None:
         """Take a change of a file."""
+        if self.migration and changed.host not in self._voters and METADATA_LOG in changed.path:
+            return  # A broker deletes its copy whenever it starts on ZooKeeper, so the rules on logs do not fit.
         if changed.host not in self._zookeepers:
             self._folders.take(changed)
         elif "version-2/log." in changed.path:
@@ -196,6 +229,8 @@ class EvidenceCollector:
         """Take note that a process has ended."""
         for part in (self._controllers, self._ensemble, self._control_requests, self._groups, self._transactions):
             part.stop(node)
+        if self.migration is not None:
+            self.migration.stop(node)
         if node in self._quorum.replicas:
             self._quorum.replicas[node].stop()
         for (broker, _), replica in self._roles.replicas.items():

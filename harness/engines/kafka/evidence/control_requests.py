@@ -39,6 +39,10 @@ class ControlRequests:
         )
         found = (StaleEpoch(kind, None, sent, SeenEpoch(own.get(exchange.server, -1))) for kind, sent, own in known)
         exchange.stale = [one for one in found if one.seen.fences(one.sent)]
+        if exchange.request.get(
+            "isKRaftController"
+        ):  # It sends the epoch of the broker's registration with the quorum.
+            exchange.stale = [one for one in exchange.stale if one.kind != EpochKind.BROKER]
 
     def _take_response(self, exchange: Exchange) -> None:
         error, node = exchange.response["errorCode"], exchange.server

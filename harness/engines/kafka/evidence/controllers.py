@@ -146,19 +146,20 @@ class ControllerFences:
 
     def __init__(self, journal: Journal, is_current: Callable[[int], bool], knows_brokers: bool) -> None:
         self._journal, self._is_current, self._knows_brokers = journal, is_current, knows_brokers
+        self._metadata = journal.of_quorum if knows_brokers else journal.of_zookeeper
 
     def subscriptions(self) -> Iterator[Subscription]:
         yield ("BrokerHeartbeat", "AlterPartition"), Moment.REQUEST_READ, self._find_stale
         yield ("BrokerHeartbeat", "AlterPartition"), Moment.RESPONSE_WRITTEN, self._take_response
 
     def _key_of(self, place: Place) -> str | None:
-        metadata = self._journal.metadata
+        metadata = self._metadata
         return f"{metadata.name_of(place.topic_id)}-{place.index}" if place.topic_id in metadata.created else None
 
     def _find_stale(self, exchange: Exchange) -> None:
         if not self._is_current(exchange.server):
             return
-        metadata, request = self._journal.metadata, exchange.request
+        metadata, request = self._metadata, exchange.request
         found = []
         if self._knows_brokers and (broker := metadata.brokers.get(request["brokerId"])) is not None:
             found.append(StaleEpoch(EpochKind.BROKER, None, request["brokerEpoch"], SeenEpoch(broker.broker_epoch)))

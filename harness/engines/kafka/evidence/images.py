@@ -64,7 +64,7 @@ class Image:
                 entity = sorted(repr(one) for one in fields["entity"])
                 self._set(("quota", *entity, fields["name"]), None if fields["remove"] else fields["value"])
             case "AccessControlEntryRecord" | "RemoveAccessControlEntryRecord":
-                self._set(("acl", fields["id"]), fields if "principal" in fields else None)
+                self._set(("acl", fields["id"]), fields if kind == "AccessControlEntryRecord" else None)
 
     def _set(self, key: tuple[Any, ...], value: object) -> None:
         if value is None:

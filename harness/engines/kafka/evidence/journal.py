@@ -4,9 +4,11 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar, cast
 
+from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.harness.engines.kafka.evidence.messages import Exchange, StaleEpoch
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import ABSOLUTE
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
@@ -20,13 +22,19 @@ E = TypeVar("E", bound=Declared)
 class Journal:
     """What all parts of the evidence share.
 
-    metadata: the committed metadata so far.
+    metadata: the committed metadata so far. In a migration it is that of the side which decides.
+    of_quorum, of_zookeeper: that of one side.
     refused: the stale requests that were refused, by their `FencedEpoch`.
     """
 
-    def __init__(self, recorder: Recorder, wall_us: Callable[[], int]) -> None:
+    def __init__(self, recorder: Recorder, wall_us: Callable[[], int], migrated_from: Sequence[int] = ()) -> None:
+        """migrated_from: the ZooKeeper servers, if the run is a migration."""
         self._wall_us = wall_us
-        self.metadata = MetadataView(Header(coordinator_hash=ABSOLUTE))
+        self.metadata = self.of_quorum = self.of_zookeeper = MetadataView(Header(coordinator_hash=ABSOLUTE))
+        self._migrated_from = migrated_from
+        self._merge = MergedMetadataLog(Header(zookeepers=list(migrated_from)))
+        if migrated_from:
+            self.of_quorum, self.of_zookeeper = (MetadataView(Header(coordinator_hash=ABSOLUTE)) for _ in range(2))
         self.refused = Counter[str]()
         self._recorder = recorder
         self._fenced: set[tuple[object, ...]] = set()
@@ -65,7 +73,18 @@ class Journal:
         """Record committed metadata, as [offset, type, fields] of each record."""
         named = [[offset, kind, self._with_topic_name(kind, fields)] for offset, kind, fields in records]
         value = {"end_offset": end_offset, "digest": digest, "role": "controller", "records": named}
-        self.metadata.take(self.add(ev.MetadataApplied, node, None, value, None, **epochs))
+        applied = self.add(ev.MetadataApplied, node, None, value, None, **epochs)
+        (self.of_zookeeper if node in self._migrated_from else self.of_quorum).take(applied)
+        if self._migrated_from:
+            self._take_merged(applied)
+
+    def release(self, server: int) -> None:
+        """Record that the quorum's /controller is deleted, so that ZooKeeper decides again."""
+        self._take_merged(self.add(ev.MigrationReleased, server, None, {}))
+
+    def _take_merged(self, event: Event) -> None:
+        if isinstance(merged := self._merge(event), ev.MetadataApplied):
+            self.metadata.take(merged)
 
     def may_be_deleted(self, topic: str) -> bool:
         """Whether a client has asked to delete a topic of this name."""

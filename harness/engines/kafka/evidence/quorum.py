@@ -23,6 +23,7 @@ from fencepost.harness.engines.kafka.evidence.messages import (
     Subscription,
     parts_of,
 )
+from fencepost.harness.engines.kafka.evidence.migration_records import MigrationRecords
 from fencepost.harness.engines.kafka.evidence.watermarks import SentWatermarks
 from fencepost.harness.real.kafka.observation.metadata_records import OF_CLUSTER, MetadataSchemas, voters_in
 from fencepost.harness.real.kafka.servers import in_base64
@@ -84,6 +85,11 @@ class RaftReplica:
     @property
     def leads(self) -> bool:
         return self._election is not None and self.state is not None and self.state.state == "leader"
+
+    @property
+    def leader(self) -> int | None:
+        """The leader that its running process knows."""
+        return None if self._election is None else self._election.leader
 
     def stop(self) -> None:
         """Take note that its process has ended."""
@@ -218,16 +224,24 @@ class Quorum:
     voters: those with which the quorum begins.
     identity_of: returns a node's present directory id and address, as a voter set would have them.
     on_write: gets each batch of records that a leader appends.
+    last_committed_offset: that of the last committed record which a rule reads.
     """
 
     def __init__(
-        self, journal: Journal, schemas: MetadataSchemas, voters: Sequence[int], identity_of: Callable[[int], Voter]
+        self,
+        journal: Journal,
+        schemas: MetadataSchemas,
+        voters: Sequence[int],
+        identity_of: Callable[[int], Voter],
+        is_migration: bool = False,
     ) -> None:
         self.replicas: dict[int, RaftReplica] = {}
         self.on_write: Callable[[RaftReplica, Batch], None] = lambda *_: None
         self.is_dynamic = False
         self._journal, self._schemas, self._voters, self._identity_of = journal, schemas, tuple(voters), identity_of
         self._committed_end, self._image = 0, Image()
+        self.last_committed_offset = -1
+        self._of_migration = MigrationRecords(schemas) if is_migration else None
         #: (voter, epoch, candidate) of each vote that is an event
         self._votes: set[tuple[int, int, int]] = set()
         #: (voter, epoch) of each sample of a durable fetch offset
@@ -253,6 +267,8 @@ class Quorum:
         """Return [offset, type, fields] of each record that a rule reads."""
         if batch.header.attributes & CONTROL:
             return []
+        if self._of_migration is not None:
+            return self._of_migration.of(batch)
         return [
             decoded
             for one in batch.records()
@@ -309,7 +325,8 @@ class Quorum:
         for batch in reversed(newer):
             if batch.end_offset <= end_offset:
                 self._committed_end = batch.end_offset
-                if records := self.records_of(batch):
+                if records := self._of_migration.committed(batch) if self._of_migration else self.records_of(batch):
+                    self.last_committed_offset = records[-1][0]
                     digest, epoch = self._image.take(records).digest, batch.header.leader_epoch
                     self._journal.commit(leader.node, batch.end_offset, records, digest, leader_epoch=epoch)
 

@@ -13,6 +13,7 @@ from typing import Any
 
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.harness.engines.kafka.evidence.journal import Journal
+from fencepost.harness.engines.kafka.evidence.migration import MigrationEvidence
 from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
 from fencepost.harness.real.kafka.observation.metadata_znodes import ZnodeRecords, partition_state
 from fencepost.harness.real.zookeeper.transaction_log import FILE_HEADER_BYTES, Transaction, transactions_in
@@ -38,7 +39,7 @@ class Ensemble:
     registrations: by broker, the epoch with which its process has first registered.
     """
 
-    def __init__(self, journal: Journal, servers: Sequence[int]) -> None:
+    def __init__(self, journal: Journal, servers: Sequence[int], migration: MigrationEvidence | None = None) -> None:
         self.sessions: dict[int, int] = {}
         self.claims: dict[int, ev.ControllerClaimed] = {}
         self.registrations: dict[int, int] = {}
@@ -47,7 +48,7 @@ class Ensemble:
         self._uncommitted: dict[int, Transaction] = {}
         self._committed_zxid = 0
         self._newest_claim: ev.ControllerClaimed | None = None
-        self._records = ZnodeRecords()
+        self._migration, self._records = migration, ZnodeRecords(has_all=migration is not None)
 
     def stop(self, node: int) -> None:
         """Take note that a process has ended."""
@@ -70,7 +71,11 @@ class Ensemble:
 
     def is_newest_controller(self, node: int) -> bool:
         """Whether the broker's process has won the last election."""
-        return node in self.claims and self.claims[node] is self._newest_claim
+        return node in self.claims and self.claims[node] is self._newest_claim and not self._is_claimed_by_quorum
+
+    @property
+    def _is_claimed_by_quorum(self) -> bool:
+        return self._migration is not None and self._migration.is_claimed
 
     def take_file(self, change: FileChanged) -> None:
         """Take a change of a file of a transaction log."""
@@ -107,11 +112,15 @@ class Ensemble:
         self._journal.add(ev.ZkCommitted, server, None, {"zxid": zxid, "znodes": checksums})
         records = self._records.of(changes)
         sender = self.sessions.get(transaction.session)
-        if not self._take_leaders_write(sender, transaction, records) and sender is not None:
+        if self._migration is not None and self._migration.is_voter(sender):
+            self._migration.before_commit()
+        elif not self._take_leaders_write(sender, transaction, records) and sender is not None:
             written = {change.path: change.data for change in changes if change.data is not None}
             self._record_sender(sender, transaction, written, records)
         if records:
             self._journal.commit(server, records[-1][0] + 1, records)
+        if self._migration is not None:
+            self._migration.take_transaction(server, changes, bool(records))
 
     def _take_leaders_write(
         self, sender: int | None, transaction: Transaction, records: Sequence[Sequence[Any]]

@@ -44,6 +44,11 @@ class ObservedCluster(RealCluster):
     observer: ObservedMetadata
     prefix = ""
 
+    @property
+    def retired(self) -> list[int]:
+        """The servers that an operator has stopped, or has not started."""
+        return []
+
     def has_recovered(self) -> bool:
         """Whether the history shows every broker to be back since the heal, which is the end of all faults."""
         events = EventIndex()
@@ -51,7 +56,7 @@ class ObservedCluster(RealCluster):
         return self._shows_recovery(events)
 
     def _shows_recovery(self, events: EventIndex, removed: Container[str] = ()) -> bool:
-        return not absences(events, events.all(Heal)[-1], self.brokers, removed)
+        return all(one.node in self.retired for one in absences(events, events.all(Heal)[-1], self.brokers, removed))
 
     def roles(self) -> dict[str, list[int]]:
         """Return the active controller that the brokers report. Deposed controllers are not known."""

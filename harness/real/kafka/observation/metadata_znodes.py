@@ -13,14 +13,18 @@ import uuid
 from base64 import urlsafe_b64decode
 from collections.abc import Iterable, Sequence
 from typing import Any
+from urllib.parse import unquote
 
 from fencepost.harness.real.zookeeper.transaction_log import ZnodeChange
+from fencepost.histories.acl_patterns import PREFIXED
 from fencepost.histories.partition_names import stand_in_id
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.metadata_records import MetadataRecords
 from fencepost.model.zookeeper.transactions import MultiTxn, SetDataTxn
 
 _PARTITION_STATE = re.compile(rf"{znodes.TOPICS}/[^/]+/partitions/\d+/state")
+_ACL = re.compile(rf"{znodes.ACLS}(?P<prefixed>-extended/prefixed)?/(?P<type>\w+)/(?P<name>[^/]+)")
+_QUOTA = re.compile(rf"{znodes.CONFIG}/(users|clients)/[^/]+")
 
 
 def metadata_records(changes: Iterable[ZnodeChange]) -> list[list[Any]]:
@@ -35,9 +39,13 @@ def metadata_records(changes: Iterable[ZnodeChange]) -> list[list[Any]]:
 
 
 class ZnodeRecords:
-    """Follows the znodes of topics, partitions, brokers and settings."""
+    """Follows the znodes of topics, partitions, brokers and settings.
 
-    def __init__(self) -> None:
+    has_all: also those of ACLs, quotas and producer ids, which only the rules of a migration read.
+    """
+
+    def __init__(self, has_all: bool = False) -> None:
+        self._has_all = has_all
         self._known = MetadataRecords()
         #: The zxid with which each znode was created.
         self._created: dict[str, int] = {}
@@ -49,7 +57,9 @@ class ZnodeRecords:
             created = self._created.setdefault(change.path, change.zxid)
             if change.data is None:
                 del self._created[change.path]
-            parts.append(SetDataTxn(change.path, _znode(change.path, change.data, created), change.version))
+            further = _further_znode(change.path, change.data) if self._has_all else None
+            path, znode = further or (change.path, _znode(change.path, change.data, created))
+            parts.append(SetDataTxn(path, znode, change.version))
         records = self._known.apply(changes[0].zxid, MultiTxn(tuple(parts)))
         return [[offset, type(record).__name__, json.loads(json.dumps(record._asdict()))] for offset, record in records]
 
@@ -76,6 +86,35 @@ def _znode(path: str, data: bytes | None, created_zxid: int) -> object:
     if folder == znodes.TOPICS:
         return _topic(json.loads(data), stand_in_id(created_zxid))
     return partition_state(path, data)
+
+
+def quota_text(value: str | float) -> str:
+    """Return a quota in one spelling. A broker writes `1000` to ZooKeeper, and a KRaft controller `1000.0`."""
+    return repr(float(value))
+
+
+def _further_znode(path: str, data: bytes | None) -> tuple[str, object] | None:
+    """Return the model's path and content for the znode of an ACL, a quota or the producer ids. None for others."""
+    if acl := _ACL.fullmatch(path):
+        held = json.loads(data)["acls"] if data else ()
+        entries = (
+            (one["principal"], _words(one["operation"], "_").upper(), one["permissionType"].upper()) for one in held
+        )
+        name = acl["name"] + (PREFIXED if acl["prefixed"] else "")
+        return znodes.acl_path(_words(acl["type"], "-").lower(), name), znodes.AclZnode(tuple(sorted(entries)))
+    if _QUOTA.fullmatch(path):
+        quotas = json.loads(data)["config"].items() if data else ()
+        return unquote(path), znodes.ConfigZnode(tuple(sorted((name, quota_text(text)) for name, text in quotas)))
+    if path == znodes.PRODUCER_ID_BLOCK and data:
+        block = json.loads(data)
+        first, last = int(block["block_start"]), int(block["block_end"])
+        # A KRaft controller writes the block that comes next, without a broker.
+        return path, znodes.ProducerIdBlockZnode(block["broker"], first, 0 if block["broker"] < 0 else last + 1 - first)
+    return None
+
+
+def _words(camel_case: str, separator: str) -> str:
+    return re.sub(r"(?<=[a-z])(?=[A-Z])", separator, camel_case)
 
 
 def _topic(held: dict[str, Any], stand_in: str) -> znodes.TopicZnode:

@@ -41,6 +41,7 @@ public final class HostLogger extends MarkerIgnoringBase {
     }
 
     private void log(Level level, String text, Object... arguments) {
+        DriverStates.take(arguments);
         if (!has(level)) return;
         FormattingTuple formatted = MessageFormatter.arrayFormat(text, arguments);
         System.out.println(level + " " + formatted.getMessage() + " (" + shortName + ")");

@@ -14,7 +14,8 @@ import org.apache.zookeeper.ZooKeeper;
 
 /**
  * Polls which broker has claimed /controller, and in which epoch. Its argument is the ensemble's connect string. A
- * message with a `session` and its `password` makes it end that session, and any other makes it delete that znode.
+ * message with a `session` and its `password` makes it end that session. One with a `path` makes it write the
+ * `text` there, or delete that znode if the text is null.
  */
 public final class ControllerReader {
     private static final int SESSION_MS = 3_000;
@@ -35,7 +36,7 @@ public final class ControllerReader {
                 byte[] password = HexFormat.of().parseHex(message.get("password").asText());
                 new Thread(new SessionExpiry(arguments[0], message.get("session").asLong(), password)).start();
             } else {
-                reader.delete();
+                reader.write(message.get("path").asText(), message.get("text").textValue());
             }
         }
     }
@@ -59,12 +60,16 @@ public final class ControllerReader {
         }
     }
 
-    private void delete() throws IOException, InterruptedException {
+    private void write(String path, String text) throws IOException, InterruptedException {
         try {
-            session().delete("/controller", -1);
-            Observer.tell("controller-deleted", "error", null);
+            if (text == null) {
+                session().delete(path, -1);
+            } else {
+                session().setData(path, text.getBytes(UTF_8), -1);
+            }
+            Observer.tell("znode-written", "path", path, "error", null);
         } catch (KeeperException failure) {
-            Observer.tell("controller-deleted", "error", failure.code().name());
+            Observer.tell("znode-written", "path", path, "error", failure.code().name());
         }
     }
 }
