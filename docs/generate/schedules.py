@@ -125,6 +125,8 @@ These general events can be used as points:
 - `sent:new`: a node sends a message unlike any that was counted before. Two messages are alike if they have the same
   type, and their senders sent or observed the same thing just before, in the same instant. `by` and `on` match either
   the sender or the receiver, so raising `count` steps through the different exchanges of a node.
+- `sent:rare`: a node sends a message with a purpose that it has had less than three times in the last 10 s. A purpose
+  is the type, the error, and what the message does, such as a write to one kind of znode.
 - `syncing:FILE`, `synced:FILE`: an fsync begins or ends. `FILE` is `log`, `state` or `any`.
 - `observed:NAME`: a node records the event `NAME` in the [history](history-format.md).
 - `fault:began`, `fault:ended`: the fault named in `after` begins or ends."""

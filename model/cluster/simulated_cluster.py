@@ -16,6 +16,7 @@ from fencepost.model.cluster.disk_faults import DiskFaults
 from fencepost.model.cluster.epoch_witness import EpochWitness
 from fencepost.model.cluster.message_epochs import AUTHORITIES
 from fencepost.model.cluster.produce_witness import ProduceWitness
+from fencepost.model.cluster.rare_messages import SENT_RARE, RareMessages
 from fencepost.model.cluster.remote_store import RemoteStore
 from fencepost.model.cluster.request_witness import WITNESSED, RequestWitness
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
@@ -73,6 +74,7 @@ class SimulatedCluster(DiskFaults):
         self.racks = self.simulation.shared(Placement).racks = shape.node_racks()
         self.network = Network(self.simulation)
         self.simulation.reports_copies = True
+        self._rare_messages = RareMessages(self.simulation.scheduler)
         self.witness = EpochWitness(self.simulation)
         witnesses = self.network.links.witnesses
         witnesses.update(dict.fromkeys(AUTHORITIES, self.witness))
@@ -133,7 +135,8 @@ class SimulatedCluster(DiskFaults):
 
     def on_general_points(self, points: Sequence[str], hook: ProbeHook) -> None:
         """Call the hook at these messages, fsyncs and observations, instead of those given before."""
-        self.simulation.scheduler.probes = Probes(points, hook) if points else None
+        probes = self._rare_messages.probes if SENT_RARE in points else Probes
+        self.simulation.scheduler.probes = probes(points, hook) if points else None
 
     # --- faults ---------------------------------------------------------------------------------------------------
 

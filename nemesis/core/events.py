@@ -9,6 +9,8 @@ from fencepost.histories.vocabulary import OBSERVATIONS
 SENT, RECEIVED, OBSERVED, SYNCING, SYNCED = "sent:", "received:", "observed:", "syncing:", "synced:"
 #: A message of any type, but each kind counts only once for a trigger (see `schedule.triggers`).
 SENT_NEW = f"{SENT}new"
+#: A message of any type whose purpose its sender has seldom had. The cluster knows the purposes.
+SENT_RARE = f"{SENT}rare"
 #: The beginning and the end of the fault that the trigger names in `after`. A skipped fault begins and ends at once.
 FAULT_BEGAN, FAULT_ENDED = "fault:began", "fault:ended"
 
@@ -118,6 +120,7 @@ def general_points(mode: Mode) -> tuple[str, ...]:
     return (
         *(family + message for message in MESSAGES[mode] for family in (SENT, RECEIVED)),
         SENT_NEW,
+        SENT_RARE,
         *(OBSERVED + name for name in OBSERVATIONS),
         *(family + file for file in FILES for family in (SYNCING, SYNCED)),
         FAULT_BEGAN,
@@ -129,6 +132,8 @@ def meaning_of(point: str) -> str:
     """Return what has just happened at a general point."""
     if point == SENT_NEW:
         return "a node has sent a kind of message that the trigger has not counted yet"
+    if point == SENT_RARE:
+        return "a node has sent a message with a purpose that it has seldom had"
     family, _, name = point.partition(":")
     file = {"log": "a log", "state": "a vote, an epoch, a snapshot or a checkpoint"}.get(name, "any file")
     return {

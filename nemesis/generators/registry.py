@@ -21,6 +21,7 @@ from fencepost.nemesis.generators.steps import (
     LAG,
     REQUEST,
     SILENCE,
+    break_election,
     break_exchange,
     change_again,
     contest,
@@ -50,6 +51,8 @@ from fencepost.nemesis.generators.steps import (
     lose_acknowledgements,
     miss,
     move_back,
+    move_role,
+    outlive_elections,
     overtake_request,
     pause_in_step,
     react,
@@ -283,6 +286,11 @@ UNEVEN_RETURNS = (
     (Entry("overtaken-follower", 1, returns.overtaken_follower), groups.replicas),
     (Entry("slow-return", 1, returns.slow_return), groups.controller),
     (Entry("unclean-after-clean", 1, returns.unclean_after_clean), groups.replicas),
+)
+#: Those of a seed that hits rare messages.
+AT_ELECTIONS = (
+    Entry("broken-election", 3, chain(move_role, break_election)),
+    Entry("across-elections", 1, chain(move_role, outlive_elections)),
 )
 #: The further episode of a seed with moves during an outage.
 MOVES_DURING_OUTAGE = ((Entry("moves-during-outage", 1, returns.moves_during_outage), groups.replicas),)

@@ -32,8 +32,9 @@ from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators import registry
 from fencepost.nemesis.generators.generator import in_time
-from fencepost.nemesis.generators.groups import GroupOf, migration
+from fencepost.nemesis.generators.groups import GroupOf, controller, migration
 from fencepost.nemesis.generators.steps.exchanges import with_broken_returns
+from fencepost.nemesis.generators.steps.rare_messages import hit_rare_messages
 from fencepost.nemesis.generators.swarm import Swarm, coordinator_groups, server_groups
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.kind import CLIENT_PLANES
@@ -247,6 +248,20 @@ def generate_late_requests(rng: RandomSource, timing: FaultTiming) -> list[Fault
         for _ in range(timing.scaled(count))
         for fault in replace(swarm, entries=[(entry, 1)]).episode(rng.between(timing.begin_us, middle_us))[0]
     ]
+
+
+def generate_at_rare_messages(rng: RandomSource, timing: FaultTiming, quiet_us: int | None) -> list[Fault]:
+    """Return faults at the rare messages of a few elections and, unless the seed falls quiet, of the whole run.
+
+    Most elections are the controller's, which other faults seldom cause. On ZooKeeper they need no outage, so there
+    is time for more.
+    """
+    timing = replace(timing, end_us=quiet_us or timing.end_us)
+    swarm = Swarm.of_all(rng, timing, registry.AT_ELECTIONS, _kinds(timing, ALL))
+    episodes = swarm.scattered(2)
+    episodes += replace(swarm, groups=[(controller, 1)]).scattered(5 if timing.side == "zk" else 2)
+    scattered = [] if quiet_us else hit_rare_messages(rng, swarm.timing)
+    return [*without_dangling(in_time(episodes, timing.end_us, 0)), *scattered]
 
 
 def generate_episodes(

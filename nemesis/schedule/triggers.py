@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.nemesis.core.cluster import Cluster
-from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT_NEW, is_general
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT_NEW, SENT_RARE, is_general
 from fencepost.nemesis.core.faults import Trigger
 from fencepost.nemesis.core.targets import Occurrence, TargetBindings, candidates
 
@@ -49,9 +49,12 @@ class Triggers:
         self.last_due_us = 0
 
     def listen(self, triggers: Iterable[Trigger]) -> None:
-        """Ask the cluster to report its failpoints, if one of these triggers needs that."""
-        if not all(is_general(trigger.point) for trigger in triggers):
+        """Ask the cluster to report its failpoints and to note what is rare, if one of these triggers needs that."""
+        points = [trigger.point for trigger in triggers]
+        if not all(map(is_general, points)):
             self._cluster.on_point(self._on_point)
+        if SENT_RARE in points and SENT_RARE not in self._probed:
+            self._probe([*self._probed, SENT_RARE])
 
     def watch(self, points: Sequence[str], watcher: Watcher) -> None:
         """Report each occurrence of these general points, until `clear`."""
@@ -97,13 +100,13 @@ class Triggers:
         if self._watcher is not None and point in self._watched:
             self._watcher(point, node, peer, socket)
         if not self._waiting.get(point):
-            if point in self._probed:
+            if point in self._probed and point != SENT_RARE:  # a later trigger needs to know what was sent meanwhile
                 self._probe([other for other in self._probed if other != point])
         elif point == SENT_NEW:
             for wait in list(self._waiting[point]):
                 if self._is_new(wait, node, peer, socket):
                     self._count(point, wait, Occurrence(node, peer, socket))
-        elif self._can_be_hit(node):
+        elif self._can_be_hit(node) and (point != SENT_RARE or self._can_be_hit(peer)):
             self._reach(point, Occurrence(node, peer if self._can_be_hit(peer) else None, socket))
 
     def _can_be_hit(self, node: int | None) -> bool:

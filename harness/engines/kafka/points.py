@@ -1,11 +1,13 @@
 """Reports the points for which faults wait. The JVM stops at each, so a fault hits at that very moment.
 
-`AwaitedMessages.java` gets the APIs and moments of the awaited messages, and reports each occurrence as JSON.
+`AwaitedMessages.java` gets the APIs and moments of the awaited messages, and reports each occurrence as JSON. It
+decides itself which messages are rare, because a stop at each would be slow. Those to ZooKeeper stop it only if rare.
 """
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import IntEnum
+from functools import partial
 from typing import Any, NamedTuple
 
 from fencepost.harness.engines.kafka.observer import OBSERVER_HOST
@@ -18,13 +20,14 @@ from fencepost.harness.simulation.obstacles.virtual_points import (
     FOLLOWER_FETCH,
     MESSAGES_OF,
     RAFT_FETCH,
+    request_and_response,
 )
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.partition_names import topic_of
 from fencepost.model.migration.driver import STATE_POINTS
-from fencepost.nemesis.core.events import OBSERVED, RECEIVED, SENT, SENT_NEW, SYNCED, SYNCING, is_general
+from fencepost.nemesis.core.events import OBSERVED, RECEIVED, SENT, SENT_NEW, SENT_RARE, SYNCED, SYNCING, is_general
 from fencepost.nemesis.core.faults import Fault
 
 Hook = Callable[[str, int, int | None, Any], None]
@@ -133,6 +136,8 @@ class Points:
             self._jvm.stop_at_messages(stops)
 
     def _awaited_messages(self) -> Iterator[str]:
+        if SENT_RARE in self._awaited:
+            yield "rare"
         for moment in _Moment:
             if moment.family == SENT and SENT_NEW in self._awaited:
                 yield f"*:{moment}"
@@ -160,19 +165,24 @@ class Points:
 
     def receive(self, message: Mapping[str, Any]) -> None:
         moment, client, server = _Moment(message["moment"]), message["client"], message["server"]
-        names = MESSAGES_OF.get(message["api"])
-        if names is None or client == OBSERVER_HOST:
+        if client == OBSERVER_HOST:
             return
-        if message["api"] == "Fetch" and client not in self._cluster.client_ids:
-            names = RAFT_FETCH if message["port"] == CONTROLLER_PORT else FOLLOWER_FETCH
-        name = names[moment.is_response]
         sender, receiver = (server, client) if moment.is_response else (client, server)
-        if moment.family == RECEIVED:
-            self._reach(RECEIVED + name, receiver, sender)
+        sent = partial(SentMessage, wire=(message["connection"], moment.is_response), write=message["write"])
+        if "of_zookeeper" in message:
+            self._reach(SENT_RARE, sender, receiver, sent(message["of_zookeeper"]))
             return
-        sent = SentMessage(name, (message["connection"], moment.is_response), message["write"])
-        self._reach(SENT + name, sender, receiver, sent)
-        self._reach(SENT_NEW, sender, receiver, sent)
+        names = MESSAGES_OF.get(api := message["api"])
+        if api == "Fetch" and client not in self._cluster.client_ids:
+            names = RAFT_FETCH if message["port"] == CONTROLLER_PORT else FOLLOWER_FETCH
+        name = (names or request_and_response(api))[moment.is_response]
+        if names and moment.family == RECEIVED:
+            self._reach(RECEIVED + name, receiver, sender)
+        elif names:
+            self._reach(SENT + name, sender, receiver, sent(name))
+            self._reach(SENT_NEW, sender, receiver, sent(name))
+        if message["is_rare"]:
+            self._reach(SENT_RARE, sender, receiver, sent(name))
 
     def take_sync(self, sync: Syncing) -> None:
         """Take note of an fsync. Those of indexes and of folders have no counterpart in the model."""

@@ -15,7 +15,6 @@ from fencepost.harness.search.failovers.catalogue import Failover, run_around
 from fencepost.harness.search.failovers.episodes import RoleFailover, run_of_episode
 from fencepost.harness.search.failovers.handovers import HandoverKind, handovers
 from fencepost.harness.search.failovers.load import SweepTimes
-from fencepost.harness.search.failovers.purposes import Purposes
 from fencepost.harness.simulation.execution.crash import Crash, drive
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.execution.recovered import outstanding_work
@@ -24,6 +23,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
+from fencepost.model.cluster.purposes import Purposes
 from fencepost.nemesis.core.events import MESSAGES, SENT, SENT_NEW, SYNCED, SYNCING
 from fencepost.nemesis.core.faults import Trigger
 

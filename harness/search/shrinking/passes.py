@@ -24,7 +24,7 @@ from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import SECOND_US
 from fencepost.histories.transaction_steps import Pause, Poll, Send, TransactionStep
 from fencepost.histories.workload import Op
-from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT, SENT_NEW
+from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, SENT, SENT_NEW, SENT_RARE
 from fencepost.nemesis.core.faults import Fault, Trigger, at_time, triggered
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import is_partition
@@ -132,13 +132,13 @@ def _objects_of(operation: Op) -> set[str]:
 
 
 def name_messages(shrinker: Shrinker) -> None:
-    """Make each fault at `sent:new` name the type of message that triggered it.
+    """Make each fault at `sent:new` or `sent:rare` name the type of message that triggered it.
 
     Otherwise removing any other message would move the fault.
     """
     for position, fault in enumerate(shrinker.spec.schedule):
         best = shrinker.best
-        if fault.at_point is not None and fault.at_point.point == SENT_NEW and position in best.messages:
+        if fault.at_point is not None and fault.at_point.point in (SENT_NEW, SENT_RARE) and position in best.messages:
             time_us, sender = best.injected[position]
             first = Trigger(SENT + best.messages[position], after=fault.at_point.after)
             exact = replace(first, from_us=time_us, on={"role": "node", "id": sender})
@@ -182,6 +182,8 @@ def _at_fixed_time(fault: Fault, time_us: int, node: int | None) -> Fault:
     """Return the fault at this time and node, if it waits for another fault's beginning or end."""
     if fault.at_point is None or fault.at_point.point not in (FAULT_BEGAN, FAULT_ENDED):
         return fault
+    if fault.other and fault.other.get("role") in ("here", "peer"):
+        return fault  # only the first of its two nodes is known
     # These targets mean the node at which the trigger fired, or its peer. Without a trigger they need an id.
     is_relative = fault.target.get("role") in ("here", "peer")
     return at_time(replace(fault, target={"role": "node", "id": node}) if is_relative else fault, time_us)

@@ -14,6 +14,7 @@ from fencepost.nemesis.core.events import (
     RECEIVED,
     SENT,
     SENT_NEW,
+    SENT_RARE,
     SYNCED,
     SYNCING,
 )
@@ -31,25 +32,26 @@ _OF_ADMINISTRATORS = (
 )
 
 
-def _both(name: str) -> tuple[str, str]:
+def request_and_response(name: str) -> tuple[str, str]:
+    """Return the names of an API's two messages."""
     return f"{name}Request", f"{name}Response"
 
 
 #: Kafka's name of an API -> the model's names of its request and its response.
 MESSAGES_OF: Mapping[str, tuple[str, str]] = {
-    **{api: _both(api) for api in _SAME_NAME},
-    **dict.fromkeys(_OF_ADMINISTRATORS, _both("Admin")),
-    "DescribeConfigs": _both("Describe"),
-    "OffsetForLeaderEpoch": _both("OffsetsForLeaderEpoch"),
+    **{api: request_and_response(api) for api in _SAME_NAME},
+    **dict.fromkeys(_OF_ADMINISTRATORS, request_and_response("Admin")),
+    "DescribeConfigs": request_and_response("Describe"),
+    "OffsetForLeaderEpoch": request_and_response("OffsetsForLeaderEpoch"),
     "BeginQuorumEpoch": ("BeginQuorumEpochRequest", "QuorumEpochResponse"),
     "EndQuorumEpoch": ("EndQuorumEpochRequest", "QuorumEpochResponse"),
-    "UpdateRaftVoter": _both("UpdateVoter"),
+    "UpdateRaftVoter": request_and_response("UpdateVoter"),
     "Envelope": ("EnvelopeRequest", "AdminResponse"),
     "Heartbeat": ("GroupHeartbeatRequest", "GroupResponse"),
     "LeaveGroup": ("LeaveGroupRequest", "GroupResponse"),
 }
 #: Kafka has one Fetch API, where the model tells the quorum's and the followers' from the consumers'.
-RAFT_FETCH, FOLLOWER_FETCH = _both("RaftFetch"), _both("FollowerFetch")
+RAFT_FETCH, FOLLOWER_FETCH = request_and_response("RaftFetch"), request_and_response("FollowerFetch")
 #: The reasons for a transaction coordinator's write, each with the failpoint that follows it.
 AFTER_STATE: Mapping[str, str] = {
     **dict.fromkeys(("init", "bump"), "transaction.epoch-appended"),
@@ -110,7 +112,7 @@ _REPORTED = frozenset(
         *(OBSERVED + name for name in _OBSERVATIONS),
         *COUNTERPARTS,
         *COUNTERPARTS.values(),
-        *(SENT_NEW, FAULT_BEGAN, FAULT_ENDED),
+        *(SENT_NEW, SENT_RARE, FAULT_BEGAN, FAULT_ENDED),
     }
 )
 

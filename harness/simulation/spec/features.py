@@ -61,6 +61,8 @@ class Feature(Enum):
     BROKER_REMOVALS = auto()
     #: Members of the consumer protocol subscribe by a regular expression.
     REGEX_SUBSCRIPTIONS = auto()
+    #: Messages are reset, held or dropped because their purpose is rare.
+    RARE_MESSAGES = auto()
 
 
 #: Whole Kafka has no such clients, store or setting, and its work takes no time.
@@ -72,6 +74,7 @@ ONLY_IN_MODEL = (
     Feature.SLOW_WORK,
 )
 _IN_EVERY_MODE = {
+    Feature.RARE_MESSAGES: 2,
     Feature.PARTIAL_FAILURES: 6,
     Feature.RETENTION: 6,
     Feature.SMALL_LIMITS: 3,

@@ -75,6 +75,7 @@ from fencepost.nemesis.core.faults import Fault, schedule_data
 from fencepost.nemesis.generators.registry import IN_LARGE_QUORUM, MOVES_DURING_OUTAGE, UNEVEN_RETURNS
 from fencepost.nemesis.generators.selection import (
     ALL,
+    generate_at_rare_messages,
     generate_episodes,
     generate_late_requests,
     generate_schedule,
@@ -165,6 +166,9 @@ def _faults_of_features(spec: RunSpec, timing: FaultTiming) -> list[Fault]:
             faults += _clock_leap(spec, at_us, min(_LEAPS_US))
     if Feature.LATE_REQUESTS in features:
         faults += generate_late_requests(Stream(spec.seed, "late requests"), _until_quiet(spec, timing))
+    if Feature.RARE_MESSAGES in features:
+        quiet_us = plan_of(partial(Stream, spec.seed), timing, spec.draw_from, spec.seed).quiet_us
+        faults += generate_at_rare_messages(Stream(spec.seed, "rare messages"), timing, quiet_us)
     for feature, episodes in _EPISODES.items():
         if feature in features:
             faults += generate_episodes(Stream(spec.seed, feature.name), _until_quiet(spec, timing), episodes)

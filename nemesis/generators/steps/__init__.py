@@ -50,6 +50,7 @@ from fencepost.nemesis.generators.steps.messages import (
     lose_acknowledgements,
     overtake_request,
 )
+from fencepost.nemesis.generators.steps.rare_messages import break_election, move_role, outlive_elections
 from fencepost.nemesis.generators.steps.repairs import damage_log, force_election
 
 __all__ = [
@@ -59,6 +60,7 @@ __all__ = [
     "OTHER",
     "REQUEST",
     "SILENCE",
+    "break_election",
     "break_exchange",
     "change_again",
     "contest",
@@ -88,6 +90,8 @@ __all__ = [
     "lose_acknowledgements",
     "miss",
     "move_back",
+    "move_role",
+    "outlive_elections",
     "overtake_request",
     "pause_in_step",
     "react",

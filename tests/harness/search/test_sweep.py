@@ -22,7 +22,6 @@ from fencepost.harness.search.failovers import tracing
 from fencepost.harness.search.failovers.catalogue import FAILOVERS, run_around
 from fencepost.harness.search.failovers.handovers import HandoverKind
 from fencepost.harness.search.failovers.plan import swept_kinds
-from fencepost.harness.search.failovers.purposes import kind_of_znode
 from fencepost.harness.search.failovers.tracing import trace_failover
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
@@ -32,6 +31,7 @@ from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
 from fencepost.harness.simulation.spec_validation import check_spec
 from fencepost.histories.vocabulary import Injected
+from fencepost.model.cluster.purposes import kind_of_znode
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault
 

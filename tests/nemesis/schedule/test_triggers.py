@@ -79,10 +79,29 @@ def test_a_held_message_arrives_at_its_until_and_other_connections_work() -> Non
     assert first(events, "broker-registration", held.time_us).time_us >= released.time_us
 
 
+def test_rare_messages_are_those_of_an_election_and_not_the_steady_ones() -> None:
+    def hit(*others: dict[str, Any]) -> list[str]:
+        triggers = [{"point": "sent:rare", "from": "2s", "count": count} for count in range(1, 20)]
+        events = history(*others, *({"kind": "hold-message", "duration": "1us", "at_point": one} for one in triggers))
+        return [event.value["message"] for event in events if event.f == "hold-message" and event.error is None]
+
+    assert hit() == []
+    assert "VoteRequest" in hit({**DEPOSE, "at": "2s"})
+
+
+def test_what_was_sent_before_a_trigger_counts_is_not_rare() -> None:
+    mark = {**PAUSE, "name": "mark", "at": "2s", "duration": "1us", "target": "node 1"}
+    events = history(mark, {"kind": "reset-at-message", "at_point": {"point": "sent:rare", "after": "mark"}})
+    assert not any(event.f == "reset-at-message" for event in events)
+
+
 def test_waiting_for_general_points_does_not_change_the_run() -> None:
     waiting = [
         {**PAUSE, "at_point": {"point": point, "count": 10**6}}
-        for point in ("sent:RaftFetchRequest", "sent:new", "received:VoteRequest", "synced:any", "observed:raft-state")
+        for point in (
+            *("sent:RaftFetchRequest", "sent:new", "sent:rare"),
+            *("received:VoteRequest", "synced:any", "observed:raft-state"),
+        )
     ]
     assert history(DEPOSE, *waiting) == history(DEPOSE)
 

@@ -7,6 +7,8 @@ import fencepost.network.WireTap;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Set;
+import java.util.function.BiConsumer;
+import java.util.function.Function;
 
 /** Reports the messages between all nodes. `evidence/messages.py` describes its argument and its reports. */
 public final class EvidenceTap implements WireTap {
@@ -63,17 +65,21 @@ public final class EvidenceTap implements WireTap {
     }
 
     private Conversation toZooKeeper(int connection, int client, int server) {
-        return new FramedConversation(
-            frame -> reportFrame(frame, connection, client, server, false), frame -> reportFrame(frame, connection, client, server, true));
+        BiConsumer<ByteBuffer, Boolean> points = awaited.atZooKeeper(connection, client, server);
+        Function<Boolean, Function<ByteBuffer, Runnable>> direction = isByServer -> frame -> {
+            reportFrame(frame.duplicate(), connection, client, server, isByServer);
+            points.accept(frame, isByServer);
+            return null;
+        };
+        return new FramedConversation(direction.apply(false), direction.apply(true));
     }
 
-    private Runnable reportFrame(ByteBuffer frame, int connection, int client, int server, boolean isByServer) {
+    private void reportFrame(ByteBuffer frame, int connection, int client, int server, boolean isByServer) {
         byte[] bytes = new byte[frame.remaining()];
         frame.get(bytes);
         StringBuilder text = new StringBuilder("[").append(Moment.values().length).append(',').append(connection).append(',');
         json.write(text, List.of(client, server, isByServer, bytes));
         tell(text.append(']'));
-        return null;
     }
 
     private void tell(StringBuilder text) {
