@@ -417,7 +417,9 @@ class Ledger(ReplicaState):
             committed_by = () if (index := partition.committed_by(entries[0])) is None else (index,)
             self.losses.append(RecordLoss(partition, start, tuple(entries), nowhere, cause, committed_by, event))
         _remember_losses(partition, start, groups, self._policy)
-        if partition.newest is None or start.epoch >= partition.newest.epoch:
+        # A leader that was already replaced takes nothing away: its successor must still have the records.
+        lost = [entry for cause, entries in groups.items() if cause.reason != REPLACED_LEADER for entry in entries]
+        if lost and (partition.newest is None or start.epoch >= partition.newest.epoch):
             partition.remove_lost(missing)
 
 

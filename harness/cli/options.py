@@ -123,6 +123,7 @@ REAL_KAFKA = (
         "--rate", IntRange(0, 10), "With --real-kafka: writes of various sizes per second, beside the others.", "10"
     ),
     Option("--kafka-home", PATH, "With --real-kafka: use this distribution or built source tree.", "KAFKA_HOME"),
+    Option("--upgrade-to", Text("VERSION"), "With --real-kafka: upgrade the running cluster to this release."),
 )
 MODEL = (
     Option(
@@ -465,7 +466,7 @@ SIMULATED_RUN = (
     FAULTS.here(
         "A family (crash, pause, partition, delay) selects all its kinds, and an invariant (such as epoch-fencing) "
         "the kinds that test it. `general` leaves out the hand-written sequences. `beyond` generates faults that no "
-        "cluster survives, and checks the rules that must still hold.",
+        "cluster survives, and checks the rules that must still hold. `none` generates no fault.",
         metavar="all|general|core|beyond|KIND,...",
     ),
     FAULT,

@@ -226,6 +226,14 @@ class VirtualJvm:
         self._threads = []
         self._send("begin", seed % 2**63, file_system.name)
 
+    def add_class_path(self, class_path: str) -> None:
+        """Let this run's hosts choose another class path than the JVM's. Call it before `tap`."""
+        self._send("add-class-path", class_path)
+
+    def choose_class_path(self, host: int, class_path: str) -> None:
+        """Give the host's later processes a class path that was added. They share no class with those of another."""
+        self._send("host", host, "class-path", class_path)
+
     def run_until(self, time_us: int) -> list[Message]:
         """Carry out the commands so far, and let time pass. Return what happened. After an escape, nothing does."""
         if self.escape is not None:

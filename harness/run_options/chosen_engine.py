@@ -56,7 +56,8 @@ class ChosenKafka(NamedTuple):
 def chosen_kafka(options: SimulationOptions, schedule: GivenSchedule | None) -> ChosenKafka:
     """Read the options that choose whole Kafka's classes. Raises InputError, also for one that fits only one engine."""
     if not options.real_kafka:
-        for flag, value in (("--rate", options.rate), ("--kafka-home", options.kafka_home)):
+        given = {"--rate": options.rate, "--kafka-home": options.kafka_home, "--upgrade-to": options.upgrade_to}
+        for flag, value in given.items():
             if value is not None:
                 raise InputError(f"{flag}: use it with --real-kafka")
         return ChosenKafka()
@@ -115,6 +116,8 @@ def on_model(stored: RunSpec, schedule: GivenSchedule) -> tuple[RunSpec, list[st
         return replace(stored, expects_failure=stored.expects_failure and not has_failed(schedule)), []
     from fencepost.harness.engines.model.engine import ModelEngine
 
+    if stored.whole_kafka.upgrade_to is not None:
+        raise InputError(f"{schedule.source}: it is an upgrade of whole Kafka; add --real-kafka")
     code = stored.kafka_code
     if code is not None and (code.baseline is not None or not is_version(code.build.name)):
         raise InputError(f"{schedule.source}: it ran your own build of whole Kafka; add --real-kafka{code.options}")
@@ -153,6 +156,8 @@ def on_whole_kafka(
     usual_rate = earlier.rate if earlier else REAL_RATE if has_real_defaults else DEFAULT_RATE
     kafka = replace(kafka, rate=usual_rate if options.rate is None else options.rate)
     kafka = replace(kafka, has_given_duration=options.duration is not None)
+    if options.upgrade_to is not None:
+        kafka = replace(kafka, upgrade_to=WholeKafka.named(options.upgrade_to, "--upgrade-to").release)
     if earlier is None:
         spec, remarks = _from_model(replace(spec, kafka_code=None) if chosen.code else spec, kafka, schedule)
         notes += remarks

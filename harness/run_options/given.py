@@ -21,6 +21,8 @@ DEFAULT_CLIENTS = 6
 DEFAULT_SEED = 1
 #: With this value, `--bug` takes the bugs and changes out of a stored run.
 NO_BUG = "none"
+#: With this value, `--faults` generates none.
+NO_FAULTS = "none"
 #: Why `--faults` is refused if the faults are given.
 BESIDE_SCHEDULE = "cannot be used with --schedule or --fault, which list all faults; use one of them"
 
@@ -141,6 +143,7 @@ class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptio
     transaction_version: str | None = None
     real_kafka: bool = False
     rate: int | None = None
+    upgrade_to: str | None = None
     #: The command is `real kafka --virtual-time`, whose defaults are Kafka's own timeouts and its newest release.
     has_real_defaults: bool = False
     #: The command has set `workload_kind`, and not the user.

@@ -21,7 +21,7 @@ from fencepost.harness.run_options.configuration_files import (
     simulated_release,
 )
 from fencepost.harness.run_options.further_settings import further_settings, refuse_missing_classes
-from fencepost.harness.run_options.given import BESIDE_SCHEDULE, DEFAULT_CLIENTS, NO_BUG, SimulationOptions
+from fencepost.harness.run_options.given import BESIDE_SCHEDULE, DEFAULT_CLIENTS, NO_BUG, NO_FAULTS, SimulationOptions
 from fencepost.harness.run_options.option_effects import bug_notes, check_effects, shortened_client_times
 from fencepost.harness.run_options.plugin_option import read_schedule_option, with_plugins
 from fencepost.harness.run_options.stored_run import changes_from, with_missing_reads, with_typed_options
@@ -285,9 +285,9 @@ def _spec(
         consumer_config=configuration.old_consumers.modelled,
         bugs=tuple(dict.fromkeys(bug for bug in options.bugs if bug != NO_BUG)),
         excuses=not options.no_excuses,
-        faults=None if schedule is None else schedule.stored,
+        faults=schedule.stored if schedule is not None else [] if options.faults == NO_FAULTS else None,
         zookeeper_properties=configuration.ensemble.modelled,
-        draw_from=options.faults,
+        draw_from=ALL if options.faults == NO_FAULTS else options.faults,
         producer_properties=producers.modelled,
         consumer_properties=configuration.consumers.modelled,
         sources={name: given.origins[name] for given in (producers, brokers) for name in given.modelled},
@@ -508,7 +508,7 @@ def _profile(options: SimulationOptions, schedule: GivenSchedule | None) -> str:
 def check_selection(selection: str, mode: Mode, has_schedule: bool) -> None:
     """Raise InputError if --faults names an unknown kind or is combined with --schedule."""
     try:
-        selected_kinds(selection, mode)
+        selected_kinds(ALL if selection == NO_FAULTS else selection, mode)
     except FaultError as error:
         raise InputError(f"--faults: {error}") from None
     if selection != ALL and has_schedule:

@@ -97,6 +97,21 @@ class ShareSessionEnded(ShareEvent, f="share-session-ended"):
     partitions: Sequence[str] | None = None
 
 
+class ShareFetched(ShareEvent, f="share-fetched", key="partition"):
+    """A real broker answered a client's ShareFetch with locked records.
+
+    `asked` is the index that the next event had when the broker read the request. `ranges` has [first offset, last
+    offset, delivery count] for each range of records. `state_log` is the partition of __share_group_state that stores
+    the group's state of this partition.
+    """
+
+    group: str
+    state_log: str
+    client: int
+    asked: int
+    ranges: Sequence[tuple[int, int, int]]
+
+
 class ShareLeaderEvent(ShareEvent, key="partition"):
     """An event of a share-partition at its leader.
 

@@ -205,6 +205,9 @@ class RequestedRecords(BaseChecker):
                 return any(kind == "ConfigRecord" for _, kind, _ in record.event.records)
             case "ProducerIdsRecord":
                 return is_asked("allocate-producer-ids")
+            case "FeatureLevelRecord" if self.header.is_tapped:  # A broker forwards the request in an envelope.
+                requests = self.state.timeline.earlier(now, ev.UpdateFeature, key=fields["name"])
+                return self._is_first_level(record) or any(one.value_ == str(fields["level"]) for one in requests)
             case "FeatureLevelRecord":
                 return self._is_first_level(record) or is_asked(
                     ev.UpdateFeature.F, lambda one: (one.key, one.level) == (fields["name"], fields["level"])

@@ -47,8 +47,9 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.topic_lives import requests_in
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.group_partitions import SHARE_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import index_of
+from fencepost.histories.partition_names import index_of, topic_of
 from fencepost.histories.text.durations import seconds
 
 ONLY_EXPIRED = Rule(
@@ -168,7 +169,8 @@ class Retention(BaseChecker):
         first = self.state.ledger.of(event).expiry_of(event.log_start_offset - 1)
         if first is not event or self._may_be_requested(event):
             return
-        if event.batch_age_us is None:
+        # What a share coordinator still needs of its log is in records that the history does not decode.
+        if event.batch_age_us is None or topic_of(event.key) == SHARE_TOPIC:
             self.withdraw(ONLY_EXPIRED, NOT_OBSERVED)
             return
         # Retention reads the clock before it deletes, and a clock fault can end in between.

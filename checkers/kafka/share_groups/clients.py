@@ -3,14 +3,18 @@
 *ShareAcknowledgementKept.* Example: a consumer accepts offset 7, the leader is killed, and its successor delivers 7
 again. A real client may hold a response back, so a delivery counts only if the consumer's previous records came after
 the confirmation. It does not name the broker either. So a delivery is a loss by design if a fault that began before the
-confirmation may have left a deposed leader.
+confirmation may have left a deposed leader. In virtual time the broker's response shows when it was asked, and whether
+it was still the leader.
 
 *ShareRecordDelivered.* On real brokers, one consumer drains each group after the faults. Each record of the final read
 must then have been accepted, rejected, or delivered as often as the limit allows. With `latest`, that holds from the
 first delivered offset. A lost response uses an attempt unseen, so a record is a loss by design if there were as many
-faults and ended consumers in its time as it had attempts left.
+faults and ended consumers in its time as it had attempts left. In virtual time the history has each response that a
+broker has written, so that excuses only the last attempt. A loss of committed records in the partition explains a
+finding of these rules, and one in the log of the group's state explains a further delivery.
 """
 
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
@@ -27,10 +31,12 @@ from fencepost.checkers.kafka.share_groups.rules import (
 )
 from fencepost.checkers.policy.causes import DEPOSED_LEADER, NO_CAUSE, UNSEEN_ATTEMPTS, Cause
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 
@@ -44,26 +50,43 @@ class _SharePartition:
 
     #: The poll with the highest delivery count, that count and the record.
     delivered: dict[int, tuple[ev.SharePoll, int, str]] = field(default_factory=dict)
+    #: The brokers' responses with each offset, if the history has them: the delivery count, and the event.
+    fetched: dict[int, list[tuple[int, ev.ShareFetched]]] = field(default_factory=dict)
     #: Accepted or rejected, with any outcome: even a failed acknowledgement may have taken effect.
     answered: set[int] = field(default_factory=set)
     confirmed: dict[int, ev.ShareAcknowledge] = field(default_factory=dict)
     #: The lowest offset of the first confirmed acknowledgement, which has stored a start offset.
     stored_from: int | None = None
 
+    def attempts(self, offset: int) -> tuple[ev.SharePoll | None, int]:
+        """Return the last poll with an offset, and its highest delivery count in any poll or response."""
+        poll, deliveries, _ = self.delivered.get(offset, (None, 0, ""))
+        return poll, max([deliveries, *(number for number, _ in self.fetched.get(offset, ()))])
+
 
 @dataclass(slots=True)
 class _Group:
-    settings: dict[str, str | None] = field(default_factory=dict)
+    #: The values that a broker may have used for each of its settings. None is the brokers' default.
+    settings: dict[str, dict[str | None, None]] = field(default_factory=dict)
     topics: dict[str, None] = field(default_factory=dict)
     partitions: dict[str, _SharePartition] = field(default_factory=dict)
-    #: consumer -> the event after which it has fetched what it returns next, and its last event
+    #: consumer -> the event after which it has fetched what it returns next, and its first and its last event
     asked: dict[str, Event] = field(default_factory=dict)
+    first: dict[str, Event] = field(default_factory=dict)
     last: dict[str, Event] = field(default_factory=dict)
     #: The final polls since the last one with records.
     idle: list[ev.SharePoll] = field(default_factory=list)
 
     def partition(self, key: str) -> _SharePartition:
         return self.partitions.setdefault(key, _SharePartition())
+
+    def surely_has(self, name: str, value: str) -> bool:
+        return list(self.settings.get(name, ())) == [value]
+
+    def limits(self, default: int) -> list[int]:
+        """Return the limits of deliveries that may have applied."""
+        values = self.settings.get("share.delivery.count.limit", (None,))
+        return [int(value) if value and value.isdecimal() else default for value in values]
 
 
 class ShareClients(BaseChecker):
@@ -83,6 +106,9 @@ class ShareClients(BaseChecker):
         self._reads: dict[str, ev.FinalRead] = {}
         self._written_us: dict[str, int] = {}
         self._faults: list[ev.Injected] = []
+        self._has_topics = False
+        #: The indexes of the responses of brokers that were no longer the leader.
+        self._of_deposed: set[int] = set()
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
@@ -96,9 +122,28 @@ class ShareClients(BaseChecker):
         if event.error is None:
             self._faults.append(event)
 
-    @handles(OK)
+    @handles()
+    def _on_creation(self, _: ev.CreateTopic) -> None:
+        self._has_topics = True
+
+    @handles(INVOKE, OK)
     def _on_setting(self, event: ev.AlterGroupConfig) -> None:
-        self._group(event.key).settings[event.name] = event.value_
+        if not event.name.startswith("share."):
+            return
+        group = self._group(event.key)
+        values = group.settings.setdefault(event.name, {None: None})
+        if event.type == OK and not (group.first and self._has_topics):
+            values.pop(None, None)
+        values[event.value_] = None
+
+    @handles()
+    def _on_fetched(self, event: ev.ShareFetched) -> None:
+        fetched, metadata = self._group(event.group).partition(event.key).fetched, self.state.metadata
+        for first, last, deliveries in event.ranges:
+            for offset in range(first, last + 1):
+                fetched.setdefault(offset, []).append((deliveries, event))
+        if any(key_of(name) == event.key and one.leader != event.node for name, one in metadata.partitions.items()):
+            self._of_deposed.add(event.index)
 
     @handles()
     def _on_write(self, event: ev.Produce | ev.Txn) -> None:
@@ -108,7 +153,14 @@ class ShareClients(BaseChecker):
 
     @handles(OK)
     def _on_final_read(self, event: ev.FinalRead) -> None:
-        self._reads[event.key] = event
+        # Only such a read tells the records that a group at read_committed must get.
+        earlier = self._reads.get(event.key)
+        if (
+            earlier is None
+            or event.isolation_level == ev.READ_COMMITTED
+            or earlier.isolation_level != ev.READ_COMMITTED
+        ):
+            self._reads[event.key] = event
 
     @handles()
     def _on_acknowledgement(self, event: ev.ShareAcknowledge) -> None:
@@ -128,7 +180,8 @@ class ShareClients(BaseChecker):
         group = self._group(event.key)
         group.topics |= dict.fromkeys(event.topics)
         group.last[event.consumer] = event
-        asked = group.asked.setdefault(event.consumer, event)
+        group.first.setdefault(event.consumer, event)
+        asked, limit = group.asked.setdefault(event.consumer, event), max(group.limits(self._limit))
         if event.type != OK:
             return
         if event.records:
@@ -142,15 +195,42 @@ class ShareClients(BaseChecker):
                     partition.delivered[offset] = event, deliveries, record
                 words = f"Consumer {event.consumer} of share group {event.key} got offset {offset} of {key}"
                 self.compared(WITHIN_LIMIT)
-                if deliveries > self._limit:
-                    message = f"{words} with the delivery count {deliveries}, but the limit is {self._limit}"
+                if deliveries > limit:
+                    message = f"{words} with the delivery count {deliveries}, but the limit is {limit}"
                     self.report(WITHIN_LIMIT, message, event, key=key)
                 self.compared(STAYS_FINISHED)
                 done = partition.confirmed.get(offset)
-                if done is not None and done.index < asked.index and self.is_new(key, event.index):
+                if done is None or self._is_recreated(key):
+                    continue
+                fetch = self._fetch_of(event, partition.fetched.get(offset, ()), deliveries)
+                if done.index < (fetch.asked if fetch else asked.index) and self.is_new(key, event.index):
                     message = f"{words} again, although its acknowledgement was confirmed at {seconds(done.time_us)}"
-                    cause = self._deposed_leader(key, done, asked)
-                    self.report(STAYS_FINISHED, message, event, (done.index,), key=key, cause=cause)
+                    cause = self._cause_of(fetch, done) if fetch else self._deposed_leader(key, done, asked)
+                    shown = (done.index, fetch.index) if fetch else (done.index,)
+                    self.report(STAYS_FINISHED, message, event, shown, key=key, cause=cause)
+
+    def _lost_log(self, logs: Sequence[str], since: int) -> Cause:
+        """Return a loss of committed records in one of these logs, after the event with this index."""
+        if not self.header.is_tapped:
+            return NO_CAUSE
+        losses = (loss for log in self.state.ledger.partitions.values() if log.key in logs for loss in log.losses())
+        return next((loss.consequence() for loss in losses if loss.start.event.index > since), NO_CAUSE)
+
+    def _is_recreated(self, key: str) -> bool:
+        return len(self.state.metadata.ids_of(topic_of(key))) > 1
+
+    def _fetch_of(
+        self, poll: ev.SharePoll, fetches: Iterable[tuple[int, ev.ShareFetched]], deliveries: int
+    ) -> ev.ShareFetched | None:
+        """Return the first response that can have brought a record. A Java consumer fetches ahead of its polls."""
+        clients, began = self.header.clients, self._group(poll.key).first[poll.consumer].index
+        own = (one for number, one in fetches if number == deliveries and one.index > began)
+        return next((one for one in own if one.client == clients[poll.process % len(clients)]), None)
+
+    def _cause_of(self, fetch: ev.ShareFetched, done: Event) -> Cause:
+        if fetch.index not in self._of_deposed:
+            return self._lost_log([fetch.key, fetch.state_log], done.index)
+        return Cause(DEPOSED_LEADER, f"broker {fetch.node} no longer led {fetch.key}")
 
     def _faults_between(self, begin_us: int, end_us: int) -> list[ev.Injected]:
         """Return the faults that began by `end_us`, and whose effects may have lasted until `begin_us`."""
@@ -173,52 +253,72 @@ class ShareClients(BaseChecker):
         for name, group in self._groups.items():
             reads = [read for key, read in self._reads.items() if topic_of(key) in group.topics]
             is_drained = bool(group.idle) and group.idle[-1].time_us - group.idle[0].time_us >= self._lock_us
-            if not is_drained or not reads or not group.partitions.keys() <= self._reads.keys():
+            unread = [key for key in group.partitions if key not in self._reads]
+            if not is_drained or not reads or any(self._unavailable(key).reason is None for key in unread):
                 self.gap(f"share group {name} was not drained and read back, so a lost record might not show")
             for read in reads:
+                if self._is_recreated(read.key):
+                    self.gap(f"share group {name} read {read.key}, whose topic was created again with the same offsets")
+                    continue
                 self._check_contents(name, group, read)
                 if is_drained:
                     self._check_delivered(name, group, read)
         return super().finish()
 
+    def _unavailable(self, *places: str) -> Cause:
+        """Explain a failure by a server that stays down, if the history has all committed metadata."""
+        if not self.header.is_tapped or not self.state.faults.failed:
+            return NO_CAUSE
+        return Survivors(self.header, self.state).unavailable(*places)
+
     def _check_contents(self, name: str, group: _Group, read: ev.FinalRead) -> None:
         log = dict(read.records)
-        may_be_aborted = group.settings.get("share.isolation.level") != ev.READ_COMMITTED
+        may_be_aborted = not group.surely_has("share.isolation.level", ev.READ_COMMITTED)
         for offset, (poll, _, record) in group.partition(read.key).delivered.items():
             if offset < (read.log_start_offset or 0) or (may_be_aborted and offset not in log):
                 continue
             self.compared(ONLY_COMMITTED)
             if log.get(offset) != record:
                 words = f"Share group {name} got {record} at offset {offset} of {read.key}, where the final read has"
-                self.report(ONLY_COMMITTED, f"{words} {log.get(offset, 'no committed record')}", read, (poll.index,))
+                message = f"{words} {log.get(offset, 'no committed record')}"
+                cause = self._lost_log([read.key], group.first[poll.consumer].index)
+                self.report(ONLY_COMMITTED, message, read, (poll.index,), cause=cause)
 
     def _check_delivered(self, name: str, group: _Group, read: ev.FinalRead) -> None:
         partition = group.partition(read.key)
-        is_earliest = group.settings.get("share.auto.offset.reset") == "earliest"
+        is_earliest = group.surely_has("share.auto.offset.reset", "earliest")
+        limit = min(group.limits(self._limit))
+        offline = self._unavailable(read.key, self.state.metadata.home(OFFSETS_TOPIC, name), SHARE_TOPIC)
         first = 0 if is_earliest else min(partition.delivered, default=None)
+        # A leader that has lost records reuses offsets which the group has finished.
+        explained = offline if offline.reason else self._lost_log([read.key], 0)
         missing: dict[Cause, list[int]] = {}
         for offset, record in read.records:
             if first is None or offset < first:
                 continue
             self.compared(DELIVERED)
-            poll, deliveries, _ = partition.delivered.get(offset, (None, 0, record))
-            if offset in partition.answered or deliveries >= self._limit:
+            poll, deliveries = partition.attempts(offset)
+            if offset in partition.answered or deliveries >= limit:
                 continue
-            if not is_earliest and (partition.stored_from is None or offset < partition.stored_from):
+            if explained is not NO_CAUSE:
+                cause = explained
+            elif not is_earliest and (partition.stored_from is None or offset < partition.stored_from):
                 cause = Cause(explanation=UNSTORED_START, is_flaw=True)
             else:
                 since_us = self._written_us.get(record, 0) if poll is None else poll.time_us
-                cause = self._unseen_attempts(group, since_us, self._limit - deliveries)
+                cause = self._unseen_attempts(group, since_us, limit - deliveries)
             missing.setdefault(cause, []).append(offset)
         for cause, offsets in missing.items():
-            poll, deliveries, _ = partition.delivered.get(offsets[0], (None, 0, ""))
+            poll, deliveries = partition.attempts(offsets[0])
             message = (
                 f"Share group {name} never finished {count(len(offsets), 'record')} of {read.key}, and no longer gets "
-                f"them. The first, at offset {offsets[0]}, had used {deliveries} of {self._limit} attempts"
+                f"them. The first, at offset {offsets[0]}, had used {deliveries} of {limit} attempts"
             )
             self.report(DELIVERED, message, read, [poll.index] if poll else [], cause=cause)
 
     def _unseen_attempts(self, group: _Group, since_us: int, left: int) -> Cause:
+        if self.header.is_tapped and left > 1:
+            return NO_CAUSE
         until_us = since_us + (left + 1) * self._lock_us
         ended = sum(since_us <= last.time_us <= until_us for last in group.last.values())
         return Cause(UNSEEN_ATTEMPTS) if ended + len(self._faults_between(since_us, until_us)) >= left else NO_CAUSE

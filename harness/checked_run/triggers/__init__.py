@@ -13,7 +13,7 @@ from fencepost.harness.kafka_code.choice import KafkaCode, Part
 from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
 from fencepost.harness.results.violations.reported import ReportedViolation, Subject
 from fencepost.harness.simulation.spec.as_released import exact_release
-from fencepost.harness.simulation.spec.spec import RunSpec, is_own_build
+from fencepost.harness.simulation.spec.spec import RunSpec, is_own_build, modelled_release
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import Poll
@@ -31,7 +31,10 @@ def flaws_in_run(spec: RunSpec) -> list[str]:
     if spec.whole_kafka is None or is_own_build(spec):
         return list(spec.flaws or ())
     release = exact_release(spec)
-    return [flaw.bug.bug_id for flaw in (*flaws_of(release, spec.mode), *client_flaws_of(release, spec.mode))]
+    flaws = [*flaws_of(release, spec.mode), *client_flaws_of(release, spec.mode)]
+    if (target := spec.whole_kafka.upgrade_to) is not None:
+        flaws += flaws_of("{}.{}".format(*modelled_release(target)), spec.mode)
+    return list(dict.fromkeys(flaw.bug.bug_id for flaw in flaws))
 
 
 def flaws_in_parts(code: KafkaCode | None) -> list[str]:

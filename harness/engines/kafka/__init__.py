@@ -8,10 +8,11 @@ between those moments it lets the JVM's time pass. The nemesis's side of a clust
 - `jvms` compiles the Java programs and keeps a JVM from one run to the next. `clock` and `hosts` drive it.
 - `programs`, `members`, `log_directories` and `cluster` start the servers. `observer` polls them, and `points` lets
   faults wait for their messages.
-- `clients`, `client_process` and `lanes` run the operations.
+- `clients`, `client_process` and `lanes` run the operations. `share_groups` ends a run that has such groups.
+- `upgrade` takes the servers to another release.
 - `evidence/` records what the servers' messages and files show.
 - `patch` measures the user's classes, and compares them with their baseline. `exceptions` finds what only they throw.
 
 `java/` has the programs `clients` and `observer`. Its `evidence` taps their connections, `zookeeper` needs a release
-with ZooKeeper, and `logging` sends every release's log to its host.
+with ZooKeeper, `share` one with share groups, and `logging` sends every release's log to its host.
 """

@@ -36,6 +36,12 @@ def class_path_for(spec: RunSpec) -> str:
     return _with_programs(class_path)
 
 
+def class_path_of_upgrade(spec: RunSpec) -> str:
+    """Return the class path of the release to which a spec's servers are upgraded. Raises InputError."""
+    assert spec.whole_kafka is not None
+    return _with_programs(kafka_class_path(version=spec.whole_kafka.upgrade_to))
+
+
 _with_programs = cache(with_programs)
 
 

@@ -13,6 +13,7 @@ from fencepost.harness.engines.kafka.descriptions import record_descriptions
 from fencepost.harness.engines.kafka.lanes import Lane
 from fencepost.harness.engines.kafka.outages import Outages
 from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.engines.kafka.share_groups import closings, drains
 from fencepost.harness.real.kafka.clients.final_reads import is_final_read, may_read_back, reads_of_written
 from fencepost.harness.simulation.execution.further_reads import outdated_reads
 from fencepost.harness.simulation.spec.spec import RunSpec
@@ -53,6 +54,9 @@ class VirtualClients:
         self._after_heal: list[Op] = []
         self._reads: list[Op] = []
         self._outages = Outages(_header_of(cluster), cluster.recorder.events)
+        patience_us = cluster.setup.config.client.request_timeout_us
+        steps = closings(operations), drains(operations, cluster.setup.servers(), patience_us)
+        self._share_steps = [step for step in steps if step]
         self._has_read = False
         self.have_ended = False
 
@@ -80,10 +84,13 @@ class VirtualClients:
     def _hand_out(self, operations: Sequence[Op]) -> None:
         by_lane: dict[Lane, list[Op]] = {}
         for operation in operations:
-            kind = _LANES + self._queues.index(operation.queue) if operation.queue else _MAIN
-            by_lane.setdefault(self._lane(operation.client, kind), []).append(self._limited(_as_simulated(operation)))
+            lane = self._lane(operation.client, self._kind_of(operation))
+            by_lane.setdefault(lane, []).append(self._limited(_as_simulated(operation)))
         for lane, of_lane in by_lane.items():
             lane.add(of_lane)
+
+    def _kind_of(self, operation: Op) -> int:
+        return _LANES + self._queues.index(operation.queue) if operation.queue else _MAIN
 
     def _limited(self, operation: Op) -> Op:
         """A generated operation that has waited behind a blocked one until after the heal is skipped."""
@@ -154,10 +161,20 @@ class VirtualClients:
         if not self._are_idle:
             self._clock.schedule(_CHECK_US, self._await_reads)
         elif self._has_read:
-            self.have_ended = True
+            self._end_share_groups()
         else:
             self._has_read, earlier = True, self._reads
             self._read([*outdated_reads(earlier, self._cluster.recorder.events), *self._further_reads()])
+
+    def _end_share_groups(self) -> None:
+        """Take the next of `_share_steps` when the last one has ended."""
+        if self._are_idle and not self._share_steps:
+            self.have_ended = True
+            return
+        if self._are_idle:
+            for operation in self._share_steps.pop(0):
+                self._lane(operation.client, self._kind_of(operation)).add([operation])
+        self._clock.schedule(_CHECK_US, self._end_share_groups)
 
     def _is_due(self, read: Op, readable: Sequence[str]) -> bool:
         """The workload may have deleted a topic that it reads in the end."""

@@ -58,7 +58,7 @@ class VirtualCluster(MemberCluster):
                 zookeepers=self.zookeepers,
                 identity_of=self._voter,
                 wall_us=self.clock.wall_us,
-                has_old_group_coordinator=setup.has_old_group_coordinator,
+                has_old_group_coordinator=lambda node: setup.has_old_group_coordinator(self.release_of(node)),
             )
             self.listeners[TAP_HOST] = self.evidence.take_message
             self.evidence.watch(jvm)
@@ -142,6 +142,10 @@ class VirtualCluster(MemberCluster):
             where = stuck and f"; thread {stuck.name} of server {stuck.host} {stuck.activity.value}, at {stuck.place}"
             words = f"server {late[0]} is not ready after {_START_US // 1_000_000} s{where or ''}"
             raise ServerError(words, self.host(late[0]))
+
+    def release_of(self, node: int) -> str:
+        """Return the release of a server's last process."""
+        return self.setup.kafka.release
 
     def command(self, node_id: int) -> Sequence[str]:
         if node_id in self.programs:

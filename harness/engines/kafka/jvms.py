@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.java.class_paths import entries_of, release_of
+from fencepost.harness.java.class_paths import entries_of, is_before, release_of
 from fencepost.harness.java.programs import debugger_option
 from fencepost.harness.jvm.build import built_runtime
 from fencepost.harness.jvm.virtual_jvm import StaticParts, VirtualJvm
-from fencepost.harness.simulation.spec.whole_kafka import Inspection
+from fencepost.harness.simulation.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, Inspection
 
 _SOURCES = Path(__file__).with_name("java")
 #: The release's own bindings of SLF4J, which `java/logging` replaces.
@@ -55,6 +55,7 @@ def with_programs(class_path: str) -> str:
     jars = [entry for entry in entries_of(class_path) if not _LOGGING.match(entry.name)]
     has_zookeeper = any(jar.name.startswith("zookeeper-") for jar in jars)
     folders = ["clients", "observer", "evidence", "logging", "servers", *(["zookeeper"] if has_zookeeper else [])]
+    folders += [] if is_before(release_of(class_path), FIRST_WITH_SHARE_GROUPS) else ["share"]
     sources = [file for folder in folders for file in sorted((_SOURCES / folder).glob("*.java"))]
     release = os.pathsep.join(map(str, jars))
     failure = f"Fencepost's Java clients do not compile with Kafka {release_of(class_path)}; use 3.9 to 4.4"

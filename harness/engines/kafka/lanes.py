@@ -16,6 +16,7 @@ from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.real.kafka.clients.recording import completion_of, invocation_of, is_decided, is_hopeless
 from fencepost.harness.real.kafka.connection.consumer_settings import ISOLATION
 from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.simulation.spec.operations.kinds import OF_SHARE_GROUPS
 from fencepost.histories.event import INFO, INVOKE, OK
 from fencepost.histories.vocabulary import Txn
 from fencepost.histories.workload import Op
@@ -165,7 +166,9 @@ class Lane:
 
     def _invoke(self, operation: Op, f: str, added: dict[str, Any]) -> None:
         key: str | None = operation.key
-        if f not in _TRANSACTIONAL:
+        if f in OF_SHARE_GROUPS:
+            key = operation.group
+        elif f not in _TRANSACTIONAL:
             key, value = invocation_of(operation, self._setup.consumer[ISOLATION], bool(operation.require_stable))
             added |= value | ({"retries": True} if operation.retries else {})
         self._invocation = _Invocation(f, key, added)

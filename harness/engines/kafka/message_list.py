@@ -15,8 +15,9 @@ def begin_message_list(cluster: VirtualCluster) -> None:
 def listed_messages(cluster: VirtualCluster) -> list[WireMessage]:
     """Return the messages so far, without secrets; none after an escape."""
     jvm, origin_us = cluster.clock.jvm, cluster.clock.origin_us or 0
-    jvm.tell_tap(f"{_ORDER} {(file := jvm.folder / 'messages')}")
+    (file := jvm.folder / "messages").unlink(missing_ok=True)
+    jvm.tell_tap(f"{_ORDER} {file}")
     jvm.run_until(-1)
     text = redacted(file.read_text("utf-8"), cluster.secrets) if jvm.escape is None else ""
-    rows = (line.split("\t") for line in text.splitlines())
+    rows = sorted((line.split("\t") for line in text.splitlines()), key=lambda row: int(row[0]))
     return [WireMessage(int(at_us) - origin_us, int(one), int(other), words) for at_us, one, other, words in rows]

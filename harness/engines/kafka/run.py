@@ -21,6 +21,7 @@ from fencepost.harness.engines.kafka.migration.cluster import MigratingCluster
 from fencepost.harness.engines.kafka.patch import MeasuredBuild
 from fencepost.harness.engines.kafka.principals import principals_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.engines.kafka.upgrade import UpgradingCluster
 from fencepost.harness.jvm.virtual_jvm import FileSystem
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
@@ -36,7 +37,7 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.runtime.signals import deferred
 from fencepost.harness.simulation.execution.plugin_use import check_plugins, plugins_in_header
 from fencepost.harness.simulation.spec.operations.reading import workload_in_header
-from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
+from fencepost.harness.simulation.spec.spec import SHARE, RunSpec, uses_share_groups, uses_transactions
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY
@@ -98,8 +99,7 @@ class KafkaRun(EngineRun):
         agent = agent._replace(options=agent.options + inspecting)
         with borrowed_jvm(self._class_path, self._is_fresh or bool(inspecting), agent, heap_mb_for(self._setup)) as jvm:
             jvm.begin(self.spec.seed, _file_system_of(self.spec))
-            kind = MigratingCluster if self.spec.mode == "migration" else VirtualCluster
-            cluster = kind(self._setup, jvm, self._class_path, self._has_evidence)
+            cluster = _kind_of_cluster(self._setup)(self._setup, jvm, self._class_path, self._has_evidence)
             if cluster.evidence is not None and self._is_fresh:
                 self._evidence, cluster.evidence.keeps_messages = cluster.evidence, True
             if self.build is not None:
@@ -175,9 +175,17 @@ class KafkaRun(EngineRun):
         return finish(make, self.header, self.events, results=self.results)
 
 
+def _kind_of_cluster(setup: VirtualSetup) -> type[VirtualCluster]:
+    if setup.spec.mode == "migration":
+        return MigratingCluster
+    return VirtualCluster if setup.kafka.upgrade_to is None else UpgradingCluster
+
+
 def _header_of_clients(setup: VirtualSetup) -> Header:
     operations = setup.spec.operations
     header = ClientChoice(uses_transactions(setup.spec), known(setup.consumer, SUPPORTED)).header
+    if uses_share_groups(setup.spec):
+        header.workload, header.transactions = SHARE, header.has_transactions
     if principals := principals_of(setup.spec):
         header.principals = principals
     if any(operation.auto_commit for operation in operations):
@@ -212,6 +220,8 @@ def _header_of_spec(spec: RunSpec, given: RunSpec, is_one_of_many: bool) -> Head
         retries_without_idempotence=any(operation.retries for operation in spec.operations),
         times_divided_by=SHORTENED_BY if spec.profile == SHORTENED else 1,
     )
+    if spec.whole_kafka.upgrade_to is not None:
+        header.upgrade_to = spec.whole_kafka.upgrade_to
     if racks := spec.shape.rack_members():
         header.racks = {name: list(nodes) for name, nodes in racks.items()}
     if spec.user_rules:

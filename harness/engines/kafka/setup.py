@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from fencepost.harness.engines.kafka.share_groups import share_settings
 from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES
 from fencepost.harness.real.kafka.node_settings import FEW_THREADS, NEEDED, given_settings, replaced_in
 from fencepost.harness.real.kafka.pace import TIME_UNITS, Pace
@@ -11,7 +12,7 @@ from fencepost.harness.real.kafka.servers import known
 from fencepost.harness.simulation.obstacles.virtual_obstacles import OF_STORAGE
 from fencepost.harness.simulation.spec.further_settings import Reason
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED, given_producer_properties
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files, uses_share_groups
 from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
 from fencepost.model.configuration.known import client_fields, server_fields
@@ -50,9 +51,16 @@ class VirtualSetup:
             return usual | given
         of_model = known(spec.properties, OF_STORAGE) | known(given, server_fields())
         of_profile = _with_busy_quorum(Pace(_with_properties(spec, of_model), is_virtual=True).server_settings())
+        if self._has_share_groups:
+            assert spec.release is not None
+            of_profile |= share_settings(self.config, spec.release.name)
         if spec.profile == SHORTENED:
             of_profile = {name: text for name, text in of_profile.items() if name.endswith(TIME_UNITS)}
         return usual | of_profile | {n: text for n, text in given.items() if n not in of_profile or n not in of_model}
+
+    @cached_property
+    def _has_share_groups(self) -> bool:
+        return uses_share_groups(self.spec)
 
     @property
     def replaced(self) -> dict[str, Reason]:
@@ -75,11 +83,10 @@ class VirtualSetup:
         """The feature levels of the format that differ from those of a new cluster."""
         return Pace(self.spec, is_virtual=True).features() if self.spec.mode == "kraft" else {}
 
-    @property
-    def has_old_group_coordinator(self) -> bool:
-        """Whether the brokers run the group coordinator from before KIP-848, which is the default in Kafka 3."""
+    def has_old_group_coordinator(self, release: str) -> bool:
+        """Whether its brokers run the group coordinator from before KIP-848, which is the default in Kafka 3."""
         servers = self.servers()
-        is_new = not self.kafka.release.startswith("3.") or "consumer" in servers.get(_REBALANCE_PROTOCOLS, "")
+        is_new = not release.startswith("3.") or "consumer" in servers.get(_REBALANCE_PROTOCOLS, "")
         return servers.get("group.coordinator.new.enable", str(is_new)).lower() == "false"
 
     @property

@@ -5,13 +5,12 @@ import fencepost.core.FileSystemKind;
 import fencepost.core.Host;
 import fencepost.core.Simulation;
 import fencepost.core.Stacks;
+import fencepost.core.Threads;
 import fencepost.network.Link;
 import fencepost.network.Network;
-import fencepost.network.WireTap;
 import java.io.IOException;
 import java.io.Writer;
 import java.lang.reflect.InvocationTargetException;
-import java.net.URLClassLoader;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
@@ -23,15 +22,12 @@ import java.util.Arrays;
 final class Commands {
     private static final int COLLECTED_ABOVE_MB = 400;
 
-    private final URLClassLoader loader;
-    /** A tap has its own copies of the programs' classes, so that it shares no static state with them. */
-    private final ClassLoader tapLoader;
+    private final ClassPaths classPaths;
     private final Writer answers;
     private Trace trace;
 
-    Commands(URLClassLoader loader, Writer answers) {
-        this.loader = loader;
-        this.tapLoader = new URLClassLoader(loader.getURLs(), loader.getParent());
+    Commands(ProgramLoader loader, Writer answers) {
+        this.classPaths = new ClassPaths(loader);
         this.answers = answers;
     }
 
@@ -52,6 +48,7 @@ final class Commands {
             case "report-syncs" -> Simulation.syncListener = words[1].equals("1") ? Commands::reportSync : null;
             case "stop-at-messages" -> Driver.stopsAtMessages = words[1].equals("1");
             case "write" -> Network.current().changeWrite(Integer.parseInt(words[1]), words[2]);
+            case "add-class-path" -> classPaths.add(words[1]);
             case "tap" -> tap(words[1], words[2]);
             case "trace" -> beginTrace(Path.of(words[1]));
             case "write-measurements" -> Files.writeString(Path.of(words[1]), Instrument.measurements());
@@ -67,6 +64,7 @@ final class Commands {
         StaticState.reset();
         Simulation.begin(seed, fileSystem);
         Network.begin();
+        classPaths.reset();
         trace = null;
         Driver.takeMessages();
         Driver.stopsAtMessages = false;
@@ -76,6 +74,7 @@ final class Commands {
     private void end() throws IOException {
         Simulation.end();
         Network.current().end();
+        classPaths.reset();
         StaticState.reset();
         if (usedHeapMb() > COLLECTED_ABOVE_MB) System.gc();
     }
@@ -118,7 +117,7 @@ final class Commands {
 
     private void tap(String className, String argument) {
         try {
-            Network.current().tap = (WireTap) tapLoader.loadClass(className).getConstructor(String.class).newInstance(argument);
+            Network.current().tap = classPaths.tap(className, argument);
         } catch (ReflectiveOperationException missing) {
             Simulation.escape("the tap " + className + " cannot be started: " + missing);
         }
@@ -127,6 +126,7 @@ final class Commands {
     private void changeHost(Host host, String change, String[] arguments) throws IOException {
         switch (change) {
             case "start" -> start(host, arguments[0], Arrays.copyOfRange(arguments, 1, arguments.length));
+            case "class-path" -> classPaths.choose(host, arguments[0]);
             case "kill" -> host.kill();
             case "terminate" -> host.terminate();
             case "pause" -> host.pause();
@@ -151,10 +151,14 @@ final class Commands {
 
     private void start(Host host, String mainClass, String[] arguments) {
         Driver.openMailbox(host);
-        host.start(() -> callMain(mainClass, arguments), code -> Driver.addMessage("exited", host, code));
+        ClassLoader loader = classPaths.start(host);
+        host.start(() -> callMain(loader, mainClass, arguments), code -> Driver.addMessage("exited", host, code));
     }
 
-    private void callMain(String mainClass, String[] arguments) {
+    private void callMain(ClassLoader loader, String mainClass, String[] arguments) {
+        // The JDK sees the first of these threads, and the program the second.
+        Thread.currentThread().setContextClassLoader(loader);
+        Threads.currentThread().setContextClassLoader(loader);
         try {
             loader.loadClass(mainClass).getMethod("main", String[].class).invoke(null, (Object) arguments);
         } catch (InvocationTargetException failure) {

@@ -79,7 +79,7 @@ public final class Main {
         return withCommas.isEmpty() ? List.of() : List.of(withCommas.split(","));
     }
 
-    private static URL[] urls(String classPath) throws IOException {
+    static URL[] urls(String classPath) throws IOException {
         List<URL> urls = new ArrayList<>();
         for (String entry : classPath.split(File.pathSeparator)) urls.add(Path.of(entry).toUri().toURL());
         return urls.toArray(URL[]::new);

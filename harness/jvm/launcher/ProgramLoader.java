@@ -87,6 +87,11 @@ final class ProgramLoader extends URLClassLoader {
         this.learningClasses = learningClasses;
     }
 
+    /** Returns a loader of another class path, which makes the same changes. */
+    ProgramLoader of(URL[] classPath) {
+        return new ProgramLoader(classPath, skippedMethods, learningClasses);
+    }
+
     @Override
     protected Class<?> findClass(String name) throws ClassNotFoundException {
         URL url = findResource(name.replace('.', '/') + ".class");

@@ -20,6 +20,9 @@ public final class Network {
 
     /** Null unless the connections of this run are observed. */
     public WireTap tap;
+    /** The numbers that the taps have given to connections and to exchanges. Each class path has its own tap. */
+    public int tappedConnections;
+    public long tappedExchanges;
     /** Null unless all that is sent is listed. */
     public BiConsumer<Link, byte[]> sendListener;
     private final Map<Long, Link> links = new LinkedHashMap<>();

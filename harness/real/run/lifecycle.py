@@ -15,9 +15,9 @@ from typing import Any, NamedTuple, Protocol
 
 from fencepost.harness.real.run.cluster import RealCluster
 from fencepost.harness.real.run.execution import Clients, RealRunResult, check_run, execute, start_servers
-from fencepost.harness.real.run.phases import PhaseCounts, phases_in
 from fencepost.harness.real.run.schedule import kinds_for
 from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.results.analysis.upgrade_phases import PhaseCounts, phases_in
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.report import RunReport, StoredAt
 from fencepost.harness.results.runs.report_json import report_to_data

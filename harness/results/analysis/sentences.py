@@ -57,6 +57,7 @@ _SENTENCES = {
     "share-group-changed": "{who} changed share group {key} ({why}), in epoch {group_epoch}",
     "share-initializing": "{who} asked for the first state of {topic_id} {partitions} for share group {key}",
     "share-session-ended": "{who} ended the session of {member} of share group {key}",
+    "share-fetched": "{who} sent {offsets} of {key} to client {client} of share group {group}",
     "share-loading": "{who} asked for the state of {key} for share group {group}",
     "share-loaded": "{who} loaded {key} for share group {group} from offset {start_offset}",
     "share-unloaded": "{who} forgot the locks of share group {group} on {key}",
@@ -274,7 +275,13 @@ def _observation(event: Event, who: str, history_index: HistoryIndex) -> str:
                 value.update(verdict=verdict, producer_id=producer_id, producer_epoch=epoch)
             case ev.ZkSessionExpired() if event.session in history_index.session_owners:
                 kind, value = "broker session expired", {"broker": history_index.session_owners[event.session]}
-            case ev.ShareAcquired() | ev.ShareAcknowledging() | ev.ShareAcknowledged() | ev.ShareReleased():
+            case (
+                ev.ShareAcquired()
+                | ev.ShareFetched()
+                | ev.ShareAcknowledging()
+                | ev.ShareAcknowledged()
+                | ev.ShareReleased()
+            ):
                 value.update(
                     offsets="offsets " + ", ".join(f"{offsets[0]} to {offsets[1]}" for offsets in event.ranges)
                 )

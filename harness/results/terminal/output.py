@@ -25,6 +25,7 @@ from fencepost.harness.results.analysis.outages.totals import (
     scale_notes,
     start_notes,
 )
+from fencepost.harness.results.analysis.upgrade_phases import phases_in
 from fencepost.harness.results.runs.on_real_brokers import real_command
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal import guarantees, totals
@@ -107,6 +108,9 @@ def print_run(
         add_written_notes(screen, result.spec)
     add_caveats(screen, verdict, "warning", warnings, "yellow")
     add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
+    if result.header.upgrade_to is not None:
+        path = f"Kafka {result.header.release} to {result.header.upgrade_to}"
+        screen.listed("upgrade", [path, *(phase.words for phase in phases_in(result.events))], hang=2)
     if result.header.steps:
         with screen.verbose_if(verdict == "invalid"):
             screen.listed("downtime", _downtime_of_steps(result))

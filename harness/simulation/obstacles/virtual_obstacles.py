@@ -8,6 +8,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 
+from fencepost.harness.java.class_paths import is_before
+from fencepost.harness.java.upgrade_paths import why_unsupported
 from fencepost.harness.simulation.obstacles.real_obstacles import (
     CLIENT_PROTOCOL,
     FIELDS,
@@ -20,14 +22,15 @@ from fencepost.harness.simulation.plugins.plugin import change_names
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec.operations.kinds import OF_JAVA
 from fencepost.harness.simulation.spec.spec import (
-    SHARE,
     TIERED,
     TRANSACTIONS,
     RunSpec,
     config_of,
+    uses_share_groups,
     uses_tiered_topics,
     uses_transactions,
 )
+from fencepost.harness.simulation.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, WholeKafka
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.modes import Mode
@@ -57,6 +60,8 @@ OF_OTHER_MODE = "the cluster runs in another mode"
 #: The model's names for what Kafka has in its format and in `log.dirs`.
 OF_STORAGE = (DYNAMIC_QUORUM, LOG_DIRECTORIES, "fencepost.metadata.log.directory")
 
+#: The operator of an upgrade restarts the nodes with which the cluster begins.
+NOT_IN_UPGRADES = kinds_with(Trait.CHANGES_VOTERS | Trait.CHANGES_BROKERS)
 #: Servers in real time do not get these.
 _WITH_KAFKA = ("hold-message", "reset-at-message", "add-partition", "move-controller", "expire-session")
 #: Each needs a new log directory, whose format depends on the stage of its node.
@@ -90,6 +95,9 @@ _FURTHER = {
     "unregister-broker": ("key",),
     "add-controller": _VOTER,
     "remove-controller": _VOTER,
+    "share-poll": ("group", "topics", "answers", "max_records", "strict", "final"),
+    "share-acknowledge": ("group", "answers"),
+    "share-close": ("group", "crash"),
 }
 #: The operations of Java's clients, with the fields that they obey.
 _FIELDS = {
@@ -111,7 +119,7 @@ def unsupported_in(mode: Mode) -> Mapping[str, str]:
 
 def virtual_obstacles(spec: RunSpec) -> list[str]:
     """Return the name of each part of a spec that a run in virtual time cannot follow."""
-    is_generating = spec.workload is None and spec.workload_kind in (SHARE, TIERED)
+    is_generating = spec.workload is None and spec.workload_kind == TIERED
     kinds = named_kinds(spec.draw_from) if spec.faults is None else []
     operations = () if spec.whole_kafka and spec.whole_kafka.has_generated_load else spec.operations
     found = [
@@ -119,6 +127,7 @@ def virtual_obstacles(spec: RunSpec) -> list[str]:
         *(f"the change {name} of a plugin" for name in change_names(spec.plugins)),
         *([f"--workload {spec.workload_kind}"] if is_generating else []),
         *(["tiered topics"] if spec.workload is not None and uses_tiered_topics(spec) else []),
+        *([f"share groups before Kafka {FIRST_WITH_SHARE_GROUPS}"] if _lacks_share_groups(spec) else []),
         *(["consumers before Kafka 0.9"] if spec.consumer_config else []),
         *([f"--faults {CATASTROPHIC}"] if spec.faults is None and CATASTROPHIC in spec.draw_from.split(",") else []),
         *(f"the fault {kind}" for kind in kinds if kind in unsupported_in(spec.mode)),
@@ -128,6 +137,11 @@ def virtual_obstacles(spec: RunSpec) -> list[str]:
         *(f"{name}={spec.properties[name]}, which is outside Kafka's range" for name in _out_of_range(spec)),
     ]
     return list(dict.fromkeys(found))
+
+
+def _lacks_share_groups(spec: RunSpec) -> bool:
+    is_old = spec.whole_kafka is not None and is_before(spec.whole_kafka.release, FIRST_WITH_SHARE_GROUPS)
+    return is_old and uses_share_groups(spec)
 
 
 def refuse_obstacles(spec: RunSpec, where: str) -> None:
@@ -150,7 +164,27 @@ def refuse_obstacles(spec: RunSpec, where: str) -> None:
         most = next((most for end, most in _MOST.items() if name.endswith(end)), None)
         if most is not None and (whole_number(text) or 0) > most:
             raise InputError(f"{where}: {name}={text:.20}: one JVM cannot hold that many; give at most {most:,}")
+    _check_upgrade(spec, spec.whole_kafka)
     _check_clients(spec)
+
+
+def _check_upgrade(spec: RunSpec, kafka: WholeKafka) -> None:
+    """Raise InputError for an upgrade that Kafka does not support, or that the operator could not finish."""
+    if (target := kafka.upgrade_to) is None:
+        return
+    kinds = (*named_kinds(spec.draw_from), *(fault.kind for fault in spec.schedule))
+    unfit = [f"the fault {kind}" for kind in kinds if kind in NOT_IN_UPGRADES]
+    unfit += ["a fault that remains"] if any(fault.remains for fault in spec.schedule) else []
+    unfit += ["--kafka-code"] if spec.kafka_code is not None else []
+    unfit += ["--mode migration"] if spec.mode == "migration" else []
+    if unfit:
+        raise InputError(f"--upgrade-to: cannot be used with {unfit[0]} in virtual time; leave one of them out")
+    if why := why_unsupported(spec.mode, kafka.release, target):
+        raise InputError(f"--upgrade-to {target}: {why}")
+    if target == kafka.release and not kafka.is_local_build:
+        raise InputError(
+            f"--upgrade-to {target}: the cluster begins with that; name the older one with --kafka-version"
+        )
 
 
 def _check_clients(spec: RunSpec) -> None:

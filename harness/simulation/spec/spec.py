@@ -395,7 +395,9 @@ def names_own_workload(spec: RunSpec) -> bool:
 
 def features_in(spec: RunSpec) -> list[Feature]:
     """Return the features of the spec's seed that its engine has. They apply if the seed chooses the cluster."""
-    lacked = () if spec.whole_kafka is None else ONLY_IN_MODEL
+    lacked = [] if spec.whole_kafka is None else list(ONLY_IN_MODEL)
+    if spec.whole_kafka is not None and spec.whole_kafka.upgrade_to is not None:
+        lacked += [Feature.VOTER_CHANGES, Feature.BROKER_REMOVALS]
     return [feature for feature in features_of(spec.mode, spec.seed) if feature not in lacked]
 
 

@@ -24,6 +24,8 @@ from fencepost.nemesis.core.faults import Fault
 
 #: Each operation of the load is an object in memory, and costs the JVM about a millisecond.
 DEFAULT_RATE, MAX_RATE = 10, 10_000
+#: In 4.1 they are a preview, whose consumer cannot renew a lock.
+FIRST_WITH_SHARE_GROUPS = "4.2"
 _VERSION = re.compile(r"\d+\.\d+\.\d+[\w.-]*", re.ASCII)
 _RELEASE = TEXT.only_if(_VERSION.fullmatch).described_as("a release such as 4.4.0")
 
@@ -126,6 +128,7 @@ class WholeKafka:
     has_generated_load: the seed has generated the operations. Those of a blocked client may be skipped.
     has_generated_faults: they may replace all first voters, so each node also knows the addresses of later ones.
     inspection: not stored.
+    upgrade_to: the release to which the servers are upgraded during the run.
     """
 
     release: str
@@ -137,6 +140,7 @@ class WholeKafka:
     has_generated_faults: bool = False
     followed: Followed | None = None
     inspection: Inspection = field(default_factory=Inspection)
+    upgrade_to: str | None = None
 
     @classmethod
     def named(cls, release: str, where: str) -> Self:
@@ -152,6 +156,7 @@ class WholeKafka:
             "release": self.release,
             "rate": self.rate,
             **{name: True for name in flags if getattr(self, name)},
+            **({} if self.upgrade_to is None else {"upgrade_to": self.upgrade_to}),
             **({} if self.followed is None else {"followed": self.followed.to_data()}),
         }
 
@@ -167,6 +172,7 @@ class WholeKafka:
             has_generated_load=reader.take("has_generated_load", BOOLEAN, False),
             has_generated_faults=reader.take("has_generated_faults", BOOLEAN, False),
             followed=None if followed is None else Followed.from_data(followed, where),
+            upgrade_to=reader.take("upgrade_to", or_null(_RELEASE), None),
         )
         reader.finish()
         return read

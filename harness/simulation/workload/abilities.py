@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from fencepost.harness.simulation.obstacles.virtual_obstacles import (
+    NOT_IN_UPGRADES,
     possible_faults,
     possible_operations,
     unsupported_in,
@@ -27,7 +28,7 @@ def lacked_kinds(spec: RunSpec) -> tuple[str, ...]:
     if spec.whole_kafka is None:
         return ()
     unnamed = (kind for kind in kinds_with(Trait.WIPES_DISK) if kind not in named_kinds(spec.draw_from))
-    return (*unsupported_in(spec.mode), *unnamed)
+    return (*unsupported_in(spec.mode), *unnamed, *(NOT_IN_UPGRADES if spec.whole_kafka.upgrade_to else ()))
 
 
 def lacked_points(spec: RunSpec) -> tuple[str, ...]:
@@ -47,6 +48,7 @@ def fitted_faults(faults: Iterable[Fault], spec: RunSpec) -> list[Fault]:
     faults, lacked = list(faults), lacked_kinds(spec)
     # A server that stays down can become one of the last two voters. Only the model's operator can foresee that.
     may_remain = not any(has_trait(fault.kind, Trait.CHANGES_VOTERS) for fault in faults)
+    may_remain &= spec.whole_kafka.upgrade_to is None  # its operator would wait for ever
     kept = without_dangling(one for one in faults if one.kind not in lacked and (may_remain or not one.remains))
     return [_with_reboot(_in_range(fault, spec), spec.duration_us) for fault in possible_faults(kept, spec.mode)]
 

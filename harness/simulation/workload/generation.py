@@ -249,9 +249,9 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
             workload = falling_quiet(workload, stream("quiet"), early_stop_us, config.client, times)
     if uses_share_groups(spec):
         replicas = _replication_factor(spec, config)
-        workload = ShareOperations(stream("share"), spec.shape.clients, replicas, config.kafka, times).added_to(
-            workload
-        )
+        is_real = spec.whole_kafka is not None
+        sharing = ShareOperations(stream("share"), spec.shape.clients, replicas, config.kafka, times, is_real)
+        workload = sharing.added_to(workload)
     if uses_tiered_topics(spec):
         tiering = TieredOperations(stream("tiered"), spec.shape, _replication_factor(spec, config), times)
         workload = tiering.added_to(workload)
@@ -279,7 +279,8 @@ def _setting_changes(spec: RunSpec, config: EffectiveConfig, times: Phases) -> O
         operations += changes.restored_retention(operations)
     if config.client.uses_consumer_protocol and rng.chance(1, 2):
         operations += changes.of_groups("consumer", GROUPS, config.kafka)
-    if uses_share_groups(spec) and rng.chance(1, 2):
+    # Nobody sees which of its values a real broker has when it loads a share group's state.
+    if uses_share_groups(spec) and spec.whole_kafka is None and rng.chance(1, 2):
         operations += changes.of_groups("share", SHARE_GROUPS, config.kafka)
     return operations
 

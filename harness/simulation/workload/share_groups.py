@@ -23,19 +23,34 @@ _ANSWERS = ((ACCEPT, 10), (RELEASE, 4), (REJECT, 1), (RENEW, 1))
 #: What a member does after a poll.
 _NEXT = (("acknowledge", 22), ("poll", 10), ("outlast", 2), ("close", 2), ("crash", 1))
 #: The values of a group's settings. None is the default.
-_SETTINGS = {
+_SETTINGS: dict[str, tuple[str | None, ...]] = {
     "share.auto.offset.reset": ("earliest", "earliest", None, None, "by_duration:PT1S"),
     "share.isolation.level": (READ_COMMITTED, READ_COMMITTED, None),
     "share.delivery.count.limit": ("2", "3", None, None),
 }
+_FROM_START = {"share.auto.offset.reset": ("earliest",)}
 #: About so many polls of each member, and writes to `jobs`, fit between the first fault and the heal.
 _POLLS, _WRITES = 40, 40
+_MAX_RECORDS = (2, 5, 50)
 
 
 class ShareOperations:
-    """Generates the operations of the share groups."""
+    """Generates the operations of the share groups.
 
-    def __init__(self, rng: Stream, clients: int, replication_factor: int, config: KafkaConfig, times: Phases) -> None:
+    is_steady: for real brokers, whose loads of a group's state are not visible. Each group then starts at the earliest
+    offset, `jobs` is not deleted, and a member keeps its max.poll.records, as a Java consumer must.
+    """
+
+    def __init__(
+        self,
+        rng: Stream,
+        clients: int,
+        replication_factor: int,
+        config: KafkaConfig,
+        times: Phases,
+        is_steady: bool = False,
+    ) -> None:
+        self._is_steady = is_steady
         self._rng = rng
         self._clients = clients
         self._replication_factor = replication_factor
@@ -52,13 +67,17 @@ class ShareOperations:
         for client, group in enumerate(groups):
             added += self._member(client, group)
         final = Op(topics=self._topics, answers=[ACCEPT], max_records=500, final=True, quiet="service")
-        for group, client in {group: client for client, group in enumerate(groups)}.items():
-            added.append(Op("share-poll", at_us=services_us(self._times), client=client, group=group) | final)
+        if self._is_steady:
+            # A Java consumer of the same queue would wait for these polls. The run drains each group by itself.
+            added = [one | Op(queue="share") if one.uses_consumer else one for one in added]
+        else:
+            for group, client in {group: client for client, group in enumerate(groups)}.items():
+                added.append(Op("share-poll", at_us=services_us(self._times), client=client, group=group) | final)
         return sorted([*plain, *added], key=attrgetter("at_us"))
 
     def _settings(self, at_us: int) -> Iterator[Op]:
         for group in SHARE_GROUPS:
-            for name, values in _SETTINGS.items():
+            for name, values in (_SETTINGS | _FROM_START if self._is_steady else _SETTINGS).items():
                 if (value := self._rng.choice(values)) is not None:
                     setting = Op(key=group, name=name, value=value, retry=True)
                     yield Op("alter-group-config", at_us=at_us, client=self._clients - 1) | setting
@@ -80,7 +99,7 @@ class ShareOperations:
         grow_at, delete_at = rng.below(_WRITES), rng.below(2 * _WRITES)
         for step in range(_WRITES):
             at_us = self._times.faults_us + step * self._span_us // _WRITES
-            if step == delete_at:
+            if step == delete_at and not self._is_steady:
                 partitions = 1
                 yield Op("delete-topic", at_us=at_us, client=0, key=JOBS)
                 yield Op(at_us=at_us, client=0) | creation
@@ -95,8 +114,9 @@ class ShareOperations:
         at_us, carried = self._times.faults_us * 2 // 3, Op()
         own = TOPICS[2:] if rng.chance(1, 4) else ()  # ACLs come and go on that topic
         poll = Op(group=group, topics=[*self._topics, JOBS, *own], strict=rng.chance(1, 3))
+        sizes = [rng.choice(_MAX_RECORDS)] if self._is_steady else _MAX_RECORDS
         while at_us < self._times.heal_us:
-            yield Op("share-poll", at_us=at_us, client=client) | poll | carried | Op(max_records=rng.choice((2, 5, 50)))
+            yield Op("share-poll", at_us=at_us, client=client) | poll | carried | Op(max_records=rng.choice(sizes))
             step = rng.weighted(_NEXT)
             carried = Op()
             answers = [rng.weighted(_ANSWERS) for _ in range(rng.between(1, 3))]

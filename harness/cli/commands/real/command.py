@@ -181,9 +181,6 @@ def run_and_report(target: "RealTarget", options: WorkloadOptions, request: "Run
         if options.as_json:
             output.print_json(real.to_data())
         else:
-            if result.header.upgrade_to is not None:
-                path = f"Kafka {result.header.release} to {result.header.upgrade_to}"
-                setup.listed("upgrade", [path, *(phase.words for phase in real.phases)], hang=2)
             output.print_run(result, report, options.verbose, warnings=real.notes, setup=setup, figures=real.figures)
     case = case_of(result.spec.name, report, replay, time.monotonic() - began)
     write_junit(options.junit, "real", lambda: [case], summary_of(report))

@@ -64,7 +64,7 @@ _FLAWS = (
 )
 #: The only options that --flaw takes.
 _OF_FLAWS = {"scenario", "control", "kafka_version", "kafka_home", "store", "junit", "verbose", "as_json"}
-_NOT_IN_VIRTUAL_TIME = ("scenario", "upgrade_to", "bootstrap_server", "command_config", *COMMANDS)
+_NOT_IN_VIRTUAL_TIME = ("scenario", "bootstrap_server", "command_config", *COMMANDS)
 #: The options for a cluster that Fencepost starts.
 _MANAGED = (
     shared.MODE.here("`migration` needs --virtual-time.", "the schedule's or your files', or kraft"),
@@ -79,7 +79,9 @@ _MANAGED = (
     ),
     Option("--kafka-home", PATH, "Use this unpacked distribution or built source tree.", "KAFKA_HOME"),
     Option(
-        "--upgrade-to", Text("VERSION"), "Upgrade the running cluster to this release, or to the build in a folder."
+        "--upgrade-to",
+        Text("VERSION"),
+        "Upgrade the running cluster to this release, or in real time to the build in a folder.",
     ),
 )
 _OF_VIRTUAL_TIME = (
@@ -282,7 +284,7 @@ def _upgrade(given: str, mode: Mode, class_path: str) -> str:
     """Return the class path for --upgrade-to. Raises InputError if Kafka does not support that upgrade."""
     from fencepost.harness.java.class_paths import class_path_in, release_of
     from fencepost.harness.java.distributions import kafka_class_path
-    from fencepost.harness.real.kafka.managed.upgrade_paths import why_unsupported
+    from fencepost.harness.java.upgrade_paths import why_unsupported
 
     built = class_path_in(Path(given)) if Path(given).is_dir() else None
     if built is None and not re.fullmatch(r"\d+\.\d+\.\d[\w.-]*", given):

@@ -30,6 +30,7 @@ from fencepost.harness.engines.kafka.evidence.quorum import Quorum, Voter
 from fencepost.harness.engines.kafka.evidence.replica_logs import Coordinator
 from fencepost.harness.engines.kafka.evidence.replica_roles import ReplicaRoles
 from fencepost.harness.engines.kafka.evidence.served_metadata import METADATA, MetadataResponses
+from fencepost.harness.engines.kafka.evidence.share_fetches import ShareFetches
 from fencepost.harness.engines.kafka.evidence.transactions import TransactionCoordinators
 from fencepost.harness.engines.kafka.evidence.wire_trace import MOST_MOMENTS, Seen, WireTrace
 from fencepost.harness.engines.kafka.evidence.zookeeper import Ensemble
@@ -61,6 +62,7 @@ _OF_KRAFT = (
     ev.RaftSnapshotCreated,
     *(ev.Promise, ev.ControllerRenounced, ev.ControllerRequest, ev.ControllerResponse, ev.BrokerState),
     ev.LateRequest,
+    ev.ShareFetched,
 )
 _OF_ZOOKEEPER = (ev.ZkCommitted, ev.BrokerList, ev.ControlRequest)
 _OF_MIGRATION = (ev.MigrationStep, ev.MigrationState, ev.MigrationClaimed, ev.MigrationWritten, ev.MigrationReleased)
@@ -85,7 +87,7 @@ class EvidenceCollector:
         zookeepers: Sequence[int],
         identity_of: Callable[[int], Voter],
         wall_us: Callable[[], int],
-        has_old_group_coordinator: bool = False,
+        has_old_group_coordinator: Callable[[int], bool] = lambda _: False,
     ) -> None:
         is_migration = bool(voters and zookeepers)
         journal = self._journal = Journal(recorder, wall_us, zookeepers if is_migration else ())
@@ -131,6 +133,7 @@ class EvidenceCollector:
         yield from self._quorum.subscriptions()
         yield from self._of_side(self._controllers.subscriptions(), is_quorum=True)
         yield from LateRequests(self._journal).subscriptions()
+        yield from ShareFetches(self._journal).subscriptions()
         yield from self._of_side(fences.subscriptions(), is_quorum=True)
 
     def _of_side(self, subscriptions: Iterator[Subscription], is_quorum: bool) -> Iterator[Subscription]:

@@ -4,7 +4,7 @@ A record does not name its request. A commit gets the member of the open request
 those differ. A classic generation is recorded when the group's leader receives it, or when it is stored.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Any
@@ -70,8 +70,9 @@ _Groups = dict[str, _Group]
 class GroupCoordinators(Coordinators[_Groups]):
     """Follows the groups of both protocols, and their offsets.
 
-    is_old: the coordinator from before KIP-848. It appends tombstones with acks=0, so its response to a deletion
-        promises no copy (GroupMetadataManager.cleanupGroupMetadata). A fetch of the deleted offset is still wrong.
+    is_old: whether a broker has the coordinator from before KIP-848. That appends tombstones with acks=0, so its
+        response to a deletion promises no copy (GroupMetadataManager.cleanupGroupMetadata). A fetch of the deleted
+        offset is still wrong.
     """
 
     TOPIC, LOADED, UNLOADED = OFFSETS_TOPIC, ev.CoordinatorLoaded, ev.CoordinatorUnloaded
@@ -82,7 +83,7 @@ class GroupCoordinators(Coordinators[_Groups]):
         schemas: CoordinatorSchemas,
         replicas: dict[tuple[int, str], Replica],
         numbers: Iterator[int],
-        is_old: bool,
+        is_old: Callable[[int], bool],
     ) -> None:
         super().__init__(journal, schemas, replicas, numbers)
         self._is_old = is_old
@@ -246,7 +247,7 @@ class GroupCoordinators(Coordinators[_Groups]):
             for one in self._waiting(load, record.owner, "delete-offsets")
             if partition in self._messages.parts(one.exchange.request)
         ]
-        if len(requests) == 1 and not self._is_old:
+        if len(requests) == 1 and not self._is_old(load.replica.node):
             requests[0].writes.setdefault(partition, write)
         if requests:
             why = "group" if requests[0].event.api == "delete-group" else "offsets"

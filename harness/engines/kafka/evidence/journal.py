@@ -69,6 +69,10 @@ class Journal:
         name = self._topic_names.get(fields.get("topic_id", ""))
         return fields if name is None else {**fields, "topic_name": name}
 
+    def topic_name(self, topic_id: str) -> str:
+        """Return the name of a topic that a controller has created."""
+        return self._topic_names[topic_id]
+
     def commit(self, node: int, end_offset: int, records: Sequence[Any], digest: str = "", **epochs: int) -> None:
         """Record committed metadata, as [offset, type, fields] of each record."""
         named = [[offset, kind, self._with_topic_name(kind, fields)] for offset, kind, fields in records]

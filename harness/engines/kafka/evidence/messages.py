@@ -33,6 +33,14 @@ class Member(TypedDict):
     brokerEpoch: int
 
 
+class Acquired(TypedDict):
+    """Offsets that a broker has locked for a member of a share group."""
+
+    firstOffset: int
+    lastOffset: int
+    deliveryCount: int
+
+
 class Part(TypedDict, total=False):
     """What a message says of one partition."""
 
@@ -66,6 +74,7 @@ class Part(TypedDict, total=False):
     committedOffset: int
     committedLeaderEpoch: int
     committedMetadata: str | None
+    acquiredRecords: list[Acquired]
 
 
 class Topic(TypedDict, total=False):
@@ -158,7 +167,7 @@ class Body(TypedDict, total=False):
     resultsByTopicV3AndBelow: list[TopicPartitions]
 
 
-_KINDS = (Body, Topic, Part, Member, Entry, TopicPartitions)
+_KINDS = (Body, Topic, Part, Member, Entry, TopicPartitions, Acquired)
 #: The fields that the tap reports.
 FIELDS = tuple(dict.fromkeys(name for kind in _KINDS for name in kind.__annotations__))
 

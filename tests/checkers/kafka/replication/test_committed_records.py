@@ -386,6 +386,23 @@ def test_a_late_request_to_lead_in_a_past_epoch_makes_a_leader_without_followers
     assert "LeaderCompleteness" in history.rules()
 
 
+def test_a_leader_of_a_past_epoch_does_not_excuse_the_next_one() -> None:
+    """Broker 2 learns of epoch 1 when epoch 2 has begun, before any other leader has started."""
+    history = PartitionHistory()
+    history.leads(1, 0, (1, 2, 3))
+    history.everyone_writes(0, "r0", "r1")
+    history.reaches(1, 0, 2, (1, 2, 3))
+    history.dies(2, lost_from=1)
+    history.commit(history.change((2, 3), 2))
+    history.commit(history.change((3,), 3))
+    history.opened(2, 1)
+    history.leads(2, 1, (2, 3))
+    assert history.reasons() == ["replaced-leader"]
+    history.truncates(3, 1, 1)
+    history.leads(3, 2, (3,))
+    assert "LeaderCompleteness" in history.rules()
+
+
 @pytest.mark.parametrize("sent_again", [True, False])
 def test_a_leader_that_resumes_its_epoch_may_write_a_lost_record_again(sent_again: bool) -> None:
     """The producer got no response and retries. The record gets the same offset as before."""

@@ -321,8 +321,12 @@ def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Co
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        (("--workload", "share"), "whole Kafka cannot follow --workload share"),
-        (("--upgrade-to", "4.4.0"), "--upgrade-to: cannot be used with --virtual-time"),
+        (("--workload", "tiered"), "whole Kafka cannot follow --workload tiered"),
+        (("--workload", "share", "--kafka-version", "4.1.0"), "cannot follow share groups before Kafka 4.2"),
+        (("--upgrade-to", "4.4.0"), "--upgrade-to 4.4.0: the cluster begins with that"),
+        (("--upgrade-to", "3.9.1"), "that is a downgrade from 4.4.0"),
+        (("--upgrade-to", "my-build"), "must be a release such as 4.4.0"),
+        (("--upgrade-to", "4.5.0", "--faults", "add-broker"), "cannot be used with the fault add-broker"),
         (("--bootstrap-server", "localhost:1"), "--bootstrap-server: cannot be used with --virtual-time"),
         (("--kafka-version", "3.8.1"), "is too old for virtual time; use 3.9 or later"),
         (("--kafka-version", "3.9.1", "--consumer-property", "group.protocol=consumer"), "the brokers have"),

@@ -19,6 +19,7 @@ import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.CreateTopicsResult;
+import org.apache.kafka.clients.admin.FeatureUpdate;
 import org.apache.kafka.clients.admin.ListConsumerGroupOffsetsOptions;
 import org.apache.kafka.clients.admin.ListConsumerGroupOffsetsSpec;
 import org.apache.kafka.clients.admin.ListOffsetsOptions;
@@ -29,6 +30,7 @@ import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.admin.RaftVoterEndpoint;
 import org.apache.kafka.clients.admin.RecordsToDelete;
+import org.apache.kafka.clients.admin.UpdateFeaturesOptions;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.IsolationLevel;
@@ -112,6 +114,7 @@ final class Administration {
             case "delete-group" -> await(admin.deleteConsumerGroups(List.of(operation.text("group"))).all());
             case "delete-offsets" -> deleteOffsets();
             case "alter-client" -> alterQuota();
+            case "update-feature" -> raiseFeature(key, (short) operation.number("value", 0));
             case "reassign" -> reassign(Operation.partitionNamed(key));
             default -> throw new IllegalArgumentException("no operation " + operation.f());
         }
@@ -154,6 +157,10 @@ final class Administration {
         ConfigEntry entry = new ConfigEntry(operation.text("name"), operation.has("value") ? operation.fields().get("value").asText() : null);
         AlterConfigOp change = new AlterConfigOp(entry, operation.has("value") ? AlterConfigOp.OpType.SET : AlterConfigOp.OpType.DELETE);
         await(admin.incrementalAlterConfigs(Map.of(resource, List.of(change))).all());
+    }
+
+    private void raiseFeature(String feature, short level) throws Failure, InterruptedException {
+        await(admin.updateFeatures(Map.of(feature, new FeatureUpdate(level, FeatureUpdate.UpgradeType.UPGRADE)), new UpdateFeaturesOptions()).all());
     }
 
     /** A text that is no id stands for a directory that no voter has. */

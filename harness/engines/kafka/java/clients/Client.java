@@ -147,7 +147,7 @@ public final class Client {
         return new KafkaConsumer<>(configuration, new ByteArrayDeserializer(), new ByteArrayDeserializer());
     }
 
-    private Map<String, Object> configuration(String kind, Map<String, Object> further) {
+    Map<String, Object> configuration(String kind, Map<String, Object> further) {
         Map<String, Object> configuration = new HashMap<>(Messages.texts(settings.get(kind)));
         configuration.putAll(further);
         return configuration;

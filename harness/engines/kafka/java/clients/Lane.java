@@ -17,6 +17,11 @@ final class Lane {
         Map<String, Object> send() throws Failure, InterruptedException;
     }
 
+    /** Runs some kinds of operation, with classes that not every release has. */
+    interface Part {
+        void run(Operation operation) throws InterruptedException;
+    }
+
     private static final Duration IDLE_POLL = Duration.ofMillis(100);
 
     final Client client;
@@ -27,6 +32,7 @@ final class Lane {
     private final String recordPrefix;
     private final BlockingQueue<Operation> queue = new LinkedBlockingQueue<>();
     private final Transactions transactions;
+    private Part shareMember;
     private Operation current;
     /** Makes the completion of the open invocation, in case the process dies. Null if there is none. */
     private Supplier<Map<String, Object>> ifKilled;
@@ -113,15 +119,30 @@ final class Lane {
                 }
             }
             case "init-transactions", "txn" -> transactions.run(operation);
+            case "share-poll", "share-acknowledge", "share-close" -> shareMember().run(operation);
             case "final-read" -> record(Map.of(), () -> FinalRead.of(client, operation));
             default -> record(Map.of(), () -> Administration.send(client, operation));
         }
         if (operation.has("busy_us")) Thread.sleep(Duration.ofNanos(operation.number("busy_us", 0) * 1_000));
     }
 
+    private Part shareMember() {
+        try {
+            if (shareMember == null) shareMember = (Part) Class.forName("fencepost.kafka.ShareMember").getDeclaredConstructor(Lane.class).newInstance(this);
+            return shareMember;
+        } catch (ReflectiveOperationException missing) {
+            throw new IllegalStateException("this release has no share consumer", missing);
+        }
+    }
+
     /** Reports the invocation of the current operation with these further fields, sends it, and reports its end. */
     void record(Map<String, Object> value, Request request) throws InterruptedException {
-        invoke(current.f(), value, () -> failed(new Failure("CRASHED", Certainty.IN_DOUBT)));
+        record(current.f(), value, request);
+    }
+
+    /** The same for a part of the current operation, which the history has as an operation of the kind `f`. */
+    void record(String f, Map<String, Object> value, Request request) throws InterruptedException {
+        invoke(f, value, () -> failed(new Failure("CRASHED", Certainty.IN_DOUBT)));
         try {
             complete(Messages.fields("value", request.send()));
         } catch (Failure failure) {

@@ -3,6 +3,7 @@ package fencepost.kafka;
 import fencepost.core.Simulation;
 import fencepost.kafka.Exchanges.Moment;
 import fencepost.launcher.Driver;
+import fencepost.network.Network;
 import fencepost.network.WireTap;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -22,8 +23,6 @@ public final class EvidenceTap implements WireTap {
     private final MessageJson json;
     private final AwaitedMessages awaited = new AwaitedMessages();
     private final MessageList messages = new MessageList();
-    private long exchanges;
-    private int connections;
 
     public EvidenceTap(String argument) {
         String[] parts = argument.split(";");
@@ -36,10 +35,10 @@ public final class EvidenceTap implements WireTap {
 
     @Override
     public Conversation connected(int client, int server, int port) {
-        int connection = ++connections;
+        int connection = ++Network.current().tappedConnections;
         if (kafkaPorts.contains(port)) {
             List<Exchanges.Listener> listeners = List.of(this::report, awaited.at(port), messages);
-            return new Exchanges(frame -> new Exchange(++exchanges, connection, client, server, frame), listeners).conversation();
+            return new Exchanges(frame -> new Exchange(++Network.current().tappedExchanges, connection, client, server, frame), listeners).conversation();
         }
         return port == zookeeperPort && client < FIRST_OWN_HOST ? toZooKeeper(connection, client, server) : null;
     }

@@ -5,6 +5,7 @@ import fencepost.kafka.Exchanges.Moment;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 
 /** Lists every request and response with all its fields, for a reader. `message_list.py` gives its orders. */
 final class MessageList implements Exchanges.Listener {
@@ -14,14 +15,14 @@ final class MessageList implements Exchanges.Listener {
     /** Null unless the messages are wanted. */
     private StringBuilder lines;
 
-    /** The order is `begin`, or the file to which the list is written. */
+    /** The order is `begin`, or the file to which the list is added. An upgrade has a tap for each release. */
     void take(String order) {
         if (order.equals("begin")) {
             lines = new StringBuilder();
             return;
         }
         try {
-            Files.writeString(Path.of(order), lines);
+            Files.writeString(Path.of(order), lines, StandardOpenOption.CREATE, StandardOpenOption.APPEND);
         } catch (IOException failure) {
             Simulation.escape("the messages cannot be written: " + failure);
         }

@@ -2,8 +2,8 @@
 
 import pytest
 
-from fencepost.harness.real.kafka.managed.upgrade_paths import why_unsupported
-from fencepost.harness.real.run.phases import phases_in
+from fencepost.harness.java.upgrade_paths import why_unsupported
+from fencepost.harness.results.analysis.upgrade_phases import phases_in
 from fencepost.histories.event import Event
 
 

@@ -1,0 +1,34 @@
+"""The records that brokers lock for the members of share groups, from their ShareFetch responses."""
+
+from collections.abc import Iterator
+from uuid import UUID
+
+from fencepost.harness.engines.kafka.evidence.journal import Journal
+from fencepost.harness.engines.kafka.evidence.messages import Exchange, Moment, Subscription, parts_of
+from fencepost.harness.real.kafka.servers import in_base64
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.group_partitions import SHARE_TOPIC
+
+
+class ShareFetches:
+    """Follows the responses, also those that no application sees because its consumer closes first."""
+
+    def __init__(self, journal: Journal) -> None:
+        self._journal = journal
+
+    def subscriptions(self) -> Iterator[Subscription]:
+        yield ("ShareFetch",), Moment.RESPONSE_WRITTEN, self._take_response
+
+    def _take_response(self, exchange: Exchange) -> None:
+        for place, part in parts_of(exchange.response):
+            if acquired := part.get("acquiredRecords"):
+                group, topic_id = exchange.request["groupId"], in_base64(UUID(place.topic_id))
+                value = {
+                    "group": group,
+                    "state_log": self._journal.metadata.home(SHARE_TOPIC, f"{group}:{topic_id}:{place.index}"),
+                    "client": exchange.client,
+                    "asked": exchange.read_index,
+                    "ranges": [[one["firstOffset"], one["lastOffset"], one["deliveryCount"]] for one in acquired],
+                }
+                key = f"{self._journal.topic_name(place.topic_id)}-{place.index}"
+                self._journal.add(ev.ShareFetched, exchange.server, key, value)

@@ -1,0 +1,118 @@
+"""The rules of share groups on whole Kafka, where the history also has the brokers' responses and logs."""
+
+from typing import Any
+
+import pytest
+from checked_history import result_of
+from partition_history import KEY, PartitionHistory
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.share_groups.clients import ShareClients
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import FAULT, INVOKE, OK
+
+KEPT, DELIVERED = "ShareAcknowledgementKept", "ShareRecordDelivered"
+
+
+class Sharing(PartitionHistory):
+    """Clients 0 and 1 of the group `g` read orders-0, which has r0. A record has 3 attempts."""
+
+    def __init__(self) -> None:
+        settings = {"group.share.record.lock.duration.ms": "3", "group.share.delivery.count.limit": "3"}
+        observations = [ev.LogAppend.F, ev.ShareFetched.F]
+        super().__init__(
+            target="kafka", workload="share", observations=observations, properties=settings, clients=[1001, 1002]
+        )
+        self.ask(0, "create-topic", "orders", {"partitions": 1, "replication_factor": 3})
+        self.sets("share.auto.offset.reset", "earliest")
+        self.leads(1, 0, (1, 2, 3))
+        self.everyone_writes(0, "r0")
+        self.reaches(1, 0, 1, (1, 2, 3))
+        self.polls(0)
+        self.polls(1)
+
+    def ask(self, client: int, f: str, key: str, value: dict[str, Any], **answer: Any) -> None:
+        self.add(INVOKE, f, process=client, key=key, value=value)
+        self.add(OK, f, process=client, key=key, value=value | answer)
+
+    def sets(self, name: str, value: str) -> None:
+        self.ask(0, "alter-group-config", "g", {"name": name, "value": value})
+
+    def sends(self, client: int, count: int, broker: int = 1) -> None:
+        value = {"group": "g", "client": 1001 + client, "asked": len(self.events), "ranges": [[0, 0, count]]}
+        self.observe(ev.ShareFetched.F, broker, KEY, value | {"state_log": "__share_group_state-0"})
+
+    def polls(self, client: int, count: int = 0, is_final: bool = False) -> None:
+        value = {"consumer": f"c{client}", "topics": ["orders"], "final": is_final}
+        self.ask(client, "share-poll", "g", value, records={KEY: [[0, "r0", count]]} if count else {})
+
+    def answers(self, client: int, count: int, how: str) -> None:
+        self.sends(client, count)
+        self.polls(client, count)
+        self.ask(client, "share-acknowledge", "g", {"consumer": f"c{client}", "offsets": {KEY: [[0, how]]}})
+
+    def end(self) -> Result:
+        self.ask(0, "final-read", KEY, {}, records=[[0, "r0"]], log_start_offset=0)
+        for _ in range(3):
+            self.polls(0, is_final=True)
+        return result_of(self.header, self.events, ShareClients)
+
+
+def rules_in(result: Result) -> list[str]:
+    return [violation.rule for violation in result.violations]
+
+
+@pytest.mark.parametrize("was_fetched_ahead", [True, False])
+def test_a_consumer_may_return_what_it_fetched_before_the_confirmation(was_fetched_ahead: bool) -> None:
+    history = Sharing()
+    if was_fetched_ahead:
+        history.sends(1, 1)
+    history.answers(0, 2, "accept")
+    history.sends(1, 1)
+    history.ask(1, "share-acknowledge", "g", {"consumer": "c1", "offsets": {}})
+    history.polls(1, 1)
+    assert rules_in(history.end()) == ([] if was_fetched_ahead else [KEPT])
+
+
+@pytest.mark.parametrize(("sender", "is_deposed"), [(1, True), (2, False)])
+def test_only_a_deposed_leader_may_send_a_finished_record(sender: int, is_deposed: bool) -> None:
+    history = Sharing()
+    history.answers(0, 1, "accept")
+    history.commit(history.change((2, 3), 2))
+    history.sends(1, 1, sender)
+    history.polls(1, 1)
+    result = history.end()
+    assert rules_in(result) == ([] if is_deposed else [KEPT])
+    assert [loss.reason for loss in result.excused] == ["deposed-leader"] * is_deposed
+
+
+@pytest.mark.parametrize(
+    ("sent", "faults", "rules"), [(3, 0, []), (2, 0, [DELIVERED]), (2, 1, []), (1, 9, [DELIVERED])]
+)
+def test_unpolled_responses_use_attempts_and_faults_only_the_last(sent: int, faults: int, rules: list[str]) -> None:
+    history = Sharing()
+    history.answers(0, 1, "release")
+    for fault in range(faults):
+        history.add(FAULT, "isolate", node=1, value={"fault": fault, "nodes": [1], "duration_us": 1})
+    for count in range(2, sent + 1):
+        history.sends(1, count)
+    for _ in range(20):  # so that no consumer ends while the record may be locked
+        history.polls(0)
+        history.polls(1)
+    assert rules_in(history.end()) == rules
+
+
+@pytest.mark.parametrize(("count", "rules"), [(4, []), (5, ["ShareDeliveryLimit"])])
+def test_a_group_may_have_its_own_limit(count: int, rules: list[str]) -> None:
+    history = Sharing()
+    history.sets("share.delivery.count.limit", "4")
+    history.answers(0, count, "accept")
+    assert rules_in(history.end()) == rules
+
+
+def test_a_topic_that_is_created_again_leaves_a_gap() -> None:
+    history = Sharing()
+    history.answers(0, 1, "accept")
+    history.commit(("TopicRecord", {"name": "orders", "topic_id": "another"}))
+    history.answers(0, 1, "accept")
+    assert history.end().verdict == "unknown"

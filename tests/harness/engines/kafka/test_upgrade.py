@@ -1,0 +1,81 @@
+"""The upgrade of whole Kafka, and its share groups. Each repeats in a fresh JVM."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+import pytest
+from prerequisites import providing
+
+from fencepost.harness.engines.choice import engine_of
+from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.engines.kafka.generation import completed
+from fencepost.harness.engines.kafka.upgrade import raised_levels
+from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.simulation.obstacles.virtual_obstacles import NOT_IN_UPGRADES
+from fencepost.harness.simulation.spec.spec import SHARE, RunSpec
+from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK
+
+UPGRADE = WholeKafka("3.9.1", upgrade_to="4.4.0", rate=0)
+SHORT = RunSpec(1, duration_us=4_000_000, faults=[])
+
+
+@pytest.fixture(autouse=True)
+def _no_kept_jvm() -> Iterator[None]:
+    yield
+    jvms.close_kept_jvm()
+
+
+def repeated(spec: RunSpec) -> RunResult:
+    """Return the result of a run, which must be the same in a fresh JVM."""
+    assert spec.whole_kafka is not None
+    for release in filter(None, (spec.whole_kafka.release, spec.whole_kafka.upgrade_to)):
+        with providing("kafka"):
+            kafka_artifacts(release)
+    result = engine_of(spec).begin(spec).concluded()
+    assert list(engine_of(spec).repeat(spec).events) == list(result.events)
+    return result
+
+
+def test_only_the_levels_rise_that_the_new_release_has_raised() -> None:
+    assert next(iter(raised_levels("3.9.1", "4.0.0").items())) == ("metadata.version", 25)
+    assert raised_levels("4.0.0", "4.1.0") == {"metadata.version": 27, "eligible.leader.replicas.version": 1}
+    assert raised_levels("3.9.0", "3.9.1") == {}
+
+
+def test_a_stored_upgrade_keeps_its_target() -> None:
+    assert WholeKafka.from_data(UPGRADE.to_data(), "spec.json") == UPGRADE
+
+
+@pytest.mark.parametrize("seed", range(1, 5))
+def test_no_generated_fault_keeps_the_operator_from_finishing(seed: int) -> None:
+    spec = completed(RunSpec(seed, draws_cluster=True).on_whole_kafka(UPGRADE))
+    assert not [fault for fault in spec.schedule if fault.remains or fault.kind in NOT_IN_UPGRADES]
+
+
+@pytest.mark.needs("jdk25")
+@pytest.mark.conformance
+def test_each_node_gets_the_new_release_and_then_the_levels_rise() -> None:
+    result = repeated(SHORT.on_whole_kafka(UPGRADE))
+    assert result.verdict == "valid"
+    restarted = [event.node for event in result.events if isinstance(event, ev.UpgradeRestart)]
+    assert restarted == [*result.header.controllers, *result.header.brokers]
+    for node in restarted:
+        log = result.logs[f"{node}.log"]
+        assert log.index("Kafka version: 3.9.1") < log.index("Kafka version: 4.4.0")
+    raised = [event.key for event in result.events if isinstance(event, ev.UpdateFeature) and event.type == OK]
+    assert raised == list(raised_levels("3.9.1", "4.4.0"))
+
+
+@pytest.mark.needs("jdk25")
+@pytest.mark.conformance
+def test_share_groups_are_served_and_drained() -> None:
+    result = repeated(replace(SHORT, workload_kind=SHARE).on_whole_kafka(WholeKafka("4.4.0", rate=0)))
+    assert result.verdict == "valid"
+    assert any(isinstance(event, ev.ShareFetched) for event in result.events)
+    assert {event.key for event in result.events if isinstance(event, ev.SharePoll) and event.final} == {
+        "workers",
+        "auditors",
+    }
