@@ -15,6 +15,7 @@ import select
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 from base64 import b64decode
 from collections.abc import Callable, Iterator, Sequence
@@ -35,6 +36,7 @@ _OPTIONS = (
     "-XX:+UseSerialGC",
     "-Xms384m",
     "-Xmn192m",
+    *(("-XX:+UseTransparentHugePages",) if sys.platform == "linux" else ()),  # saves a tenth of the time
     "-XX:+ExitOnOutOfMemoryError",
     "-XX:MaxDirectMemorySize=1t",  # at this limit, a thread would sleep until the collector has run
     "--finalization=disabled",  # see `core/Garbage.java`

@@ -12,7 +12,7 @@ from fencepost.harness.real.kafka.servers import known
 from fencepost.harness.simulation.obstacles.virtual_obstacles import settings_of_model, within_range, without_settings
 from fencepost.harness.simulation.spec.further_settings import FurtherSettings
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED, with_generated_cluster
-from fencepost.harness.simulation.spec.setting_ranges import Ranges, random_settings
+from fencepost.harness.simulation.spec.setting_ranges import CONSUMER_RANGES, Ranges, random_settings
 from fencepost.harness.simulation.spec.spec import RunSpec, default_duration_us, theme_in
 from fencepost.model.configuration.effective import KAFKA_TIMEOUTS, SHORTENED_BY
 from fencepost.model.configuration.known import server_fields
@@ -32,6 +32,8 @@ _TASK_RANGES: Ranges = {
 }
 #: The model connects at once. With Kafka's 10 to 30 s, one attempt at a silent address would outlast all timeouts.
 _SHORT_CONNECTS = {"socket.connection.setup.timeout.ms": "1000", "socket.connection.setup.timeout.max.ms": "3000"}
+#: A lost JoinGroup keeps its consumer waiting for this long. With the default, that would triple many recoveries.
+_MAX_POLL = "max.poll.interval.ms"
 #: Once a minute, each node deletes the segments of the metadata log that a snapshot covers.
 _SHORT_METADATA_LOG = {"metadata.log.segment.ms": "3000", "metadata.max.retention.ms": "1"}
 #: Segments roll and fetches fill within a run.
@@ -48,12 +50,22 @@ def with_cluster_of_seed(spec: RunSpec) -> RunSpec:
     if _is_long(spec):
         chosen = _with_kafkas_timeouts(chosen, generated)
     else:
-        chosen = replace(chosen, further=FurtherSettings(servers=_SHORT_CONNECTS) | chosen.further)
+        chosen = _with_short_waits(chosen, is_users=bool(spec.consumer_properties))
     fitted = {name: within_range(name, text, spec) for name, text in chosen.properties.items() if name in generated}
     rng = Stream(spec.seed, "servers")
     tasks = random_settings(rng, _TASK_RANGES, 2) | (_SHORT_METADATA_LOG if rng.chance(1, 2) else {})
     tasks = {name: text for name, text in tasks.items() if spec.mode == "kraft" or name not in _SHORT_METADATA_LOG}
     return with_default_settings(replace(chosen, properties=chosen.properties | fitted), tasks)
+
+
+def _with_short_waits(spec: RunSpec, is_users: bool) -> RunSpec:
+    """is_users: the user has given settings of the consumers, which a drawn one might not fit."""
+    spec = replace(spec, further=FurtherSettings(servers=_SHORT_CONNECTS) | spec.further)
+    if is_users or spec.profile != "campaign" or theme_in(spec) is not None:
+        return spec
+    drawn = random_settings(Stream(spec.seed, "patience"), {_MAX_POLL: CONSUMER_RANGES[_MAX_POLL]}, 1)
+    sources = spec.sources | {_MAX_POLL: GENERATED}
+    return replace(spec, consumer_properties=drawn | spec.consumer_properties, sources=sources)
 
 
 def _is_long(spec: RunSpec) -> bool:

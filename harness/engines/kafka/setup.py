@@ -13,6 +13,7 @@ from fencepost.harness.simulation.obstacles.virtual_obstacles import OF_STORAGE
 from fencepost.harness.simulation.spec.further_settings import Reason
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED, given_producer_properties
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files, uses_share_groups
+from fencepost.harness.simulation.spec.timing import recovery_period_us
 from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
 from fencepost.model.configuration.known import client_fields, server_fields
@@ -20,6 +21,9 @@ from fencepost.model.configuration.modelled import ClientConfig
 
 #: The recovery period is this much longer than the clients' timeouts.
 _RECOVERY_MARGIN_US = 120_000_000
+#: With generated faults and short timeouts, the margin is so many recovery periods of the model, and at least this
+#: long. A stuck seed would otherwise cost as much as three others.
+_PERIODS_IN_MARGIN, _LEAST_MARGIN_US = 3, 60_000_000
 _REBALANCE_PROTOCOLS = "group.coordinator.rebalance.protocols"
 _IDLE_INTERVAL, _IDLE_FETCH_MS = "metadata.max.idle.interval.ms", 500
 #: A ZooKeeper server keeps these to itself. It makes any other setting a property of the whole JVM.
@@ -123,7 +127,11 @@ class VirtualSetup:
     @property
     def recovery_us(self) -> int:
         """The time within which all clients must be served after the faults. A rebalance waits for a slow member."""
-        return _RECOVERY_MARGIN_US + self.config.producer.delivery_timeout_us + self.config.client.max_poll_interval_us
+        config, margin_us = self.config, _RECOVERY_MARGIN_US
+        if self.kafka.has_generated_faults:
+            periods_us = _PERIODS_IN_MARGIN * recovery_period_us(self.spec.mode, config)
+            margin_us = min(margin_us, max(periods_us, _LEAST_MARGIN_US))
+        return margin_us + config.producer.delivery_timeout_us + config.client.max_poll_interval_us
 
 
 def _with_properties(spec: RunSpec, properties: Mapping[str, str]) -> RunSpec:

@@ -9,6 +9,8 @@ public final class Clocks {
     private static final long WALL_ORIGIN_NS = 1_800_000_000_000_000_000L;
     /** A step that reads the clock this often is a busy loop. Once it is known, every few reads take `SPIN_NS`. */
     private static final int READS_OF_BUSY_LOOP = 20_000;
+    /** The same for a thread that has had such a loop. A consumer of KIP-848 can begin one in each poll. */
+    private static final int READS_OF_LATER_LOOP = 500;
     private static final int READS_PER_SPIN = 20;
     private static final long SPIN_NS = 1_000_000;
 
@@ -46,10 +48,12 @@ public final class Clocks {
     private static void chargeBusyLoop() {
         if (!Simulation.isSimulated()) return;
         SimulatedThread thread = Simulation.thread();
-        if (thread.initialisers == 0 && ++thread.clockReads > (thread.isSpinning ? READS_PER_SPIN : READS_OF_BUSY_LOOP)) {
+        if (thread.initialisers > 0) return;
+        thread.loop.readsClock = true;
+        if (++thread.clockReads > (thread.isSpinning ? READS_PER_SPIN : thread.hasSpun ? READS_OF_LATER_LOOP : READS_OF_BUSY_LOOP)) {
             thread.work(SPIN_NS);
             thread.clockReads = 0;
-            thread.isSpinning = true;
+            thread.isSpinning = thread.hasSpun = true;
         }
     }
 }

@@ -11,6 +11,9 @@ import java.util.Map;
  * one to the next. If they come back to the same values, the loop *repeats*: it makes no progress until another thread
  * changes something. Only then do its turns take time, so that the other threads go on. All this follows from counts and
  * not from the machine's speed. Other loops are left to the watchdog.
+ *
+ * <p>A loop that reads the clock is left to `Clocks`. Its variables change whenever time passes, so few of its states are
+ * equal, and whether they are enough would depend on the JIT compiler.
  */
 public final class Loop {
     /** The variables are first compared after this many turns, and again whenever that number has doubled. */
@@ -23,6 +26,8 @@ public final class Loop {
 
     final long beganNs = Simulation.nowNs();
     boolean repeats;
+    /** Whether it has read the clock during the current comparison. */
+    boolean readsClock;
     /** The CPU time that the watchdog has seen it use. */
     public long cpuNs;
     private long turns;
@@ -56,16 +61,20 @@ public final class Loop {
         if (loop.repeats) {
             thread.work(Math.clamp((Simulation.nowNs() - loop.beganNs) / 100, SHORTEST_TURN_NS, LONGEST_TURN_NS));
         } else if (++loop.turns >= loop.comparedFrom) {
-            loop.compare();
+            loop.compare(thread);
         }
     }
 
     /** The JIT compiler may drop dead variables at any turn. So the result takes effect only after the last one. */
-    private void compare() {
-        if (states == null) states = new HashMap<>();
-        if (!hasEqualStates) hasEqualStates = states.merge(Variables.hash(), 1, Integer::sum) == EQUAL_STATES;
+    private void compare(SimulatedThread thread) {
+        if (states == null) {
+            states = new HashMap<>();
+            hasEqualStates = readsClock = false;
+        }
+        if (!hasEqualStates && !readsClock) hasEqualStates = states.merge(Variables.hash(), 1, Integer::sum) == EQUAL_STATES;
         if (turns == comparedFrom + COMPARED_TURNS) {
-            repeats = hasEqualStates;
+            repeats = hasEqualStates && !readsClock;
+            thread.hasSpun |= readsClock;
             comparedFrom *= 2;
             states = null;
         }

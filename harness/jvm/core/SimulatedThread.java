@@ -31,6 +31,8 @@ final class SimulatedThread implements Executor {
     final Map<Integer, Integer> rareDraws = new HashMap<>();
     /** Whether it was last stopped because it did nothing but read the clock. */
     boolean isSpinning;
+    /** Whether it has ever waited for the clock in a busy loop. */
+    boolean hasSpun;
     /** How many of its steps in a row have ended in `work`, and not because it blocked. */
     int busySteps;
     Loop loop = new Loop();

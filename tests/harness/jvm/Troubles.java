@@ -150,6 +150,11 @@ public final class Troubles {
                 new Thread(() -> released.complete(null)).start();
                 while (!released.isDone()) Thread.onSpinWait();
             }
+            case "awaits-the-clock" -> {
+                for (long endNs = System.nanoTime() + 1_500_000_000; System.nanoTime() < endNs; ) {
+                    for (int turn = 0; turn < 30; turn++) pass(lock);
+                }
+            }
             case "counts-in-a-variable" -> { for (int turn = 0; turn < MANY; turn++) Thread.onSpinWait(); }
             case "counts-in-an-object" -> { while (turns.incrementAndGet() < MANY) Thread.onSpinWait(); }
             case "counts-in-a-class" -> { for (staticTurns = 0; staticTurns < MANY; staticTurns++) Thread.onSpinWait(); }

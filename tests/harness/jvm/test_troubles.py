@@ -186,6 +186,12 @@ def test_another_thread_can_end_such_a_loop(jvm: VirtualJvm) -> None:
     assert said(jvm, "awaits-a-thread") == ["done"]
 
 
+def test_a_loop_that_reads_the_clock_waits_for_time_to_pass(jvm: VirtualJvm) -> None:
+    assert said(jvm, "awaits-the-clock", until_s=1) == []
+    assert [thread.activity for thread in jvm.threads()] == [Activity.RUNS]
+    assert [one.text for one in jvm.run_until(2 * SECOND_US) if isinstance(one, Said)] == ["done"]
+
+
 @pytest.mark.parametrize("program", ["counts-in-a-variable", "counts-in-an-object", "counts-in-a-class"])
 def test_a_long_loop_with_progress_takes_no_time(jvm: VirtualJvm, program: str) -> None:
     assert said(jvm, program, until_s=1) == ["done"]

@@ -48,6 +48,15 @@ def test_a_seed_has_the_cluster_and_the_operations_that_it_has_on_the_model() ->
     assert all(one in whole.operations for one in writes)
 
 
+def test_a_short_seed_waits_less_for_a_lost_join_and_for_a_stuck_cluster() -> None:
+    drawn = spec_in("kraft", 7, "4.4.0")
+    short, written = (VirtualSetup(completed(spec)) for spec in (drawn, replace(drawn, faults=[])))
+    assert short.config.client.max_poll_interval_us <= 12_000_000 < written.config.client.max_poll_interval_us
+    assert 60_000_000 < short.recovery_us < 90_000_000 < 120_000_000 < written.recovery_us
+    own = replace(drawn, consumer_properties={"session.timeout.ms": "200000"})
+    assert "max.poll.interval.ms" not in with_cluster_of_seed(own).consumer_properties
+
+
 @pytest.mark.parametrize("theme", list(Theme))
 def test_each_theme_fits_in_kraft_mode(theme: Theme) -> None:
     spec = spec_in("kraft", theme.value, "4.4.0")
