@@ -3,16 +3,19 @@
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.harms import MISSING_BROKER, OFFLINE_PARTITION
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration
 from fencepost.model.migration.controller import MigratingController
-from fencepost.model.migration.driver import MigrationDriver
+from fencepost.model.migration.driver import SYNC_KRAFT_TO_ZK, MigrationDriver
 from fencepost.model.migration.guarded_admin import GuardedAdminManager, GuardedProducerIds
 from fencepost.model.migration.hybrid_requests import HybridControlRequests, RolledBackRequests
-from fencepost.model.migration.migration_zk import MigrationZk
+from fencepost.model.migration.migration_zk import MigrationZk, Write
+from fencepost.model.migration.mirror import Znodes
 from fencepost.model.migration.propagator import MigrationPropagator
 from fencepost.model.migration.rollback import QuorumRemoval
+from fencepost.model.migration.zookeeper_metadata import Found
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_broker.control_requests import ControlRequests
 from fencepost.model.zk_controller import znodes
@@ -113,6 +116,65 @@ class KeepsDeletedTopics(RolledBackRequests):
         return False
 
 
+class UpdatesAddedPartitions(MigrationDriver):
+    """After a failover, the state of a partition that ZooKeeper lacks is updated instead of created."""
+
+    def writes_between(self, present: Found, target: Znodes, epochs: dict[str, int]) -> list[Write]:
+        writes = super().writes_between(present, target, epochs)
+        if self.state != SYNC_KRAFT_TO_ZK:
+            return writes
+        kept = {path for path in present if _topic_of(path) == path and not _is_replaced(path, present, target)}
+        return [
+            zk.SetDataOp(write.path, write.data)
+            if isinstance(write, zk.CreateOp) and _topic_of(write.path) in kept
+            else write
+            for write in writes
+        ]
+
+
+class CreatesBeforeDeleting(MigrationDriver):
+    """After a failover, a topic is not created while ZooKeeper has a former one of its name. That is then deleted."""
+
+    def writes_between(self, present: Found, target: Znodes, epochs: dict[str, int]) -> list[Write]:
+        if self.state == SYNC_KRAFT_TO_ZK:
+            target = {path: data for path, data in target.items() if not _is_replaced(_topic_of(path), present, target)}
+        return super().writes_between(present, target, epochs)
+
+
+def _topic_of(path: str) -> str:
+    """Return the znode of the topic that a path belongs to, or ""."""
+    is_of_topic = path.startswith((f"{znodes.TOPICS}/", f"{znodes.TOPIC_CONFIGS}/"))
+    return znodes.topic_path(path.split("/")[3]) if is_of_topic else ""
+
+
+def _is_replaced(topic: str, present: Found, target: Znodes) -> bool:
+    return topic in present and topic in target and present[topic][0].topic_id != target[topic].topic_id
+
+
+class RefusesOwnClaim(MigrationZk):
+    """A /controller of this quorum epoch counts as another controller's, whatever id it has."""
+
+    def is_claimed_since(self, found: znodes.ControllerZnode | None, own: znodes.ControllerZnode) -> bool:
+        return found is not None and found.kraft_controller_epoch >= own.kraft_controller_epoch
+
+
+_STUCK = ("MigrationEventuallyCompletes", "RollBackEventuallyCompletes")
+#: No controller updates the brokers that are still on ZooKeeper.
+_NOT_UPDATED = (
+    *MISSING_BROKER,
+    "ControllerBoundedTime",
+    "EventuallyAdministered",
+    "ServesAfterHeal",
+    "NoLastingFailure",
+    "ControllerAvailability",
+    "NamedStateExists",
+)
+#: ZooKeeper lacks a change, and a rollback undoes it.
+_UNDONE = ("WrittenBehind", "AcknowledgedMetadataWrite", "MetadataWritesLinearizable", "EventuallyMetadataConverges")
+_UNTIL_DUAL_WRITES = "It concerns the whole cluster until a controller begins dual writes."
+
+_IN_A_SEED = Affected(first="3.4", seen=("3.9.1",), caveat="in virtual time only; no command", read=("3.9",))
+
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "MIG-PRODUCER-IDS",
@@ -134,10 +196,16 @@ BUGS: tuple[KnownBug, ...] = (
         "KRaftMigrationZkWriter.handleClientQuotasDelta, seen on real brokers of 3.9.1; no JIRA found",
         ("WrittenUpToOffset", "RolledBackWhole"),
         (FailsWithoutQuotas,),
+        also=("NoServerFault",),
         releases=Affected(first="3.4", seen=("3.9.1",)),
         harm="the removal of a client's last quota does not reach ZooKeeper",
         workaround="raise the quota instead",
         stake=Stake.METADATA,
+        trigger=Trigger(
+            "During dual writes, the quorum removes the last quota of a client. It concerns that client's quotas, and "
+            "the fault that the controller logs.",
+            _UNDONE,
+        ),
     ),
     KnownBug(
         "ROLL-BACK-EPOCH",
@@ -235,9 +303,14 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkMigrationClient in 3.9",
         ("NoFencedBrokerInIsr", "LeaderBoundedTime"),
         (KeepsGoneLeaders,),
-        releases=Affected(first="3.4", read=("3.9",)),
+        releases=_IN_A_SEED,
         harm="a dead broker stays leader until it returns",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "The copied ISR of a partition has a broker that the quorum has fenced. It concerns that partition until "
+            "the broker is unfenced or has left the ISR.",
+            OFFLINE_PARTITION,
+        ),
     ),
     KnownBug(
         "MIG-LOST-ANSWER",
@@ -247,10 +320,16 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaZkClient.retryMigrationRequestsUntilConnected in 3.9",
         ("DualWriteBoundedTime", "MigrationEventuallyCompletes"),
         (NeverRefreshesVersion,),
-        releases=Affected(first="3.4", read=("3.9",)),
+        also=("RollBackEventuallyCompletes", "NoServerFault"),
+        releases=_IN_A_SEED,
         harm="one lost response stops the dual writes",
         workaround="restart the active controller",
         stake=Stake.METADATA,
+        trigger=Trigger(
+            "A fault hits the controller or ZooKeeper at a write to /migration, which stays that driver's last. "
+            + _UNTIL_DUAL_WRITES,
+            _NOT_UPDATED,
+        ),
     ),
     KnownBug(
         "MIG-LATE-ACL",
@@ -271,10 +350,16 @@ BUGS: tuple[KnownBug, ...] = (
         "KRaftMigrationDriver.MetadataChangeEvent",
         (),
         (),
-        releases=Affected(first="3.4", read=("3.9",)),
+        also=("WrittenUpToOffset", "RolledBackWhole"),
+        releases=_IN_A_SEED,
         harm="ZooKeeper lacks a change until the next controller failover",
         workaround="restart the active controller",
         stake=Stake.METADATA,
+        trigger=Trigger(
+            "A fault of the controller or of ZooKeeper delays the dual write of a change by half a second or more. It "
+            "concerns the topics, settings and ACLs of that change.",
+            (*_UNDONE, *OFFLINE_PARTITION),
+        ),
     ),
     KnownBug(
         "MIG-UNRECORDED-COPY",
@@ -283,8 +368,89 @@ BUGS: tuple[KnownBug, ...] = (
         "KRaftMigrationDriver.WaitForControllerQuorumEvent",
         (),
         (),
-        releases=Affected(first="3.4", read=("3.9",)),
+        also=_STUCK,
+        releases=_IN_A_SEED,
         harm="the migration never reaches dual writes",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "The copy is committed, /migration never gets its offset, and the next driver becomes inactive. "
+            + _UNTIL_DUAL_WRITES,
+            _NOT_UPDATED,
+        ),
+    ),
+    KnownBug(
+        "MIG-ADDED-PARTITION",
+        "migration",
+        "A failover before the dual write of an added partition stops all dual writes for good. The new controller "
+        "updates znodes that do not exist, and retries forever. The brokers on ZooKeeper get no metadata meanwhile.",
+        "KRaftMigrationZkWriter.handleTopicsSnapshot in 3.9",
+        ("DualWriteBoundedTime", "MigrationEventuallyCompletes"),
+        (UpdatesAddedPartitions,),
+        also=("RollBackEventuallyCompletes",),
+        releases=Affected(first="3.5", seen=("3.9.1", "3.9.2")),
+        harm="brokers on ZooKeeper get no metadata, so a crash takes partitions offline, and no restart helps",
+        workaround="add no partitions during dual writes, or create their znodes by hand",
+        stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A driver begins its synchronisation while ZooKeeper has a topic without one of its partitions, and never "
+            "ends it. " + _UNTIL_DUAL_WRITES,
+            _NOT_UPDATED,
+        ),
+    ),
+    KnownBug(
+        "MIG-RECREATED-TOPIC",
+        "migration",
+        "A failover before the dual writes of a re-created topic deletes it from ZooKeeper. The new controller creates "
+        "it first, which fails silently, and then deletes the former topic by name.",
+        "KRaftMigrationZkWriter.handleTopicsSnapshot in 3.9",
+        ("WrittenUpToOffset", "RolledBackWhole"),
+        (CreatesBeforeDeleting,),
+        releases=Affected(first="3.5", seen=("3.9.1", "3.9.2")),
+        harm="a rollback loses a re-created topic with its acknowledged records",
+        workaround="before a rollback, restart the active controller, and compare the topics with ZooKeeper's",
+        stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A driver begins its synchronisation while ZooKeeper has a topic with another id than the quorum. It "
+            "concerns that topic.",
+            (*_UNDONE, *OFFLINE_PARTITION, "NoAckedRecordLost", "TopicLastsUntilDeleted"),
+        ),
+    ),
+    KnownBug(
+        "MIG-LOST-CLAIM",
+        "migration",
+        "One lost response to the claim of /controller leaves the brokers on ZooKeeper without a controller. The KRaft "
+        "controller takes its own claim for that of another, and never goes on.",
+        "KafkaZkClient.tryRegisterKRaftControllerAsActiveController in 3.9",
+        ("MigrationEventuallyCompletes", "DualWriteBoundedTime"),
+        (RefusesOwnClaim,),
+        also=("RollBackEventuallyCompletes", "NoServerFault"),
+        releases=Affected(first="3.4", seen=("3.9.1", "3.9.2")),
+        harm="no leader is elected, and a restarted broker never rejoins an ISR",
+        workaround="restart the active controller",
+        stake=Stake.SERVICE,
+        trigger=Trigger(
+            "ZooKeeper commits a driver's claim, and that driver stays in BECOME_CONTROLLER without another write. "
+            + _UNTIL_DUAL_WRITES,
+            _NOT_UPDATED,
+        ),
+    ),
+    KnownBug(
+        "MIG-ABORTED-UNFENCING",
+        "migration",
+        "A failover during the copy of the metadata leaves a broker fenced. The new controller takes it for unfenced, "
+        "and only then aborts the transaction that has unfenced it.",
+        "QuorumController.claim in 3.9",
+        (),
+        (),
+        also=(*_STUCK, "EventuallyUnfenced"),
+        releases=Affected(first="3.6", seen=("3.9.1", "3.9.2")),
+        harm="a running broker gets no metadata, and stays out of every ISR",
+        workaround="restart the active controller",
+        stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A controller unfences a broker during a copy that it never ends. It concerns that broker and its replicas "
+            "from the next controller's election until it is unfenced.",
+            MISSING_BROKER,
+        ),
     ),
 )

@@ -38,14 +38,14 @@ class EnsembleCommits:
             for change in changes_of(transaction.body):
                 if change.path == znodes.CONTROLLER:
                     self.is_claimed = not isinstance(change, txns.DeleteTxn) and change.data.kraft_controller_epoch >= 0
+                    if self.is_claimed and isinstance(change, txns.CreateTxn):
+                        node.at_point("migration.claim-committed")
                 if isinstance(change, txns.DeleteTxn):
                     _observe_owner(node, change.path, None, transaction)
                 else:
                     _observe_offset(node, change, transaction)
                     if isinstance(change, txns.CreateTxn):
                         _observe_owner(node, change.path, change.data, transaction)
-            if self.is_claimed and any(change.path == znodes.CONTROLLER for change in changes_of(transaction.body)):
-                node.at_point("migration.claim-committed")
             # If the quorum loses /controller in any other way, that is no rollback, and no broker may be elected.
             if was_claimed and not self.is_claimed and is_by_operator:
                 node.observe("migration-released")

@@ -9,7 +9,7 @@ what its predecessor had committed but not written (KAFKA-15010). A driver that 
 The driver's thread blocks on ZooKeeper, and uses the event queue of the ZooKeeper-mode controller. A step that is
 rejected or has no session is retried at the next poll. Events from another quorum epoch are skipped.
 
-The model differs from Kafka 3.9 in three ways:
+The model differs from Kafka 3.9 in these ways:
 
 - It waits for a registered broker that is about to be unfenced, so that the broker can stay in its ISRs. Kafka copies
   at once, and leaves the broker in the ISRs anyway (MIG-LEADER-GONE).
@@ -17,6 +17,7 @@ The model differs from Kafka 3.9 in three ways:
   (MIG-SKIPPED-RESYNC).
 - If a controller dies after committing the copy but before updating /migration, the next one continues. Kafka stays
   INACTIVE forever (MIG-UNRECORDED-COPY).
+- The copy is one batch, so no abort can leave a broker fenced (MIG-ABORTED-UNFENCING).
 
 "Plan:" marks a method that queues its work as steps of the driver's running event (see `zk_controller.event_manager`).
 """
@@ -33,7 +34,7 @@ from fencepost.model.metadata.image import MIGRATION_STATE, MetadataImage
 from fencepost.model.metadata.records import MIGRATION, PRE_MIGRATION
 from fencepost.model.migration import mirror
 from fencepost.model.migration.controller import MigratingController
-from fencepost.model.migration.migration_zk import MigrationZk
+from fencepost.model.migration.migration_zk import MigrationZk, Write
 from fencepost.model.migration.propagator import HybridContext, HybridRequestBatch, MigrationPropagator
 from fencepost.model.migration.zookeeper_metadata import Found, ZooKeeperMetadata
 from fencepost.model.protocol import zookeeper as zk
@@ -292,6 +293,10 @@ class MigrationDriver:
         """Return how often to write a partition state that changed `changes` times: once per change."""
         return changes
 
+    def writes_between(self, present: Found, target: mirror.Znodes, epochs: dict[str, int]) -> list[Write]:
+        """Return the writes that delete each former topic, and then create or update all znodes of the image."""
+        return mirror.writes(present, target, epochs, self.times_to_write)
+
     def _write(
         self,
         present: Found,
@@ -301,7 +306,7 @@ class MigrationDriver:
         then: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
-        operations = mirror.writes(present, target, epochs, self.times_to_write)
+        operations = self.writes_between(present, target, epochs)
         self._zk.write_behind(operations, progress, self._on_written, progress, then, context)
 
     def _on_written(self, progress: znodes.MigrationZnode, then: Callable[..., None], context: tuple[Any, ...]) -> None:

@@ -146,7 +146,10 @@ _TABLE = (
     Point("migration.become-controller", "the quorum's controller is about to claim /controller", SELDOM, _MIGRATION),
     Point("migration.claimed", "the quorum's controller has claimed /controller", SELDOM, _MIGRATION),
     Point(
-        "migration.claim-committed", "ZooKeeper has committed that claim, and is about to answer", SELDOM, _MIGRATION
+        "migration.claim-committed",
+        "a ZooKeeper server has committed that claim, whose response has not arrived",
+        SELDOM,
+        _MIGRATION,
     ),
     Point("migration.zk-migration", "the metadata is about to be copied from ZooKeeper", SELDOM, _MIGRATION),
     Point(

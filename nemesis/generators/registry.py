@@ -251,6 +251,11 @@ MIGRATION_SEQUENCES = tuple(
         (migration.long_dual_write, 2),
     )
 )
+#: Any seed of a migration can have each of these, with the chance of its weight in 12.
+AT_DUAL_WRITES = tuple(
+    Entry(_name(sequence), weight, scripted(sequence))
+    for sequence, weight in ((migration.at_writes, 3), (migration.unwritten_changes, 4))
+)
 
 #: What consecutive seeds of the default campaign use: general episodes, several sequences, or one sequence repeatedly.
 GENERAL_SEED, SEQUENCES_SEED, SINGLE_SEED = "general", "sequences", "single"

@@ -329,6 +329,9 @@ def _generate_mix(rng: RandomSource, timing: FaultTiming, mix: str, seed: int, p
         faults += _coordinator_series(swarm) if timing.has_transactions else []
     if mix == CORE:
         return only_kinds(faults, _kinds(timing, mix))
+    for entry in registry.AT_DUAL_WRITES if timing.is_migration else ():
+        if rng.chance(entry.weight, 12):
+            faults += replace(swarm, entries=[(entry, 1)]).episode(timing.begin_us)[0]
     if timing.stressed and plan.use != registry.SEQUENCES_SEED:
         faults += _generate_stressing(swarm)
     if not timing.is_migration and plan.quiet_us is None and rng.chance(1, registry.PERMANENT_LOSS_ONE_IN):

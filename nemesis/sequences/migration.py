@@ -7,11 +7,23 @@ from fencepost.nemesis.core.failpoints import MIGRATION_POINTS, OFTEN, POINTS
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
+from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.administration import OPERATORS_TOPICS
 from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, Target
 
 _DRIVER_KINDS = (("kill", 3), ("power-loss", 2), ("pause", 4), ("cut-roles", 3), ("isolate", 2), ("shutdown", 1))
 _OTHER_KINDS = (("kill", 3), ("power-loss", 2), ("pause", 2), ("isolate", 2), ("shutdown", 1))
+#: The points of the writes of a takeover, each with about as many as it has, and the other ends of their connections.
+_WRITES = (
+    ("migration.claim-committed", 1, "controllers"),
+    ("raft.leader-appended", 5, None),
+    ("migration.written", 3, "zookeepers"),
+)
+_OF_ONE_TOPIC = ("create-topic", "delete-topic", "add-partition")
+_ADMINISTRATION = (
+    *((kind, 3) for kind in _OF_ONE_TOPIC),
+    *(("alter-config", 1), ("reassign-partition", 1), ("elect-leader", 1)),
+)
 
 
 def faults_at_states(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
@@ -134,6 +146,55 @@ def between_two_steps(rng: RandomSource, timing: FaultTiming, partition: str, at
     if rng.chance(1, 2):
         faults.append(Fault("create-topic", 0, None, later(gone_us + session_us // 2), topic=topic))
     return faults
+
+
+def at_writes(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """A node loses its connections or its process at a write of the takeover, which lasts only a moment.
+
+    The controller's links are slow, so that the brokers' requests fall between the writes.
+    """
+    waiting = Trigger("migration.wait-for-brokers", 1, timing.begin_us)
+    begun = Trigger("migration.become-controller", 1, timing.begin_us)
+    latency_us = rng.between(1, timing.fetch_timeout_us // 8)
+    slow = [
+        Fault("slow", latency_us * 40, None, begun, HERE, others="zookeepers", latency_us=latency_us, name="takeover"),
+        Fault("slow", timing.end_us // 3, None, waiting, HERE, others="brokers", latency_us=rng.between(1, latency_us)),
+    ]
+    point, most, peers = rng.choice(_WRITES)
+    written = Trigger(point, rng.between(1, most), timing.begin_us, after="takeover")
+    if peers and rng.chance(3, 4):
+        return [*slow, Fault("reset", 0, None, written, HERE, others=peers)]
+    return [*slow, _failover(rng, timing, written)]
+
+
+def unwritten_changes(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
+    """The controller cannot reach ZooKeeper while operators change the metadata. Then it fails over."""
+    topic, step_us = rng.choice(OPERATORS_TOPICS), timing.fetch_timeout_us
+    cut_us, kinds = rng.between(step_us, 2 * timing.session_timeout_us), [rng.weighted(_ADMINISTRATION)]
+    for _ in range(rng.below(3) + (kinds == ["delete-topic"])):
+        kinds.append("create-topic" if kinds[-1] == "delete-topic" else rng.weighted(_ADMINISTRATION))
+
+    def later(steps: int) -> Trigger:
+        return Trigger("migration.dual-write", 1, timing.begin_us, cut_us + steps * step_us)
+
+    def change(position: int, kind: str) -> Fault:
+        fields = {"duration_us": 0, **KINDS[kind].random_fields(rng, timing)}
+        fields |= {"topic": topic} if kind in _OF_ONE_TOPIC else {}
+        return Fault(kind, at_point=later(position), **fields)
+
+    lasts_us = (len(kinds) + 2) * step_us
+    return [
+        Fault("create-topic", 0, None, Trigger("migration.wait-for-brokers", 1, timing.begin_us), topic=topic),
+        Fault("delay-migration", cut_us + 2 * lasts_us, None, Trigger("migration.dual-write", 1, timing.begin_us)),
+        Fault("cut-roles", lasts_us, None, later(0), HERE, others="zookeepers"),
+        *(change(position, kind) for position, kind in enumerate(kinds, 1)),
+        _failover(rng, timing, later(len(kinds) + 1)),
+    ]
+
+
+def _failover(rng: RandomSource, timing: FaultTiming, trigger: Trigger) -> Fault:
+    kind = rng.weighted((("kill", 3), ("power-loss", 1)))
+    return Fault(kind, rng.between(timing.fetch_timeout_us, timing.session_timeout_us * 2), None, trigger, HERE)
 
 
 def _fault_at(rng: RandomSource, timing: FaultTiming, trigger: Trigger) -> Fault:

@@ -36,7 +36,7 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker
 from fencepost.checkers.kafka.migration.progress import DUAL_WRITE, dual_write_limit_us
 from fencepost.checkers.kafka.migration.succession import is_abandonment
-from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, takes_over
+from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.rollbacks import RollbackEvent, is_rollback
@@ -218,10 +218,11 @@ class DualWrites(MigrationChecker, DeadlineChecker):
                 self.report(
                     WHOLE,
                     f"The operator rolled back at {seconds(event.time_us)}. In ZooKeeper, "
-                    f"{describe_entry(entry)} is {is_now}, but the quorum had committed {was} at offset "
+                    f"{self._quorum.describe(entry)} is {is_now}, but the quorum had committed {was} at offset "
                     f"{self._versions[entry][-1].offset}.",
                     event,
                     against=self._commit_of(self._versions[entry][-1].offset),
+                    details=self._about(entry),
                 )
         self._has_taken_over = False
         self._unwritten.clear()
@@ -239,10 +240,11 @@ class DualWrites(MigrationChecker, DeadlineChecker):
         elif value is None and entry in self._places and versions[reached].value is not None:
             self.report(
                 BEHIND,
-                f"At {seconds(event.time_us)} {describe_entry(entry)} was removed from ZooKeeper, although the quorum "
-                f"has had it since offset {versions[reached].offset}.",
+                f"At {seconds(event.time_us)} {self._quorum.describe(entry)} was removed from ZooKeeper, although "
+                f"the quorum has had it since offset {versions[reached].offset}.",
                 event,
                 against=self._commit_of(versions[reached].offset),
+                details=self._about(entry),
             )
         elif value is not None and (self._is_known(entry) or self._is_by_quorum(entry)):
             was = next((offset for offset, known in versions if known == value), None)
@@ -252,10 +254,14 @@ class DualWrites(MigrationChecker, DeadlineChecker):
                 why = f"That value is from offset {was}, but ZooKeeper already had the value of offset {had}"
             self.report(
                 BEHIND,
-                f"At {seconds(event.time_us)} ZooKeeper got {value} for {describe_entry(entry)}. {why}.",
+                f"At {seconds(event.time_us)} ZooKeeper got {value} for {self._quorum.describe(entry)}. {why}.",
                 event,
                 against=self._commit_of(versions[reached].offset) if versions else None,
+                details=self._about(entry),
             )
+
+    def _about(self, entry: Entry) -> Details:
+        return Details(keys=(self._quorum.owner_of(entry),))
 
     def _commit_of(self, offset: int) -> Event | None:
         """Return the first event that shows the quorum's record at this offset."""
@@ -292,10 +298,10 @@ class DualWrites(MigrationChecker, DeadlineChecker):
                 self.report(
                     UP_TO,
                     f"At {seconds(event.time_us)} controller {event.node} recorded that ZooKeeper has the "
-                    f"metadata up to offset {written}. But {describe_entry(entry)} is "
+                    f"metadata up to offset {written}. But {self._quorum.describe(entry)} is "
                     f"{self._zookeeper.entries.get(entry)} there, and the quorum set it to "
                     f"{versions[place + len(due)].value} at offset {due[-1]}.",
                     event,
                     against=self._commit_of(due[-1]),
-                    details=Details(metadata_offsets=(written, due[-1])),
+                    details=Details(keys=self._about(entry).keys, metadata_offsets=(written, due[-1])),
                 )

@@ -23,7 +23,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, MIGRATION, Layer, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.succession import is_abandonment
-from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, entries_of, takes_over
+from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
@@ -120,7 +120,7 @@ class Handover(MigrationChecker):
         if taken:
             self.report(
                 ONE_SIDE,
-                f"At {seconds(event.time_us)} the quorum committed {describe_entry(next(iter(taken)))}, "
+                f"At {seconds(event.time_us)} the quorum committed {self._zookeeper.describe(next(iter(taken)))}, "
                 "although it had not yet taken over the metadata from ZooKeeper.",
                 event,
             )
@@ -135,7 +135,8 @@ class Handover(MigrationChecker):
                 self.report(
                     WHOLE,
                     f"The quorum took over the metadata at {seconds(event.time_us)}, with {taken.get(entry)} "
-                    f"for {describe_entry(entry)}. ZooKeeper had {value} when the quorum claimed /controller.",
+                    f"for {self._zookeeper.describe(entry)}. ZooKeeper had {value} when the quorum claimed "
+                    "/controller.",
                     event,
                     claim,
                 )
@@ -146,7 +147,7 @@ class Handover(MigrationChecker):
                     self.report(
                         WHOLE,
                         f"The quorum took over the metadata at {seconds(event.time_us)}, with {value} for "
-                        f"{describe_entry(entry)}, which ZooKeeper did not have.",
+                        f"{self._zookeeper.describe(entry)}, which ZooKeeper did not have.",
                         event,
                         claim,
                     )

@@ -50,6 +50,23 @@ class MetadataTables:
         pairs = entries_of(kind, fields)
         return bool(pairs) and all(self.entries.get(entry) == value for entry, value in pairs)
 
+    def owner_of(self, entry: Entry) -> str:
+        """Return the name of the topic that an entry belongs to, or else a name such as "client:reports"."""
+        match entry:
+            case ("topic", name) | ("config", "topic", name, _):
+                return str(name)
+            case ("replicas" | "state", topic_id, _):
+                return self.topics.get(topic_id, "")
+            case ("acl", *_, resource_type, name):
+                return f"acl {resource_type}:{name}"
+        return ":".join(entry[1:3]) or str(entry[0])
+
+    def describe(self, entry: Entry) -> str:
+        """Describe an entry for a message, such as "the state of orders-0"."""
+        if entry[0] in ("replicas", "state"):
+            return f"the {entry[0]} of {self.topics.get(entry[1], entry[1].rpartition('@')[0])}-{entry[2]}"
+        return f"the {entry[0]} {' '.join(str(part) or '<default>' for part in entry[1:])}".strip()
+
     def _changed(self, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
         partition = (fields["topic_id"], fields["partition"])
         before = dict(zip(_REPLICAS, self.entries[("replicas", *partition)], strict=True))
@@ -107,10 +124,3 @@ def _partition(topic_id: str, index: int, fields: dict[str, Any]) -> list[tuple[
 
 def _plain(value: Any) -> Any:
     return tuple(value) if isinstance(value, list) else value
-
-
-def describe_entry(entry: Entry) -> str:
-    """Describe an entry for a message, such as "the state of orders-0"."""
-    if entry[0] in ("replicas", "state"):
-        return f"the {entry[0]} of {entry[1].rpartition('@')[0]}-{entry[2]}"
-    return f"the {entry[0]} {' '.join(str(part) or '<default>' for part in entry[1:])}".strip()

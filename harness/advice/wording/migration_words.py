@@ -11,6 +11,7 @@ from fencepost.harness.advice.assessing.migration import CrashEffect, MigrationA
 from fencepost.harness.advice.compare.migration import STEPS
 from fencepost.histories.text.durations import measured_duration
 from fencepost.histories.text.plurals import count
+from fencepost.model.bugs.catalogue import all_entries
 
 
 class StepWords(NamedTuple):
@@ -77,6 +78,13 @@ def basis(advice: MigrationAdvice) -> str:
     return f"extrapolated linearly from simulations with {first:,} and {last:,} partitions"
 
 
+def flaw_warnings() -> list[str]:
+    """Describe each flaw of the migration that real servers have shown. The simulated times assume that none acts."""
+    bugs = (bug for bug in all_entries().values() if bug.mode == "migration" and bug.releases.seen)
+    shown = (bug for bug in bugs if not bug.releases.fixed)
+    return ["; ".join(filter(None, (f"{bug.bug_id}: {bug.harm_words}", bug.workaround))) for bug in shown]
+
+
 def to_data(advice: MigrationAdvice) -> dict[str, Any]:
     """Return the fields of `advise --migration --json`."""
     return {
@@ -84,6 +92,7 @@ def to_data(advice: MigrationAdvice) -> dict[str, Any]:
         "topics": advice.topics,
         "simulated_partitions": list(advice.measured),
         **{f"{name}_us": advice.figures_us[name] for name in ("total", "frozen", "leaderless")},
+        "flaws": flaw_warnings(),
         "steps": [
             {
                 "step": step,

@@ -7,7 +7,16 @@ flaw that the run has, that can break its rule, and that covers its object and i
 
 from collections.abc import Collection, Sequence
 
-from fencepost.harness.checked_run.triggers import consumers, controller, groups, logs, raft, settings, transactions
+from fencepost.harness.checked_run.triggers import (
+    consumers,
+    controller,
+    groups,
+    logs,
+    migration,
+    raft,
+    settings,
+    transactions,
+)
 from fencepost.harness.checked_run.triggers.history import FINDERS, History
 from fencepost.harness.kafka_code.choice import KafkaCode, Part
 from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
@@ -21,7 +30,7 @@ from fencepost.model.bugs.catalogue import all_entries, is_known_for, rules_of
 from fencepost.model.bugs.released import client_flaws_of, flaws_of
 
 #: Importing these registers their finders.
-_MODULES = consumers, controller, groups, logs, raft, settings, transactions
+_MODULES = consumers, controller, groups, logs, migration, raft, settings, transactions
 #: The flaws of Kafka's controller are traced with its Python twin instead.
 _OF_PARTS = {Part.COORDINATOR: groups, Part.RAFT: raft}
 

@@ -20,7 +20,8 @@ def record_descriptions(cluster: VirtualCluster) -> None:
         if isinstance(event, ev.DeleteTopic):
             requests.take(event)
     outside = {node for event in events if isinstance(event, ev.Heal) for node in event.outside}
-    until_us = clock.now_us + _PATIENCE_US
+    # A migration that is stuck has had the whole recovery period.
+    until_us = clock.now_us + (0 if cluster.is_stuck else _PATIENCE_US)
     for broker in cluster.brokers:
         while broker not in outside and cluster.is_running(broker) and metadata.is_unfenced(broker):
             value, is_late = cluster.observer.describe(broker), clock.now_us >= until_us or bool(cluster.doubts)

@@ -27,6 +27,7 @@ from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.partition_names import topic_of
 from fencepost.model.migration.driver import STATE_POINTS
+from fencepost.model.zk_controller import znodes
 from fencepost.nemesis.core.events import OBSERVED, RECEIVED, SENT, SENT_NEW, SENT_RARE, SYNCED, SYNCING, is_general
 from fencepost.nemesis.core.faults import Fault
 
@@ -73,7 +74,7 @@ class Points:
 
     zookeeper_states: those that the observer has last seen.
     faults: the run's schedule.
-    is_near: whether the next message may lead to an observation of this name.
+    is_near: whether the next message may lead to a point.
     """
 
     def __init__(self, cluster: ProgramCluster, zookeeper_states: Mapping[int, str]) -> None:
@@ -122,8 +123,8 @@ class Points:
         fired = self._cluster.fired_faults
         begun = {None, *(self.faults[index].name for index in fired)}
         stops = bool(self._awaited) and any(
-            (general := COUNTERPARTS.get(trigger.point, trigger.point)).startswith(OBSERVED)
-            and self.is_near(general.removeprefix(OBSERVED))
+            COUNTERPARTS.get(trigger.point, trigger.point).startswith(OBSERVED)
+            and self.is_near(trigger.point)
             and trigger.from_us <= until_us
             and trigger.after in begun
             and (index in fired) == (trigger is fault.until)
@@ -221,6 +222,8 @@ class Points:
                 return (event.role == "follower") == (point == "broker.follower-appended")
             case ev.HighWatermark(), "broker.high-watermark":  # a new leader shows its first one without an advance
                 return event.role == "leader" and event.high_watermark > self._high_watermarks.get(event.key, 0)
+            case ev.ZkCommitted(), "migration.claim-committed":
+                return znodes.CONTROLLER_EPOCH in event.znodes and self.is_near(point)
             case ev.MigrationState(), _ if not is_general(point):
                 return STATE_POINTS.get(event.state) == point
             case ev.TxnStateWritten(), _ if not is_general(point):

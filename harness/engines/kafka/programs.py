@@ -78,6 +78,11 @@ class ProgramCluster(ObservedCluster):
         """Whether ZooKeeper has the metadata that counts. A migration changes that."""
         return bool(self.zookeepers)
 
+    @property
+    def is_stuck(self) -> bool:
+        """After the recovery period, whether an operator has steps left."""
+        return False
+
     def start_program(self, host_id: int) -> None:
         """Start a program on a host that is no node of the cluster."""
         self.host(host_id).start(self.programs[host_id].command())

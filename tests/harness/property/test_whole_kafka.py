@@ -53,7 +53,6 @@ def _kafka() -> Iterator[None]:
         ({"real_kafka": "latest"}, "must be a release"),
         ({"real_kafka": "3.8.1"}, "is too old"),
         ({"real_kafka": "4.4.0", "bug": "KAFKA-20734"}, "bug cannot be used with real_kafka"),
-        ({"real_kafka": "3.9.1", "mode": "migration"}, 'mode="migration" cannot be used with real_kafka'),
     ],
 )
 def test_the_marker_refuses_what_only_the_model_has(options: dict[str, str], words: str) -> None:

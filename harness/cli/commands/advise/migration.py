@@ -193,6 +193,7 @@ def _print_text(advice: migration.MigrationAdvice, rehearsal: MigrationRehearsal
             page.listed("downtime", [downtime.words], indent=4)
         page.listed("worst   ", [worst(advice.crashes[step])], indent=4)
         page.listed("rollback", [words.back], indent=4)
+    page.listed("flaws", migration_words.flaw_warnings(), indent=2)
     page.listed("checked", invariant_lines(rehearsal.conclusion.claims), indent=2)
     page.line(f"  Times are {basis(advice)}; your own pauses come on top.", hang=2, style="dim")
 
@@ -218,4 +219,5 @@ def _print_markdown(advice: migration.MigrationAdvice, cluster: list[str], rehea
         f"{words.back} |"
         for number, (step, words) in enumerate(WORDS.items(), 1)
     ]
+    lines += ["", "Known flaws of Kafka:", "", *(f"- {escaped(line)}" for line in migration_words.flaw_warnings())]
     say(*lines, "", f"Times are {basis(advice)}; your own pauses come on top.")

@@ -11,7 +11,7 @@ from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.quorum import Quorum
 from fencepost.harness.real.zookeeper.transaction_log import ZnodeChange
 from fencepost.histories import vocabulary as ev
-from fencepost.model.migration.driver import BECOME_CONTROLLER, DUAL_WRITE, INACTIVE, NO_EPOCH
+from fencepost.model.migration.driver import BECOME_CONTROLLER, DUAL_WRITE, INACTIVE, NO_EPOCH, STATE_POINTS
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.metadata_records import offset_of
 
@@ -67,14 +67,14 @@ class MigrationEvidence:
         """Return the last quorum epoch that a controller has stored."""
         return self._quorum.replica(node).epoch
 
-    def is_near(self, observation: str) -> bool:
-        """Return whether the next message may lead to this observation. The JVM stops at a driver's state anyway."""
-        match observation:
-            case ev.MigrationClaimed.F:
+    def is_near(self, point: str) -> bool:
+        """Return whether the next message may lead to this point. The JVM stops at a driver's state anyway."""
+        match point:
+            case "migration.claim-committed" | "migration.claimed":
                 return BECOME_CONTROLLER in self._states.values()
-            case ev.MigrationWritten.F:
+            case "migration.written":
                 return self.is_claimed and any(state != INACTIVE for state in self._states.values())
-        return observation not in (ev.MigrationState.F, ev.MigrationStep.F)
+        return point not in STATE_POINTS.values()
 
     def stop(self, node: int) -> None:
         """Take note that a process has ended."""

@@ -47,6 +47,10 @@ class MigratingCluster(VirtualCluster):
     def is_on_zookeeper(self) -> bool:
         return not self._migration.metadata.is_migrated
 
+    @property
+    def is_stuck(self) -> bool:
+        return not self._plan.is_done
+
     # --- files --------------------------------------------------------------------------------------------------------
 
     def _start(self) -> None:

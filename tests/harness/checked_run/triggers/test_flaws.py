@@ -69,6 +69,7 @@ class Cluster(WrittenHistory):
     def create(self, topic_id: str, isr: Sequence[int] = (1, 2), **settings: str) -> None:
         topic = {"resource_type": "topic", "resource_name": "t"}
         state = {"leader": 1, "isr": isr, "replicas": [1, 2], "leader_epoch": 0, "partition_epoch": 0}
+        state |= {"adding_replicas": [], "removing_replicas": []}
         self.commit(
             ("TopicRecord", {"name": "t", "topic_id": topic_id}),
             *(("ConfigRecord", {**topic, "name": name, "value": value}) for name, value in settings.items()),
@@ -255,6 +256,55 @@ def _empty_match(has_trigger: bool) -> Failure:
     return cluster, at(_group(cluster, topics=[] if has_trigger else ["t"]), "LegalTargetAssignment", "g")
 
 
+def _migration() -> Cluster:
+    """Return a history in which controller 101 has begun to copy the metadata of ZooKeeper server 201."""
+    cluster = Cluster()
+    cluster.header.update(Header(mode="migration", controllers=[101], zookeepers=[201]))
+    _driver(cluster, "ZK_MIGRATION")
+    return cluster
+
+
+def _driver(cluster: Cluster, state: str) -> Event:
+    return cluster.observe("migration-state", 101, {"state": state}, leader_epoch=1)
+
+
+def _dual_write(cluster: Cluster, at_us: int | None = None) -> Event:
+    value = {"offset": 99, "writes": 0, "base_offset": 0, "end_offset": 1}
+    return cluster.observe("migration-written", 101, value, at_us=at_us, controller_epoch=2)
+
+
+_COPIED: Record = "ZkMigrationStateRecord", {"zk_migration_state": 1}
+
+
+@written("MIG-ABORTED-UNFENCING")
+def _aborted_unfencing(has_trigger: bool) -> Failure:
+    cluster, unfencing = _migration(), ("BrokerRegistrationChangeRecord", {"broker_id": 2, "fenced": False})
+    value = {"base_offset": 9, "end_offset": 11, "records": [unfencing] if has_trigger else [unfencing, _COPIED]}
+    cluster.observe("metadata-write", 101, value, controller_epoch=1)
+    cluster.observe("node-stopped", 101, {"how": "kill"})
+    return cluster, at(cluster.observe("controller-claimed", 101, {}, controller_epoch=2), "EventuallyUnfenced", node=2)
+
+
+@written("MIG-UNRECORDED-COPY")
+def _unrecorded_copy(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.commit(_COPIED)
+    if not has_trigger:
+        _dual_write(cluster)
+    _driver(cluster, "WAIT_FOR_CONTROLLER_QUORUM")
+    return cluster, at(_driver(cluster, "INACTIVE"), "MigrationEventuallyCompletes")
+
+
+@written("MIG-SKIPPED-RESYNC")
+def _skipped_resync(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.commit(_COPIED)
+    _driver(cluster, "DUAL_WRITE")
+    cluster.fault("isolate", {"nodes": [201 if has_trigger else 1], "duration_us": 2_000_000})
+    cluster.commit(("ConfigRecord", {"resource_type": "topic", "resource_name": "t", "name": "a", "value": "1"}))
+    return cluster, at(_dual_write(cluster, 3_000_000), "WrittenUpToOffset", "t")
+
+
 def on_whole_kafka(release: str = "4.4.0", mode: Mode = "kraft") -> RunSpec:
     branch, _, patch = release.rpartition(".")
     return replace(RunSpec(1, mode=mode).with_release(branch), kafka_patch=int(patch), whole_kafka=WholeKafka(release))
@@ -300,10 +350,9 @@ def test_a_trigger_explains_its_own_failure_but_no_mistake_beside_it(
     first = min(own, key=lambda one: one.time_us)
     elsewhere = Violation(first.rule, "", (), first.time_us, node=99, key="other-0")
     mistakes = {"another rule": replace(first, rule="DenialEnforced"), "earlier": replace(first, time_us=0)}
-    # A quorum that has failed takes every object with it, but not their logs.
-    mistakes["elsewhere"] = (
-        replace(elsewhere, rule="LogMatching") if "EventuallyLeaderElected" in rules_of(flaw) else elsewhere
-    )
+    # A cluster without a controller takes every object with it, but not their logs.
+    is_total = not {"EventuallyLeaderElected", "ControllerAvailability"}.isdisjoint(rules_of(flaw))
+    mistakes["elsewhere"] = replace(elsewhere, rule="LogMatching") if is_total else elsewhere
     assert gap_with() is GapKind.ACCEPTED_FLAW
     assert [name for name, mistake in mistakes.items() if gap_with(mistake)] == []
 

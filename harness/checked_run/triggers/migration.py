@@ -1,0 +1,226 @@
+"""Finds the triggers of the flaws in a migration's claim, its copy and its dual writes."""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, takes_over
+from fencepost.checkers.state.event_index import NOW
+from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, index_of, only, time_of
+from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.model.migration import driver
+from fencepost.model.zk_controller import znodes
+
+_COMPLETION = ("MigrationEventuallyCompletes", "RollBackEventuallyCompletes")
+
+
+class _Stay(NamedTuple):
+    """A driver in one state, until its next state or the end of its process."""
+
+    entry: ev.MigrationState
+    end: Event | None
+
+    @property
+    def indexes(self) -> range:
+        return range(self.entry.index, index_of(self.end))
+
+    @property
+    def has_advanced(self) -> bool:
+        return isinstance(self.end, ev.MigrationState) and self.end.state != driver.INACTIVE
+
+
+def _stays(history: History, *states: str) -> Iterator[_Stay]:
+    for entry in history.all(ev.MigrationState):
+        if entry.state in states:
+            yield _Stay(entry, history.following(entry, ev.MigrationState, ev.NodeStopped))
+
+
+def _sides(history: History, index: int) -> tuple[MetadataTables, MetadataTables]:
+    """Return the metadata of ZooKeeper and of the quorum, before an event."""
+    zookeeper, quorum, known_end = MetadataTables(), MetadataTables(), 0
+    for commit in history.all(ev.MetadataApplied):
+        is_of_quorum = commit.node not in history.header.zookeepers
+        if commit.index < index and commit.role == "controller":
+            for offset, kind, fields in commit.records:
+                if not is_of_quorum or offset >= known_end:
+                    (quorum if is_of_quorum else zookeeper).apply(kind, fields)
+            known_end = max(known_end, commit.end_offset) if is_of_quorum else known_end
+    return zookeeper, quorum
+
+
+def _without_controller(history: History, flaw: str, start: Event) -> Act:
+    """Return a trigger on all that needs the brokers on ZooKeeper to be updated, until dual writes begin again."""
+    resumed = (one for one in history.later(start.index, ev.MigrationState) if one.state == driver.DUAL_WRITE)
+    return Act(start.time_us, flaw, WHOLE_CLUSTER, time_of(next(resumed, None)))
+
+
+def _logged_faults(history: History, flaw: str, node: int, from_us: int, until_us: int | None) -> Iterator[Act]:
+    """Yield a trigger on each fault that a controller has logged in this time."""
+    for logged in history.all(ev.ServerFault, node=node):
+        if from_us <= logged.at_us and (until_us is None or logged.at_us <= until_us):
+            yield Act(from_us, flaw, QUORUM, node=node, events=only(logged))
+
+
+def _is_disturbed(history: History, node: int, from_us: int, until_us: int) -> bool:
+    """Return whether a fault has hit a controller or a ZooKeeper server in this time."""
+    return any(
+        fault.error is None
+        and not {node, *history.header.zookeepers}.isdisjoint((*fault.nodes, *(fault.value.get("others", ()))))
+        and fault.time_us <= until_us
+        and from_us <= fault.time_us + fault.duration_us
+        for fault in history.all(ev.Injected)
+    )
+
+
+# --- the claim and the copy -----------------------------------------------------------------------------------------
+
+
+@finds("MIG-LOST-CLAIM")
+def _lost_claims(history: History) -> Iterator[Act]:
+    claims = [one for one in history.all(ev.ZkCommitted) if znodes.CONTROLLER_EPOCH in one.znodes]
+    for stay in _stays(history, driver.BECOME_CONTROLLER):
+        for claim in () if stay.has_advanced else claims:
+            is_own = claim.index in stay.indexes and znodes.CONTROLLER in claim.znodes
+            if is_own and not any(znodes.MIGRATION in one.znodes for one in _commits_in(history, claim, stay)):
+                yield _without_controller(history, "MIG-LOST-CLAIM", claim)
+                yield from _logged_faults(history, "MIG-LOST-CLAIM", stay.entry.node, claim.time_us, time_of(stay.end))
+
+
+def _commits_in(history: History, after: Event, stay: _Stay) -> list[ev.ZkCommitted]:
+    return [one for one in history.later(after.index, ev.ZkCommitted) if one.index in stay.indexes]
+
+
+@finds("MIG-ABORTED-UNFENCING")
+def _aborted_unfencings(history: History) -> Iterator[Act]:
+    for stay in _stays(history, driver.ZK_MIGRATION):
+        writes = [one for one in history.all(ev.MetadataWrite, node=stay.entry.node) if one.index in stay.indexes]
+        records = [record for write in writes for record in write.records]
+        if any(takes_over(kind, fields) for kind, fields in records):
+            continue
+        claims = history.later(stay.entry.index, ev.ControllerClaimed)
+        if (successor := next((one for one in claims if one.node in history.header.controllers), None)) is None:
+            continue
+        for kind, fields in records:
+            if kind == "BrokerRegistrationChangeRecord" and fields["fenced"] is False:
+                # Until the copy, the merged metadata has the broker's registrations in ZooKeeper.
+                broker, copy = fields["broker_id"], _copy_in(history)
+                end = copy and _unfencing_after(history, broker, copy.index - 1)
+                yield from history.on_broker("MIG-ABORTED-UNFENCING", broker, successor, end)
+                yield Act(successor.time_us, "MIG-ABORTED-UNFENCING", QUORUM, time_of(end), rules=_COMPLETION)
+
+
+def _copy_in(history: History) -> ev.MetadataApplied | None:
+    commits = history.all(ev.MetadataApplied)
+    return next((one for one in commits if any(takes_over(kind, fields) for _, kind, fields in one.records)), None)
+
+
+def _unfencing_after(history: History, broker: int, index: int) -> Event | None:
+    later = ((event, its) for event, its in history.metadata.registrations if event.index > index)
+    return next((event for event, its in later if its.broker == broker and its.after and not its.after.fenced), None)
+
+
+@finds("MIG-LEADER-GONE")
+def _fenced_members(history: History) -> Iterator[Act]:
+    if (copy := _copy_in(history)) is None:
+        return
+    known = {its.broker: its.after for event, its in history.metadata.registrations if event.index <= copy.index}
+    for broker in (broker for broker, registration in known.items() if registration is None or registration.fenced):
+        unfencing = _unfencing_after(history, broker, copy.index)
+        for name, updates in list(history.metadata.updates.items()):
+            if (state := history.state_at(name, copy.index)) is not None and broker in state.isr:
+                later = (one for one in updates if one.event.index > copy.index)
+                left = next((one.event for one in later if one.after is None or broker not in one.after.isr), None)
+                end = min(left, unfencing, key=index_of)
+                yield from history.on_partition("MIG-LEADER-GONE", updates[0].key, copy, end)
+
+
+@finds("MIG-UNRECORDED-COPY")
+def _unrecorded_copies(history: History) -> Iterator[Act]:
+    copy = _copy_in(history)
+    for stay in _stays(history, driver.WAIT_FOR_CONTROLLER_QUORUM) if copy else ():
+        is_refused = isinstance(stay.end, ev.MigrationState) and stay.end.state == driver.INACTIVE
+        if copy and is_refused and copy.index < stay.indexes.stop and not history.all(ev.MigrationWritten):
+            yield _without_controller(history, "MIG-UNRECORDED-COPY", copy)
+            return
+
+
+# --- the synchronisation after a failover ---------------------------------------------------------------------------
+
+
+@finds("MIG-ADDED-PARTITION", "MIG-RECREATED-TOPIC")
+def _synchronisations(history: History) -> Iterator[Act]:
+    for stay in _stays(history, driver.SYNC_KRAFT_TO_ZK):
+        zookeeper, quorum = _sides(history, stay.entry.index)
+        stored = {entry[1]: topic_id for entry, topic_id in zookeeper.entries.items() if entry[0] == "topic"}
+        lacking = (entry for entry in quorum.entries if entry[0] == "state" and entry not in zookeeper.entries)
+        if not stay.has_advanced and any(entry[1] in stored.values() for entry in lacking):
+            yield _without_controller(history, "MIG-ADDED-PARTITION", stay.entry)
+        for name, topic_id in stored.items():
+            if quorum.entries.get(("topic", name), topic_id) != topic_id:
+                yield from _on_topic(history, "MIG-RECREATED-TOPIC", name, stay.entry)
+
+
+def _on_topic(history: History, flaw: str, name: str, start: Event) -> Iterator[Act]:
+    yield Act(start.time_us, flaw, name)
+    for key in dict.fromkeys(updates[0].key for updates in history.metadata.updates.values() if updates):
+        if key.rpartition("-")[0] == name:
+            yield Act(start.time_us, flaw, key, through=name)
+
+
+# --- dual writes ----------------------------------------------------------------------------------------------------
+
+
+def _dual_changes(history: History) -> Iterator[tuple[_Stay, ev.MetadataApplied, MetadataTables, list[Entry]]]:
+    """Yield each commit that a driver owes ZooKeeper, with the quorum's metadata after it, and the changed entries."""
+    stays = list(_stays(history, driver.KRAFT_CONTROLLER_TO_BROKER_COMM, driver.DUAL_WRITE))
+    quorum, known_end = MetadataTables(), 0
+    for commit in history.all(ev.MetadataApplied):
+        if commit.role == "controller" and commit.node not in history.header.zookeepers:
+            new = (record for record in commit.records if record[0] >= known_end)
+            changed = [entry for _, kind, fields in new for entry in quorum.apply(kind, fields)]
+            known_end = max(known_end, commit.end_offset)
+            yield from ((stay, commit, quorum, changed) for stay in stays if commit.index in stay.indexes)
+
+
+@finds("MIG-QUOTA-REMOVAL")
+def _quota_removals(history: History) -> Iterator[Act]:
+    for stay, commit, quorum, changed in _dual_changes(history):
+        for entry in changed:
+            if entry[0] == "quota" and not any(other[:3] == entry[:3] for other in quorum.entries):
+                yield Act(commit.time_us, "MIG-QUOTA-REMOVAL", quorum.owner_of(entry))
+                yield from _logged_faults(
+                    history, "MIG-QUOTA-REMOVAL", stay.entry.node, commit.time_us, _handled_us(history, commit)
+                )
+
+
+def _handled_us(history: History, commit: ev.MetadataApplied) -> int | None:
+    """Return when the driver had passed a commit."""
+    written = (one for one in history.later(commit.index, ev.MigrationWritten) if one.offset >= commit.end_offset - 1)
+    return time_of(next(written, None))
+
+
+@finds("MIG-SKIPPED-RESYNC")
+def _failed_writes(history: History) -> Iterator[Act]:
+    for stay, commit, quorum, changed in _dual_changes(history):
+        handled_us = _handled_us(history, commit)
+        # After a failover, the next driver writes all that is missing.
+        is_late = commit.time_us + HANDLING_US // 2 < (handled_us or 0) < (time_of(stay.end) or NOW)
+        if is_late and _is_disturbed(history, stay.entry.node, commit.time_us, handled_us or 0):
+            for owner in dict.fromkeys(map(quorum.owner_of, changed)):
+                yield from _on_topic(history, "MIG-SKIPPED-RESYNC", owner, commit)
+
+
+@finds("MIG-LOST-ANSWER")
+def _lost_answers(history: History) -> Iterator[Act]:
+    endless = {stay.entry.index for stay in _stays(history, driver.SYNC_KRAFT_TO_ZK) if not stay.has_advanced}
+    for stay in _stays(history, driver.SYNC_KRAFT_TO_ZK, driver.DUAL_WRITE):
+        if not (writes := [one for one in _commits_in(history, stay.entry, stay) if znodes.MIGRATION in one.znodes]):
+            continue
+        last, node = writes[-1], stay.entry.node
+        # Kafka logs a fault for each later write. The model's driver tries to synchronise instead.
+        logged = list(_logged_faults(history, "MIG-LOST-ANSWER", node, last.time_us, time_of(stay.end)))
+        is_stuck = (len(logged) > 1 and not stay.has_advanced) or index_of(stay.end) in endless
+        if is_stuck and _is_disturbed(history, node, last.time_us - HANDLING_US, last.time_us + HANDLING_US):
+            yield _without_controller(history, "MIG-LOST-ANSWER", last)
+            yield from logged

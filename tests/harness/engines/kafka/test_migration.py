@@ -1,0 +1,80 @@
+"""The migration of whole Kafka 3.9.1. CI runs one rollback, and the conformance tests run each flaw and its control."""
+
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from command_line import Command, in_process
+from documents import DOCS
+from prerequisites import providing
+
+from fencepost.harness.checked_run.questions import determinism
+from fencepost.harness.engines.engine import Repetition
+from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER
+
+pytestmark = pytest.mark.needs("jdk25")
+_WITHOUT_CUT = r'.*"cut-roles".*', ""
+#: A flaw -> a rule that it breaks, and the pattern and the replacement that make its schedule a control run.
+FLAWS = {
+    "MIG-RECREATED-TOPIC": ("RolledBackWhole", *_WITHOUT_CUT),
+    "MIG-ADDED-PARTITION": ("MigrationEventuallyCompletes", *_WITHOUT_CUT),
+    "MIG-LOST-CLAIM": ("MigrationEventuallyCompletes", "claim-committed", "zk-migration"),
+    "MIG-ABORTED-UNFENCING": ("EventuallyUnfenced", r'("kill".*)zk-migration', r"\1dual-write"),
+}
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _shared_jvm() -> Iterator[None]:
+    with providing("kafka"):
+        kafka_artifacts("3.9.1")
+    yield
+    jvms.close_kept_jvm()
+
+
+@pytest.fixture
+def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
+    monkeypatch.chdir(tmp_path)
+    return in_process(monkeypatch, capsys)
+
+
+def schedule_of(flaw: str) -> str:
+    own = FOLDER / f"{flaw}.json"
+    return (own if own.exists() else DOCS / "findings" / "aborted-unfencing.json").read_text()
+
+
+def run(fencepost: Command, schedule: str) -> dict[str, Any]:
+    Path("schedule.json").write_text(schedule)
+    _, out, err = fencepost("real", "kafka", "--virtual-time", "--json", "--seed", "1", "--schedule", "schedule.json")
+    assert out, err
+    return dict(json.loads(out))
+
+
+def flaws_behind(report: dict[str, Any], rule: str) -> set[str]:
+    return {flaw["id"] for one in report["violations"] if one["rule"] == rule for flaw in one["flaws"]}
+
+
+def test_a_rollback_that_loses_a_topic_is_invalid_in_a_fresh_jvm_too(fencepost: Command) -> None:
+    report = run(fencepost, schedule_of("MIG-RECREATED-TOPIC"))
+    assert report["verdict"] == "invalid"
+    assert flaws_behind(report, "RolledBackWhole") == {"MIG-RECREATED-TOPIC"}
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize("flaw", FLAWS)
+def test_the_schedule_of_a_flaw_names_it(fencepost: Command, monkeypatch: pytest.MonkeyPatch, flaw: str) -> None:
+    monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))
+    report = run(fencepost, schedule_of(flaw))
+    assert report["verdict"] == "invalid"
+    assert flaws_behind(report, FLAWS[flaw][0]) == {flaw}
+
+
+@pytest.mark.parametrize(
+    "flaw", [pytest.param(one, marks=[pytest.mark.conformance] * (one != "MIG-ADDED-PARTITION")) for one in FLAWS]
+)
+def test_the_control_of_a_flaw_is_valid(fencepost: Command, flaw: str) -> None:
+    assert run(fencepost, re.sub(*FLAWS[flaw][1:], schedule_of(flaw)))["verdict"] == "valid"
