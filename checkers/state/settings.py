@@ -52,6 +52,8 @@ FLUSH_MESSAGES = TopicSetting("flush.messages", "log.flush.interval.messages")
 FLUSH_TIME = TopicSetting(
     "flush.ms", "log.flush.interval.ms", ("log_flush_interval_us", "log_flush_scheduler_interval_us")
 )
+#: The values of those two with which a log is synced only when it rolls.
+NO_FLUSH = None, "", str(2**63 - 1)
 #: In the order of their precedence.
 _RETENTION_UNITS_US = {
     "log.retention.ms": 1_000,

@@ -42,6 +42,7 @@ class Condition(StrEnum):
     NONE = ""
     REPLICAS = "replicated topics"
     UNSYNCED_REPLICAS = "replicated topics without flush.messages=1"
+    FLUSHED_LOGS = "flush.messages or flush.ms"
     REPLICATED_OFFSETS = "a replicated __consumer_offsets"
     ELIGIBLE_LEADERS = "eligible leader replicas"
     ELIGIBLE_LEADERS_ON_JBOD = "eligible leader replicas and several log.dirs"

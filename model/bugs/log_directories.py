@@ -87,6 +87,32 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.DELIVERY,
     ),
     KnownBug(
+        "UNSYNCED-TIME-INDEX",
+        "any",
+        "A roll does not sync the last entry of the closed segment's time index, if the segment itself is synced "
+        "already. After a power loss that entry is zeros, and retention takes the segment for one from 1970.",
+        "UnifiedLog.roll and UnifiedLog.flush in 4.3.0; KAFKA-10207 has the symptom, JIRA was not searched",
+        (),
+        (),
+        also=("OnlyExpiredPrefixDeleted", "NoAckedRecordLost"),
+        releases=Affected(
+            first="3.9",
+            seen=("3.9.1", "4.4.0"),
+            read=("4.3.0",),
+            caveat="with whole brokers only in virtual time",
+            note="Earlier releases were not tried.",
+        ),
+        condition=Condition.FLUSHED_LOGS,
+        harm="after one power loss, retention can delete a recent segment from all replicas",
+        workaround="after a power loss, delete recovery-point-offset-checkpoint before the broker starts",
+        stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A log has flush.messages or flush.ms. Its broker loses power within 35 s after an append, and later "
+            "raises the log start offset to that append. It concerns the partition from then on.",
+            LOST_RECORDS,
+        ),
+    ),
+    KnownBug(
         "GAP-AFTER-ROLL",
         "any",
         "A power loss just after a segment roll leaves a gap that log recovery does not notice. The closed segment "
@@ -106,12 +132,12 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(
             first="0.8.1",
             seen=("3.9.1", "4.2.0", "4.4.0"),
-            caveat="only in virtual time, where a new file is durable at once",
-            note="A file system may keep the new file without the older one's tail, but need not. None was tried.",
+            caveat="with whole brokers only in virtual time",
+            note="On XFS each log kept the gap, and on ext4 those of which nothing was on the disk.",
         ),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="after one power loss, a replica can lead with a gap, and consumers skip acknowledged records",
-        workaround="after a power loss, let the broker copy its partitions again, or set flush.messages=1",
+        workaround="after a power loss, let the broker copy its partitions again",
         stake=Stake.RECORDS,
         trigger=Trigger(
             "After a power loss, a broker opens a log that has a segment beyond its end. It concerns that replica "

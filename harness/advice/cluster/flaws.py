@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
+from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_TIME, NO_FLUSH
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.simulation.spec.release_defaults import Release
 from fencepost.harness.simulation.spec.spec import config_of
@@ -30,6 +31,10 @@ def _has_replicated_offsets(subject: AdviceSubject) -> bool:
 
 def _is_replicated_without_fsync(subject: AdviceSubject) -> bool:
     return _is_replicated(subject) and subject.setting("log.flush.interval.messages", "flush.messages") != "1"
+
+
+def _is_flushed(subject: AdviceSubject) -> bool:
+    return any(subject.setting(one.of_brokers, one.name) not in NO_FLUSH for one in (FLUSH_MESSAGES, FLUSH_TIME))
 
 
 def _has_elr(subject: AdviceSubject) -> bool:
@@ -86,6 +91,7 @@ _MEETS: dict[Condition, Callable[[AdviceSubject], bool]] = {
     Condition.NONE: _always,
     Condition.REPLICAS: _is_replicated,
     Condition.UNSYNCED_REPLICAS: _is_replicated_without_fsync,
+    Condition.FLUSHED_LOGS: _is_flushed,
     Condition.REPLICATED_OFFSETS: _has_replicated_offsets,
     Condition.ELIGIBLE_LEADERS: _has_elr,
     Condition.ELIGIBLE_LEADERS_ON_JBOD: _has_elr_on_jbod,

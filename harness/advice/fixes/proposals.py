@@ -100,4 +100,6 @@ def _effect(improvement: Improvement) -> str:
         helps += ", and the quorum keeps its majority"
     if improvement.stops_writes:
         return f"{helps}; but writes stop in {some(improvement.stops_writes)}"
-    return f"{helps}; each write waits for an fsync" if improvement.changes[-1].name == FLUSH else helps
+    if improvement.changes[-1].name == FLUSH:
+        return f"{helps}; but each write waits for an fsync, and it exposes the flaw UNSYNCED-TIME-INDEX"
+    return helps

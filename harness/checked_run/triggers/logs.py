@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator
 
+from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_TIME, NO_FLUSH
 from fencepost.harness.checked_run.triggers.history import History, finds, index_of, name_of, only
 from fencepost.harness.kafka_code.part import Act
 from fencepost.histories import vocabulary as ev
@@ -12,6 +13,8 @@ from fencepost.model.protocol.errors import TIMED_OUT
 from fencepost.model.raft.metadata_log import LOG_FILE
 
 _LIFE = ev.NodeStarted, ev.NodeStopped
+#: Linux has written a changed page back by then.
+_WRITE_BACK_US = 35_000_000
 
 
 def _repair(history: History, name: str, node: int, after: Event, offset: int) -> Event | None:
@@ -50,6 +53,33 @@ def _gaps_after_power_loss(history: History) -> Iterator[Act]:
 
 def _is_gap(append: ev.LogAppend) -> bool:
     return ev.NO_RECORD in append.records[:1]
+
+
+@finds("UNSYNCED-TIME-INDEX")
+def _deletions_after_power_loss(history: History) -> Iterator[Act]:
+    """The history has no rolls. A segment began with the append at the new log start offset."""
+    for loss in (one for one in history.all(ev.NodeStopped) if one.how == "power-loss"):
+        recent = {
+            (name_of(one), one.base_offset)
+            for one in history.all(ev.LogAppend, node=loss.node)
+            if one.index < loss.index and loss.time_us - one.time_us <= _WRITE_BACK_US
+        }
+        for raised in history.later(loss.index, ev.LogStart, node=loss.node):
+            name = name_of(raised)
+            if (name, raised.log_start_offset) in recent and _is_flushed(history, topic_of(raised.key)):
+                end = history.until(name, raised.index, lambda _: False)
+                yield from history.on_partition("UNSYNCED-TIME-INDEX", raised.key, raised, end)
+
+
+def _is_flushed(history: History, topic: str) -> bool:
+    """Return whether the topic has ever had flush.messages or flush.ms, or the brokers a default for them."""
+    of_topic = {(one.name, topic) for one in (FLUSH_MESSAGES, FLUSH_TIME)}
+    of_brokers = FLUSH_MESSAGES.of_brokers, FLUSH_TIME.of_brokers
+    values = [history.header.properties.get(name) for name in of_brokers]
+    for fields in (record.fields for record in history.records("ConfigRecord")):
+        if fields["name"] in of_brokers or (fields["name"], fields["resource_name"]) in of_topic:
+            values.append(fields["value"])
+    return any(value not in NO_FLUSH for value in values)
 
 
 @finds("UNREGISTERED-LEADER")

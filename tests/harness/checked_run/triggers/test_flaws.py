@@ -106,6 +106,14 @@ def _gap(has_trigger: bool) -> Failure:
     return cluster, at(opened, "LeaderCandidateCompleteness", "t-0", 2)
 
 
+@written("UNSYNCED-TIME-INDEX")
+def _time_index(has_trigger: bool) -> Failure:
+    cluster = Cluster(**{"flush.messages": "1"}) if has_trigger else Cluster()
+    cluster.of_replica("log-append", 1, role="leader", base_offset=5, records=["a"])
+    cluster.observe("node-stopped", 1, {"how": "power-loss"})
+    return cluster, at(cluster.of_replica("log-start", 1, log_start_offset=5), "OnlyExpiredPrefixDeleted", "t-0", 1)
+
+
 @written("UNREGISTERED-LEADER")
 def _unregistered_leader(has_trigger: bool) -> Failure:
     cluster = Cluster()

@@ -212,6 +212,18 @@ def test_a_power_loss_before_a_rolled_segment_is_synced_loses_records(
 
 
 @pytest.mark.conformance
+@pytest.mark.parametrize(("flush", "verdict"), [('"flush.messages": 1, ', "invalid"), ("", "valid")])
+def test_retention_deletes_a_segment_whose_time_index_was_not_synced(
+    fencepost: Command, flush: str, verdict: str
+) -> None:
+    schedule = (DOCS / "findings" / "unsynced-time-index.json").read_text()
+    Path("schedule.json").write_text(schedule.replace('"flush.messages": 1, ', flush))
+    report, _ = run(fencepost, *release("4.4.0"), "--seed", "1", "--schedule", "schedule.json")
+    named = {flaw["id"] for violation in report["violations"] for flaw in violation["flaws"]}
+    assert (report["verdict"], named) == (verdict, {"UNSYNCED-TIME-INDEX"} if flush else set())
+
+
+@pytest.mark.conformance
 @pytest.mark.parametrize(("point", "verdict"), [("syncing:log", "invalid"), ("synced:log", "valid")])
 def test_a_gap_in_its_metadata_log_keeps_a_broker_from_starting(fencepost: Command, point: str, verdict: str) -> None:
     schedule = (DOCS / "findings" / "gap-in-metadata-log.json").read_text()
