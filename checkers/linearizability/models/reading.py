@@ -149,6 +149,8 @@ class Reader:
                 continue
             if result is operation.result and (argument is None or kept == (key, argument)):  # as in a map
                 continue
+            if type(argument) is list and result == argument and kept == tuple(argument):  # as in a cas
+                continue
             if self.add_gaps is None:
                 unused.account_for(call, operation, convert)
             # Count the arguments that the conversion has dropped, so that the user learns of them.

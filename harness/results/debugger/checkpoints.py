@@ -28,6 +28,8 @@ from fencepost.model.kernel.composition import Composer
 MAX_CHECKPOINTS = 64
 #: The initial minimum number of events between two checkpoints.
 EVENTS_BETWEEN = 1_000
+#: A long run gets about so many, because a checkpoint takes longer as the logs grow. But no query should take a second.
+_PLANNED, _MOST_BETWEEN = 16, 4_000
 #: The recursion limit for pickling. Nodes, components and timers form reference chains of several hundred objects.
 _DEPTH = 20_000
 
@@ -39,11 +41,11 @@ class _Checkpoint(NamedTuple):
 
 
 class Checkpoints:
-    """The checkpoints of one run, in time order."""
+    """The checkpoints of one run, in time order. events: how many the run will have, if that is known."""
 
-    def __init__(self) -> None:
+    def __init__(self, events: int = 0) -> None:
         self._taken: list[_Checkpoint] = []
-        self._events_between = EVENTS_BETWEEN
+        self._events_between = max(EVENTS_BETWEEN, min(events // _PLANNED, _MOST_BETWEEN))
 
     def __len__(self) -> int:
         return len(self._taken)

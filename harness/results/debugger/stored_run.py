@@ -29,6 +29,7 @@ from fencepost.harness.results.runs.replay import (
 )
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.state_difference import add_state_differences
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution.cluster_state import ClusterState
 from fencepost.harness.simulation.execution.execution import Execution
@@ -75,7 +76,7 @@ class StoredRun(RecordedRun):
             execution = stored_execution(run_directory, report, plugins, code)
             self.header = execution.header
             self.events = execution.recorder.events
-            self.checkpoints = Checkpoints()
+            self.checkpoints = Checkpoints(len(history.events))
             self.trace = SchedulerTrace.of(execution)
             self._run_whole(execution, report, watch)
         except Exception as error:
@@ -165,4 +166,5 @@ def open_run(
     kafka_code: likewise, the path of its build of Kafka, or the `kafka_code` of a spec.
     Raises InputError if the directory has no complete run, or if the replay differs from the stored history.
     """
-    return StoredRun(Path(run_directory), watch, load_plugins(plugins, "plugins"), kafka_code)
+    with infrequent_gc():
+        return StoredRun(Path(run_directory), watch, load_plugins(plugins, "plugins"), kafka_code)

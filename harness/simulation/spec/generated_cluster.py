@@ -237,8 +237,11 @@ def _has_own_consumers(spec: RunSpec) -> bool:
 
 
 def expires_offsets(spec: RunSpec) -> bool:
-    """Return whether committed offsets can expire in a generated cluster. A pipeline would then repeat its input."""
-    return Feature.OFFSET_EXPIRY in features_in(spec) and not uses_transactions(spec)
+    """Return whether committed offsets can expire in a generated cluster.
+
+    Kafka's pipelines then repeat their input. So such a seed has none, unless the user has asked for transactions.
+    """
+    return Feature.OFFSET_EXPIRY in features_in(spec) and not _asks_for_transactions(spec)
 
 
 def _is_fragile(spec: RunSpec) -> bool:

@@ -222,6 +222,8 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
         workload = _with_churn(workload, spec, config, times)
     if uses_transactions(spec):
         workload = _with_transactions(workload, spec, config, times)
+        if has_random_cluster and expires_offsets(spec):
+            workload = [operation for operation in workload if not operation.output]
     if has_random_faults and has_random_cluster:
         contention = Contention(stream("bursts"), spec.shape, config, fault_timing_of(spec, config, times))
         added = [*contention.for_schedule(faults), *_setting_changes(spec, config, times)]

@@ -73,6 +73,12 @@ def test_a_campaign_without_files_imports_no_reader_no_advice_and_no_real_server
     assert "yaml" not in modules
 
 
+def test_the_list_of_bugs_imports_no_checker_and_no_search() -> None:
+    done = subprocess.run([sys.executable, "-c", PROGRAM, "bugs"], capture_output=True, text=True, check=True)
+    assert "KAFKA-1211" in done.stdout
+    assert {"fencepost.checkers.kafka", "fencepost.harness.search"}.isdisjoint(done.stderr.split())
+
+
 def test_the_registries_name_every_model() -> None:
     modules = [import_module(f"{models.__name__}.{one.name}") for one in iter_modules(models.__path__)]
     assert {kind.name: kind for module in modules for kind in getattr(module, "KINDS", ())} == dict(models.MODELS)

@@ -48,7 +48,7 @@ def bugs(options: BugListOptions) -> int:
     if options.kafka_version is not None:
         _list_flaws(options.kafka_version, options.mode or "kraft", options.as_json)
         return EXIT_VALID
-    from fencepost.harness.cli.commands.bugs.output import print_bugs
+    from fencepost.harness.cli.commands.bugs.listing import print_bugs
     from fencepost.model.bugs.catalogue import all_entries
 
     known = [bug for bug in all_entries().values() if options.mode in (None, bug.mode)]

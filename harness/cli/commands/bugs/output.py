@@ -1,21 +1,18 @@
-"""The output of `fencepost bugs`, and of its commands `show` and `hunt`.
+"""The output of `fencepost bugs show` and `fencepost bugs hunt`.
 
 A known bug of Kafka can be switched on in the model; its `guards` are the methods that it overrides. `hunt` does that,
 runs campaigns until a rule catches the bug, and may shrink the failure. `BugSearchResult` is the result for one bug.
 """
 
 import shlex
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import asdict
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from rich.text import Text
-
+from fencepost.harness.cli.commands.bugs.listing import listed_data
 from fencepost.harness.results.terminal.output import MAX_SHOWN, add_commands, print_json, replay_line
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.search.campaign import CampaignListener
@@ -28,28 +25,6 @@ _COLUMNS = ("bug", "mode", "rule", "runs to find", "CPU s")
 _SIZES = ("faults", "operations", "nodes")
 
 
-def print_bugs(bugs: Iterable[KnownBug], as_json: bool) -> None:
-    """Print one line for each known bug. A terminal gets as much of it as fits."""
-    if as_json:
-        print_json(list(map(_listed, bugs)))
-        return
-    page, listed = Printer(), list(bugs)
-    width = max(len(bug.bug_id) for bug in listed)
-    for bug in listed:
-        row = f"  {bug.mode:<9}  {bug.summary}"
-        room = len(row) if page.width is None else max(page.width - width, 20)
-        page.console.print(
-            Text.assemble((f"{bug.bug_id:<{width}}", "bold"), row if len(row) <= room else f"{row[: room - 3]}...")
-        )
-    remark("`fencepost bugs show ID` has a bug's releases, the rules that catch it, and its reproduction")
-
-
-def _listed(bug: KnownBug) -> dict[str, Any]:
-    data = {name: value for name, value in asdict(bug).items() if name not in ("patches", "trigger")}
-    data["evidence"] = bug.releases.evidence if bug.releases.was_released else None
-    return data | {"consumer_config": dict(bug.consumer_config), "kafka_config": dict(bug.kafka_config)}
-
-
 def bug_data(bug: KnownBug, reproduction: BugReproduction | None) -> dict[str, Any]:
     """Return the JSON of `bugs show`."""
     return {
@@ -57,7 +32,7 @@ def bug_data(bug: KnownBug, reproduction: BugReproduction | None) -> dict[str, A
         "mode": bug.mode,
         "what_went_wrong": bug.what_went_wrong,
         "versions": bug.versions,
-        **{name: _listed(bug)[name] for name in ("releases", "on_zookeeper", "evidence", "harm", "workaround")},
+        **{name: listed_data(bug)[name] for name in ("releases", "on_zookeeper", "evidence", "harm", "workaround")},
         "trigger": reproduction and reproduction.trigger,
         "recognised_by": bug.trigger and bug.trigger.statement,
         "fix": reproduction and reproduction.fix,

@@ -112,6 +112,25 @@ def test_default_seeds_draw_the_size_of_the_quorum(mode, servers):
     assert all(shape.controllers <= shape.brokers for shape in shapes if shape.combined)
 
 
+def test_offsets_can_expire_in_a_seed_with_transactions_but_without_a_pipeline():
+    both = {Feature.OFFSET_EXPIRY, Feature.TRANSACTIONS}
+    seed = next(seed for seed in range(400) if both <= {*features_of("kraft", seed)})
+    spec = Execution(RunSpec(seed, draws_cluster=True)).spec
+    assert spec.properties["offsets.retention.minutes"] == "1"
+    assert {bool(one.output) for one in spec.operations if one.f == "txn"} == {False}
+    asked = Execution(RunSpec(seed, draws_cluster=True, workload_kind="transactions")).spec
+    assert "offsets.retention.minutes" not in asked.properties
+    assert any(one.output for one in asked.operations)
+
+
+@pytest.mark.parametrize("has_them", [True, False])
+def test_only_some_seeds_reset_hold_and_drop_rare_messages(has_them):
+    seeds = [seed for seed in range(20) if (Feature.RARE_MESSAGES in features_of("zk", seed)) == has_them][:3]
+    faults = [fault for seed in seeds for fault in Execution(RunSpec(seed, "zk", draws_cluster=True)).spec.schedule]
+    kinds = {fault.kind for fault in faults if fault.at_point and fault.at_point.point == "sent:rare"}
+    assert kinds == ({"reset-at-message", "hold-message", "link"} if has_them else set())
+
+
 def test_a_seed_with_uneven_returns_cuts_the_power_of_a_broker_that_it_has_shut_down():
     seeds = (seed for seed in range(400) if features_of("kraft", seed)[-1:] == [Feature.UNEVEN_RETURNS])
     specs = (RunSpec(seed, draws_cluster=True) for seed in seeds)
