@@ -7,6 +7,8 @@
 - The server's disk was failing, at most a minute before.
 - A broker gave up its start while a fault kept it from ZooKeeper or the quorum, or from one of its log directories.
 - A ZooKeeper-mode broker started while the session of its killed process could still hold its id.
+- A controller of a migration gave up its start while a fault kept it from ZooKeeper.
+- It ended itself because its copy of the metadata was cut short, by a fault or by a change of the quorum's leader.
 - A voter or ZooKeeper server exited after one of them had lost its disk, and before the heal.
 """
 
@@ -38,6 +40,8 @@ _STOPS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS | Trait.RESTARTS_REPEATE
 _WITHOUT_STOP = ("start-controller", "await-dual-writes", "remove-quorum", "delete-znodes")
 #: How long a server may take to exit after a failed write.
 _EXIT_US = 60_000_000
+#: How much a controller's start may take, besides its wait for ZooKeeper.
+_START_US = 5_000_000
 
 
 class Exits(BaseChecker):
@@ -70,7 +74,9 @@ class Exits(BaseChecker):
             return
         code = "" if stop.exit_code is None else f" {_exit_words(stop.exit_code)}"
         words = f"{stop.node} exited{code} at {seconds(stop.time_us)}"
-        cause = self._disk_fault(stop, started_us) or (start and self._failed_start(start, stop))
+        cause = self._disk_fault(stop, started_us) or (
+            start and (self._failed_start(start, stop) or self._failed_driver(start, stop))
+        )
         if cause:
             self.notes.append(Note.of(NoteKind.EXPECTED_EXIT, str(stop.node), f"server {words}, as expected: {cause}"))
         else:
@@ -132,6 +138,21 @@ class Exits(BaseChecker):
         renewed_us = max(former.time_us, self.state.faults.healthy_since(self._quorum))
         is_held = start.time_us < renewed_us + 2 * self._setting_us("zookeeper.session.timeout.ms", 18_000)
         return "the ZooKeeper session of its former process could still hold its id" if is_held else None
+
+    def _failed_driver(self, start: ev.NodeStarted, stop: ev.NodeStopped) -> str | None:
+        """Return why a controller of a migration may have exited, or None."""
+        timeline, node = self.state.timeline, stop.node
+        if not self.header.zookeepers or node not in self.header.controllers:
+            return None
+        state = timeline.last(stop.index, ev.MigrationState, node=node)
+        if state is None or state.index < start.index:
+            session_ms = self._setting_us("zookeeper.session.timeout.ms", 18_000) // 1_000
+            waited_us = stop.time_us - start.time_us - self._setting_us("zookeeper.connection.timeout.ms", session_ms)
+            has_timed_out = 0 <= waited_us <= _START_US and self._connected_us > start.time_us
+            return "a fault kept it from ZooKeeper during its start" if has_timed_out else None
+        role = timeline.last(stop.index, ev.RaftState, node=node)
+        is_cut_short = self._connected_us > state.time_us or (role is not None and role.index > state.index)
+        return "its copy of the metadata was cut short" if state.state == "ZK_MIGRATION" and is_cut_short else None
 
     def _setting_us(self, name: str, default_ms: int) -> int:
         return int(self.header.properties.get(name, default_ms)) * 1_000

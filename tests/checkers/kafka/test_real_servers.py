@@ -78,6 +78,47 @@ def test_a_failed_log_directory_explains_an_exit_only_during_the_start(node, sta
     assert history.checked_by(Exits).counts == ({} if is_explained else {"NoUnexplainedExit": 1})
 
 
+@pytest.mark.parametrize(
+    ("step", "node", "code", "is_explained"),
+    [
+        ("hybrid", 11, None, True),
+        ("hybrid", 12, None, False),
+        ("hybrid", 11, 1, False),
+        ("remove-quorum", 11, None, False),
+    ],
+)
+def test_a_migration_explains_only_the_shutdown_of_its_step(step, node, code, is_explained):
+    history = Servers()
+    history.observe("migration-step", None, {"step": step, "node": node})
+    history.exits(1, exit_code=code)
+    assert history.checked_by(Exits).counts == ({} if is_explained else {"NoUnexplainedExit": 1})
+
+
+@pytest.mark.parametrize(
+    ("state", "is_cut_off", "exit_s", "is_explained"),
+    [
+        (None, True, 20, True),
+        (None, False, 20, False),
+        (None, True, 10, False),
+        (None, True, 30, False),
+        ("ZK_MIGRATION", True, 10, True),
+        ("ZK_MIGRATION", False, 10, False),
+        ("DUAL_WRITE", True, 10, False),
+    ],
+)
+def test_a_migrating_controller_may_exit_without_zookeeper_in_its_start_or_its_copy(
+    state, is_cut_off, exit_s, is_explained
+):
+    history = Servers(zookeepers=[201])
+    history.observe("node-started", 1)
+    if state:
+        history.observe("migration-state", 1, {"state": state}, leader_epoch=1)
+    if is_cut_off:
+        history.hits("isolate", 201, 70)
+    history.observe("node-stopped", 1, {"how": "shutdown", "exit_code": 1}, at_us=exit_s * S)
+    assert history.checked_by(Exits).counts == ({} if is_explained else {"NoUnexplainedExit": 1})
+
+
 def test_an_exit_is_shown_with_the_end_of_the_log():
     history = Servers()
     history.exits(1, exit_code=-6, log_tail=["one", "two"])

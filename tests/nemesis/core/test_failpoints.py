@@ -33,7 +33,9 @@ def passed() -> dict[str, set[str]]:
     for path in sorted(top.rglob("*.py")):
         mode = "kraft" if path.parent.name == "share" else _MODE_OF.get(path.relative_to(top).parts[0])
         for name in _NAME.findall(path.read_text(encoding="utf-8")):
-            if name not in _NO_POINTS:
+            if name.startswith("migration."):  # ZooKeeper reaches one of them, at the claim of a KRaft controller
+                found[name] = {"migration"}
+            elif name not in _NO_POINTS:
                 found.setdefault(name, set()).update((mode,) if mode else ("kraft", "zk"))
     return found
 
@@ -50,7 +52,7 @@ def test_every_call_names_its_point_in_a_form_that_this_test_finds() -> None:
         for call in re.findall(r"\.at_point\((.*)\)\n", path.read_text(encoding="utf-8"))
     ]
     others = [call for call in calls if not _NAME.search(call)]
-    assert sorted(others) == ["COMMIT_ANSWERED", "_POINTS[state]", "point", "self.read_point"]
+    assert sorted(others) == ["COMMIT_ANSWERED", "STATE_POINTS[state]", "point", "self.read_point"]
     assert len(calls) > len(others)
 
 
