@@ -8,7 +8,7 @@ from fencepost.model.broker.share.coordinator import ShareCoordinator
 from fencepost.model.broker.share.partition import SharePartition
 from fencepost.model.broker.share.state_log import StateShard
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.model.protocol.share_group import UNSET, ShareKey, ShareState
 
@@ -180,5 +180,10 @@ BUGS = (
         harm="share groups lose their state to retention",
         workaround="set retention.bytes=-1 on that topic",
         stake=Stake.DELIVERY,
+        also=("ShareRecordDelivered", "ShareAcknowledgementKept"),
+        trigger=Trigger(
+            "A partition of __share_group_state loses its start while it exceeds a log.retention.bytes. It concerns "
+            "the partitions whose state it stores."
+        ),
     ),
 )

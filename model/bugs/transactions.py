@@ -447,6 +447,10 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICATED_TRANSACTIONS,
         harm="two coordinator failovers commit only a part of a transaction",
         stake=Stake.ATOMICITY,
+        trigger=Trigger(
+            "A coordinator of a later epoch sends the marker of a decision that is above the high watermark. It "
+            "concerns that marker."
+        ),
     ),
     _bug(
         "TXN-DEPOSED-COORDINATOR",

@@ -292,9 +292,11 @@ class ShareClients(BaseChecker):
         first = 0 if is_earliest else min(partition.delivered, default=None)
         # A leader that has lost records reuses offsets which the group has finished.
         explained = offline if offline.reason else self._lost_log([read.key], 0)
+        # Retention goes on between the final read and the end of the drain.
+        kept = max((start.log_start_offset for start in self.state.timeline.all(ev.LogStart, key=read.key)), default=0)
         missing: dict[Cause, list[int]] = {}
         for offset, record in read.records:
-            if first is None or offset < first:
+            if first is None or offset < max(first, kept):
                 continue
             self.compared(DELIVERED)
             poll, deliveries = partition.attempts(offset)

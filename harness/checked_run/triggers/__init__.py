@@ -15,6 +15,7 @@ from fencepost.harness.checked_run.triggers import (
     migration,
     raft,
     settings,
+    share_groups,
     transactions,
 )
 from fencepost.harness.checked_run.triggers.history import FINDERS, History
@@ -30,7 +31,7 @@ from fencepost.model.bugs.catalogue import all_entries, is_known_for, rules_of
 from fencepost.model.bugs.released import client_flaws_of, flaws_of
 
 #: Importing these registers their finders.
-_MODULES = consumers, controller, groups, logs, migration, raft, settings, transactions
+_MODULES = consumers, controller, groups, logs, migration, raft, settings, share_groups, transactions
 #: The flaws of Kafka's controller are traced with its Python twin instead.
 _OF_PARTS = {Part.COORDINATOR: groups, Part.RAFT: raft}
 

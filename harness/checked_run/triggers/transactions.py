@@ -81,6 +81,19 @@ def _has_not_loaded(history: History, key: str, epoch: int) -> bool:
     return start is not None and all(one.loaded_to < start.epoch_start_offset for one in loads)
 
 
+@finds("TXN-UNREPLICATED-DECISION")
+def _markers_of_unreplicated_decisions(history: History) -> Iterator[Act]:
+    for decision in (one for one in history.all(ev.TxnStateWritten) if one.state in PREPARED):
+        marks = history.later(decision.index, ev.HighWatermark, key=decision.partition)
+        committed = index_of(next((one for one in marks if one.high_watermark > decision.record_offset), None))
+        for key in decision.partitions:
+            append = next(_markers(history, decision, key), None)
+            if append and append.marker and append.marker[1] > decision.coordinator_epoch and append.index < committed:
+                acts = history.on_partition("TXN-UNREPLICATED-DECISION", key, append)
+                acts.append(Act(append.time_us, "TXN-UNREPLICATED-DECISION", decision.key, through=key))
+                yield from (act._replace(events=only(append)) for act in acts)
+
+
 @finds("KAFKA-17754")
 def _late_ends(history: History) -> Iterator[Act]:
     for late in (one for one in history.all(ev.LateRequest) if one.api == "EndTxn"):

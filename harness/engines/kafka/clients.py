@@ -13,7 +13,7 @@ from fencepost.harness.engines.kafka.descriptions import record_descriptions
 from fencepost.harness.engines.kafka.lanes import Lane
 from fencepost.harness.engines.kafka.outages import Outages
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.engines.kafka.share_groups import closings, drains
+from fencepost.harness.engines.kafka.share_groups import ShareEnding
 from fencepost.harness.real.kafka.clients.final_reads import is_final_read, may_read_back, reads_of_written
 from fencepost.harness.simulation.execution.further_reads import outdated_reads
 from fencepost.harness.simulation.spec.spec import RunSpec
@@ -55,8 +55,8 @@ class VirtualClients:
         self._reads: list[Op] = []
         self._outages = Outages(_header_of(cluster), cluster.recorder.events)
         patience_us = cluster.setup.config.client.request_timeout_us
-        steps = closings(operations), drains(operations, cluster.setup.servers(), patience_us)
-        self._share_steps = [step for step in steps if step]
+        ending = ShareEnding(operations, cluster.setup.servers(), patience_us)
+        self._share_rounds = ending.rounds(cluster.recorder.events)
         self._has_read = False
         self.have_ended = False
 
@@ -167,12 +167,11 @@ class VirtualClients:
             self._read([*outdated_reads(earlier, self._cluster.recorder.events), *self._further_reads()])
 
     def _end_share_groups(self) -> None:
-        """Take the next of `_share_steps` when the last one has ended."""
-        if self._are_idle and not self._share_steps:
-            self.have_ended = True
-            return
         if self._are_idle:
-            for operation in self._share_steps.pop(0):
+            if (operations := next(self._share_rounds, None)) is None:
+                self.have_ended = True
+                return
+            for operation in operations:
                 self._lane(operation.client, self._kind_of(operation)).add([operation])
         self._clock.schedule(_CHECK_US, self._end_share_groups)
 

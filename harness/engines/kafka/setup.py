@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from fencepost.harness.engines.kafka.share_groups import share_settings
+from fencepost.harness.engines.kafka.share_groups import PERSISTER_US, share_settings
 from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES
 from fencepost.harness.real.kafka.node_settings import FEW_THREADS, NEEDED, given_settings, replaced_in
 from fencepost.harness.real.kafka.pace import TIME_UNITS, Pace
@@ -13,7 +13,7 @@ from fencepost.harness.simulation.obstacles.virtual_obstacles import OF_STORAGE
 from fencepost.harness.simulation.spec.further_settings import Reason
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED, given_producer_properties
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files, uses_share_groups
-from fencepost.harness.simulation.spec.timing import recovery_period_us
+from fencepost.harness.simulation.spec.timing import recovery_period_us, steps_us
 from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
 from fencepost.model.configuration.known import client_fields, server_fields
@@ -131,6 +131,10 @@ class VirtualSetup:
         if self.kafka.has_generated_faults:
             periods_us = _PERIODS_IN_MARGIN * recovery_period_us(self.spec.mode, config)
             margin_us = min(margin_us, max(periods_us, _LEAST_MARGIN_US))
+        if self._has_share_groups:  # for both drains
+            margin_us += PERSISTER_US + config.kafka.group_share_session_timeout_us + config.kafka.group_share_lock_us
+        if self.kafka.upgrade_to is not None:
+            margin_us += steps_us(self.spec.shape, config)
         return margin_us + config.producer.delivery_timeout_us + config.client.max_poll_interval_us
 
 

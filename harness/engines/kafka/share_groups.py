@@ -1,18 +1,23 @@
 """The brokers' settings for share groups, and the operations that end a run with such groups.
 
 When everything has been read back, all members close. One new member then *drains* each group: it accepts all that it
-gets, until no lock, session or pending initialisation can hold a record back any more.
+gets, until no lock, session or pending initialisation can hold a record back any more. A group that has not finished
+all records is drained once more, for as long as a broker may wait for its share coordinator.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
-from fencepost.histories.vocabulary import AlterGroupConfig, ShareClose, SharePoll
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK, Event
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import definitions
 
+#: No setting shortens this: a timeout of 30 s, and the backoffs of five attempts (PersisterStateManager).
+PERSISTER_US = 61_000_000
 _RETRY = "group.share.initialize.retry.interval.ms"
-_SESSION, _LOCK = "share.session.timeout.ms", "share.record.lock.duration.ms"
+_SESSION, _LOCK, _LIMIT = "share.session.timeout.ms", "share.record.lock.duration.ms", "share.delivery.count.limit"
 #: Kafka keeps these times between limits, which the model does not have.
 _LEAST = {
     "group.share.min.heartbeat.interval.ms": "1",
@@ -33,24 +38,49 @@ def share_settings(config: EffectiveConfig, release: str) -> dict[str, str]:
     return _LEAST | own | {_RETRY: str(min(int(known[_RETRY].default), int(own[f"group.{_SESSION}"])))}
 
 
-def closings(operations: Sequence[Op]) -> list[Op]:
-    """Return the operations that close each share consumer of a workload, in its queue."""
-    members = dict.fromkeys((one.client, one.queue, one.group) for one in operations if one.f == SharePoll.F)
-    return [Op(ShareClose.F, client=client, group=group) | Op(queue=queue) for client, queue, group in members]
+class ShareEnding:
+    """The last operations of a workload's share groups.
 
+    servers: the brokers' settings.
+    patience_us: the timeout of a client's request.
+    """
 
-def drains(operations: Sequence[Op], servers: Mapping[str, str], patience_us: int) -> list[Op]:
-    """Return a drain of each group, with all topics that its members have read. patience_us: that of one request."""
+    def __init__(self, operations: Sequence[Op], servers: Mapping[str, str], patience_us: int) -> None:
+        self._polls = [one for one in operations if one.f == ev.SharePoll.F]
+        self._changes = [one for one in operations if one.f == ev.AlterGroupConfig.F]
+        self._servers, self._patience_us = servers, patience_us
 
-    def longest_us(group: str, name: str, default_ms: int) -> int:
-        changes = (one for one in operations if (one.f, one.key, one.name) == (AlterGroupConfig.F, group, name))
-        own = [int(one.value) for one in changes if one.value and one.value.isdecimal()]
-        return 1_000 * max([int(servers.get(f"group.{name}", default_ms)), *own])
+    def rounds(self, events: Sequence[Event]) -> Iterator[list[Op]]:
+        """Yield the operations of each round, which begins when the last has ended. events: the growing history."""
+        members = dict.fromkeys((poll.client, poll.queue, poll.group) for poll in self._polls)
+        if not members:
+            return
+        yield [Op(ev.ShareClose.F, client=client, group=group, queue=queue) for client, queue, group in members]
+        drains = [self._drain(group, client) for group, client in {one.group: one.client for one in self._polls}.items()]
+        yield drains
+        yield [one | Op(idle_us=PERSISTER_US) for one in drains if self._is_unfinished(one, events)]
 
-    polls, found = [one for one in operations if one.f == SharePoll.F], []
-    for group, client in {poll.group: poll.client for poll in polls}.items():
-        topics = sorted({topic for poll in polls if poll.group == group for topic in poll.topics})
-        assigned_us = max(longest_us(group, _SESSION, 45_000), 1_000 * int(servers.get(_RETRY, 30_000)))
-        idle_us = assigned_us + longest_us(group, _LOCK, 30_000) + patience_us
-        found.append(Op(SharePoll.F, client=client, group=group, topics=topics, max_records=500, idle_us=idle_us))
-    return found
+    def _values(self, group: str, name: str, default: int) -> list[int]:
+        """Return the brokers' value of a setting, and then those that the group gets."""
+        own = (one.value for one in self._changes if (one.key, one.name) == (group, name))
+        return [int(self._servers.get(f"group.{name}", default)), *(int(one) for one in own if one and one.isdecimal())]
+
+    def _drain(self, group: str, client: int) -> Op:
+        topics = sorted({topic for poll in self._polls if poll.group == group for topic in poll.topics})
+        assigned_ms = max(*self._values(group, _SESSION, 45_000), int(self._servers.get(_RETRY, 30_000)))
+        idle_us = 1_000 * (assigned_ms + max(self._values(group, _LOCK, 30_000))) + self._patience_us
+        return Op(ev.SharePoll.F, client=client, group=group, topics=topics, max_records=500, idle_us=idle_us)
+
+    def _is_unfinished(self, drain: Op, events: Sequence[Event]) -> bool:
+        """Whether a record of the final reads has neither an answer nor its last attempt. The rules decide later."""
+        limit, finished, read = self._values(drain.group, _LIMIT, 5)[-1], set[tuple[str, int]](), {}
+        for event in events:
+            if isinstance(event, ev.ShareAcknowledge) and event.key == drain.group:
+                for key, answers in event.offsets.items():
+                    finished.update((key, offset) for offset, how in answers if how in (ev.ACCEPT, ev.REJECT))
+            elif isinstance(event, ev.ShareFetched) and event.group == drain.group:
+                for first, last, _ in (one for one in event.ranges if one[2] >= limit):
+                    finished.update((event.key, offset) for offset in range(first, last + 1))
+            elif isinstance(event, ev.FinalRead) and event.type == OK and topic_of(event.key) in drain.topics:
+                read[event.key] = event.records
+        return any((key, offset) not in finished for key, records in read.items() for offset, _ in records)

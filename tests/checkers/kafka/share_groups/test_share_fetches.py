@@ -110,6 +110,13 @@ def test_a_group_may_have_its_own_limit(count: int, rules: list[str]) -> None:
     assert rules_in(history.end()) == rules
 
 
+@pytest.mark.parametrize(("log_start_offset", "rules"), [(1, []), (0, [DELIVERED])])
+def test_retention_may_delete_a_record_that_was_read_back(log_start_offset: int, rules: list[str]) -> None:
+    history = Sharing()
+    history.about("log-start", 1, {"log_start_offset": log_start_offset, "end_offset": 1}, leader_epoch=0)
+    assert rules_in(history.end()) == rules
+
+
 def test_a_topic_that_is_created_again_leaves_a_gap() -> None:
     history = Sharing()
     history.answers(0, 1, "accept")

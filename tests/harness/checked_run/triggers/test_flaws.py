@@ -193,6 +193,25 @@ def _late_end(has_trigger: bool) -> Failure:
     return cluster, at(decision, "TxnAtomicity", "t-0")
 
 
+@written("TXN-UNREPLICATED-DECISION")
+def _unreplicated_decision(has_trigger: bool) -> Failure:
+    cluster, log = Cluster(), "__transaction_state-0"
+    state = {"state": "PrepareAbort", "why": "end", "partitions": ["t-0"], "partition": log, "record_offset": 3}
+    cluster.observe("txn-state-written", 1, state, "app", producer_id=7, coordinator_epoch=5)
+    cluster.observe("high-watermark", 1, {"high_watermark": 3 if has_trigger else 4, "role": "leader"}, log)
+    marker = {"role": "leader", "base_offset": 0, "records": ["m"], "marker": ["ABORT", 6], "producer": [7, 0, -1]}
+    return cluster, at(cluster.of_replica("log-append", 1, **marker), "DecisionIsFinal", "t-0")
+
+
+@written("SHARE-STATE-RETENTION")
+def _state_beyond_retention(has_trigger: bool) -> Failure:
+    cluster, log = Cluster(), "__share_group_state-0"
+    cluster.observe("share-fetched", 1, {"group": "g", "state_log": log, "ranges": [[0, 0, 1]]}, "t-0")
+    cluster.client("ok", "alter-broker-config", "default", {"name": "log.retention.bytes", "value": "100"})
+    start = cluster.observe("log-start", 1, {"log_start_offset": 2, "file_bytes": 100 if has_trigger else 99}, log)
+    return cluster, at(start, "ShareRecordDelivered", "t-0")
+
+
 def _exit(cluster: Cluster, exception: str) -> Failure:
     stop = cluster.observe("node-stopped", 1, {"how": "shutdown", "exit_code": 1, "log_tail": [exception]})
     return cluster, at(stop, "NoUnexplainedExit", node=1)
