@@ -13,6 +13,7 @@ LOST_RECORDS = (
     *("NoOffsetReused", "PollContinuesAtPosition", "AutoCommitNotAhead", "CleanHandOver", "ShareRecordDelivered"),
     *("CommittedOffsetReadable", "CommittedOffsetLinearizable", "GroupStateMatchesLog", "EpochsMonotone"),
     *("TxnAtomicity", "NoCommittedRecordSkipped", "ExactlyOnceTransform", "NoHangingTransaction", "DecisionIsFinal"),
+    *("ShareAcknowledgementKept", "ShareReadsCommitted"),
 )
 #: A partition has no leader, so neither its clients nor the groups and transactions that it stores are served.
 OFFLINE_PARTITION = (

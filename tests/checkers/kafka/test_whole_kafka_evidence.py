@@ -7,6 +7,7 @@ from checked_history import broken_rules, result_of
 from partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
+from fencepost.checkers.kafka.registers.records import RequestedRecords
 from fencepost.checkers.kafka.replication.retention import Retention
 from fencepost.checkers.kafka.specification.metadata import KeptMetadata
 from fencepost.checkers.kafka.specification.offsets import KeptOffsets
@@ -18,6 +19,7 @@ from fencepost.checkers.kafka.transactions.requests import TransactionRequests
 from fencepost.harness.engines.kafka.outages import Outages
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INVOKE, OK
+from fencepost.histories.header import Header
 from fencepost.histories.workload import Op
 
 SECOND_US = 1_000_000
@@ -258,3 +260,13 @@ def test_only_an_offset_that_was_committed_needs_a_final_read(f, verdict):
     history.asks("fetch-offsets", "g", {"partitions": [KEY]}, result={"offsets": {KEY: -1}})
     history.asks(f, "g", {"offsets": {KEY: 2}}, result={"offsets": {KEY: 2}})
     assert result_of(history.header, history.events, KeptOffsets).verdict == verdict
+
+
+@pytest.mark.parametrize(("asked", "is_requested"), [("25", True), ("24", False)])
+def test_a_feature_level_needs_a_clients_request(asked: str, is_requested: bool) -> None:
+    history = whole_kafka()
+    history.add(INVOKE, "update-feature", process=1, key="metadata.version", value={"name": "upgrade", "value": asked})
+    history.commit(("FeatureLevelRecord", {"name": "metadata.version", "level": 25}))
+    header = history.header.updated(Header(observations=[ev.LogAppend.F, *RequestedRecords.needs]))
+    messages = [one.message for one in result_of(header, history.events, RequestedRecords).violations]
+    assert any("FeatureLevelRecord" in message for message in messages) != is_requested

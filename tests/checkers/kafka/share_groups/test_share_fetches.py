@@ -117,6 +117,21 @@ def test_retention_may_delete_a_record_that_was_read_back(log_start_offset: int,
     assert rules_in(history.end()) == rules
 
 
+@pytest.mark.parametrize("is_lost", [True, False])
+def test_a_further_delivery_names_a_loss_since_the_confirmation(is_lost: bool) -> None:
+    history = Sharing()
+    history.answers(0, 1, "accept")
+    history.dies(2, lost_from=0 if is_lost else None)
+    history.opened(2, 0 if is_lost else 1)
+    history.commit(history.change((2, 3), 2))
+    history.leads(2, 1, (2, 3))
+    history.sends(1, 1, broker=2)
+    history.polls(1, 1)
+    result = history.end()
+    (finding,) = [one for one in (*result.violations, *result.excused) if one.rule == KEPT]
+    assert ("had lost committed records" in finding.message) == is_lost
+
+
 def test_a_topic_that_is_created_again_leaves_a_gap() -> None:
     history = Sharing()
     history.answers(0, 1, "accept")

@@ -38,17 +38,23 @@ final class Exchange {
     }
 
     ApiMessage request() {
-        return decode(requestFrame, new RequestHeaderData(), api.requestHeaderVersion(version), api.newRequest());
+        if (isTooNew()) return api.newRequest();
+        return decode(requestFrame, new RequestHeaderData(), api.requestHeaderVersion(version), api.newRequest(), version);
     }
 
     ApiMessage response() {
-        return decode(responseFrame, new ResponseHeaderData(), api.responseHeaderVersion(version), api.newResponse());
+        return decode(responseFrame, new ResponseHeaderData(), api.responseHeaderVersion(version), api.newResponse(), isTooNew() ? 0 : version);
     }
 
-    private ApiMessage decode(ByteBuffer frame, Message header, short headerVersion, ApiMessage body) {
+    /** Whether a later release asks for the server's versions in a version that it lacks. It then answers in version 0. */
+    private boolean isTooNew() {
+        return api == ApiMessageType.API_VERSIONS && version > api.highestSupportedVersion(true);
+    }
+
+    private static ApiMessage decode(ByteBuffer frame, Message header, short headerVersion, ApiMessage body, short bodyVersion) {
         ByteBufferAccessor bytes = new ByteBufferAccessor(frame.duplicate());
         header.read(bytes, headerVersion);
-        body.read(bytes, version);
+        body.read(bytes, bodyVersion);
         return body;
     }
 }
