@@ -56,7 +56,9 @@ class ShareEnding:
         if not members:
             return
         yield [Op(ev.ShareClose.F, client=client, group=group, queue=queue) for client, queue, group in members]
-        drains = [self._drain(group, client) for group, client in {one.group: one.client for one in self._polls}.items()]
+        drains = [
+            self._drain(group, client) for group, client in {one.group: one.client for one in self._polls}.items()
+        ]
         yield drains
         yield [one | Op(idle_us=PERSISTER_US) for one in drains if self._is_unfinished(one, events)]
 
