@@ -19,6 +19,7 @@ from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
+from fencepost.checkers.state.event_index import EventIndex
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -89,8 +90,7 @@ class Exits(BaseChecker):
         """
         if stop.exit_code is not None:
             return False
-        steps = (step for step in self.state.timeline.all(ev.MigrationStep) if step.node_ == stop.node)
-        if any(step.step not in _WITHOUT_STOP and started_us <= step.time_us for step in steps):
+        if is_stopped_by_step(self.state.timeline, stop.node, started_us, stop.time_us):
             return True
         restart = self.state.timeline.last(stop.index, ev.UpgradeRestart, node=stop.node)
         return (restart is not None and started_us <= restart.time_us) or any(
@@ -156,6 +156,12 @@ class Exits(BaseChecker):
 
     def _setting_us(self, name: str, default_ms: int) -> int:
         return int(self.header.properties.get(name, default_ms)) * 1_000
+
+
+def is_stopped_by_step(events: EventIndex, node: int, from_us: int, until_us: int) -> bool:
+    """Return whether the operator of a migration has begun to shut a server down in this time."""
+    steps = (step for step in events.all(ev.MigrationStep) if step.node_ == node)
+    return any(step.step not in _WITHOUT_STOP and from_us <= step.time_us <= until_us for step in steps)
 
 
 def _exit_words(code: int) -> str:

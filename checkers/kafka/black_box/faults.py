@@ -3,8 +3,8 @@
 *NoServerFault.* Example: a broker's metadata publisher throws, and the broker goes on with a part of that change.
 
 *NoServerFault.* It is counted as not checked from the failure of that server's disk or log directory until a minute
-after its repair, and while a fault shuts the server down. If the process exits within a minute, and its disk has not
-failed in between, `NoUnexplainedExit` decides.
+after its repair, and while a fault or a migration's step shuts the server down. If the process exits within a minute,
+and its disk has not failed in between, `NoUnexplainedExit` decides.
 """
 
 from types import MappingProxyType
@@ -12,6 +12,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
+from fencepost.checkers.kafka.black_box.exits import is_stopped_by_step
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.histories import vocabulary as ev
@@ -66,6 +67,9 @@ class ServerFaults(BaseChecker):
             return True
         starts = timeline.all(ev.NodeStarted, node=fault.node)
         started_us = max((one.time_us for one in starts if one.time_us <= at_us), default=0)
+        is_shut_down = stop is not None and stop.how == "shutdown"
+        if is_shut_down and is_stopped_by_step(timeline, fault.node, started_us, at_us):
+            return True
         for one in hits:
             if one.time_us > at_us:
                 continue

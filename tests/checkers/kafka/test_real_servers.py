@@ -5,9 +5,11 @@ from checked_history import result_of
 from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.black_box.exits import Exits
+from fencepost.checkers.kafka.black_box.faults import ServerFaults
 from fencepost.checkers.kafka.black_box.returns import Returns
 from fencepost.checkers.kafka.specification.failures import Failures
 from fencepost.harness.results.terminal.notes import checker_notes
+from fencepost.histories.header import Header
 
 S = 1_000_000
 KEY = "orders-0"
@@ -117,6 +119,16 @@ def test_a_migrating_controller_may_exit_without_zookeeper_in_its_start_or_its_c
         history.hits("isolate", 201, 70)
     history.observe("node-stopped", 1, {"how": "shutdown", "exit_code": 1}, at_us=exit_s * S)
     assert history.checked_by(Exits).counts == ({} if is_explained else {"NoUnexplainedExit": 1})
+
+
+@pytest.mark.parametrize(("node", "at_s", "is_explained"), [(11, 3, True), (11, 1, False), (12, 3, False)])
+def test_a_server_may_log_a_fault_while_a_migration_shuts_it_down(node, at_s, is_explained):
+    history = Servers()
+    history.header.update(Header(virtual_time=True, observations=["server-fault", "metadata-applied", "log-append"]))
+    history.observe("migration-step", None, {"step": "kraft", "node": node}, at_us=2 * S)
+    history.exits(4)
+    history.observe("server-fault", 11, {"at_us": at_s * S, "lines": ["ERROR"]})
+    assert history.checked_by(ServerFaults).counts == ({} if is_explained else {"NoServerFault": 1})
 
 
 def test_an_exit_is_shown_with_the_end_of_the_log():
