@@ -1,11 +1,12 @@
 """Measures what the search costs on whole Kafka, against the model in the same run.
 
-    python -m benchmarks.whole_kafka [--minutes N] [--seed FIRST] [--release VERSION] [--other FENCEPOST]
+    python -m benchmarks.whole_kafka [--minutes N] [--seed FIRST] [--release VERSION] [--other FENCEPOST] [--store DIR]
 
-Each engine gets one default campaign with one job, and then the schedule of KAFKA-20734: its first verdict, a replay
-and a shrink. `--other` is the `fencepost` command of another installation, whose whole Kafka is measured too. The CPU
-time covers all processes: their start, the checkers, and the runs that are repeated in a fresh JVM. It needs Linux,
-JDK 25 and Maven. `benchmarks.kafka_mistakes` counts the planted mistakes that seeds find.
+Each engine gets one default campaign with one job, the model for a tenth of the time. It also gets the schedule of
+KAFKA-20734: its first verdict, a replay and a shrink. `--other` is the `fencepost` command of another installation,
+whose whole Kafka is measured too. The CPU time covers all processes: their start, the checkers, and the runs that are
+repeated in a fresh JVM. It needs Linux, JDK 25 and Maven. `benchmarks.kafka_mistakes` counts the planted mistakes that
+seeds find.
 """
 
 import argparse
@@ -28,6 +29,7 @@ class Costs(NamedTuple):
     """What one engine has achieved. The last three are CPU-seconds."""
 
     seeds: int
+    cpu_minutes: float
     faults_per_minute: float
     flaws: int
     first_verdict_s: float
@@ -47,18 +49,20 @@ def _measured(*words: str) -> tuple[dict[str, Any], float]:
     return json.loads(done.stdout), sum(os.times()[2:4]) - before_s
 
 
-def _costs(fencepost: Sequence[str], search: Sequence[str], run: Sequence[str], options: argparse.Namespace) -> Costs:
+def _costs(
+    fencepost: Sequence[str], search: Sequence[str], run: Sequence[str], search_s: int, options: argparse.Namespace
+) -> Costs:
     """search, run: the words of this engine's campaign, and of its single run."""
     with tempfile.TemporaryDirectory(prefix="fencepost-benchmark-") as folder:
-        common = ("--kafka-version", options.release, "--store", folder)
-        limits = ("--seed", str(options.seed), "--time-limit", f"{options.minutes}m", "--jobs", "1", "--no-shrink")
+        common = ("--kafka-version", options.release, "--store", options.store or folder)
+        limits = ("--seed", str(options.seed), "--time-limit", f"{search_s}s", "--jobs", "1", "--no-shrink")
         verdict, first_s = _measured(*fencepost, *run, *common, "--schedule", _FLAW)
         _, replay_s = _measured(*fencepost, "replay", verdict["run_directory"])
         _, shrink_s = _measured(*fencepost, "shrink", verdict["run_directory"], "--store", folder, "--jobs", "1")
-        campaign, search_s = _measured(*fencepost, *search, *common, *limits)
+        campaign, used_s = _measured(*fencepost, *search, *common, *limits)
     faults = sum(campaign["coverage"]["faults"].values())
     flaws = {flaw["id"] for group in campaign.get("flaws", ()) for flaw in group["flaws"]}
-    return Costs(campaign["done"], faults * 60 / search_s, len(flaws), first_s, replay_s, shrink_s)
+    return Costs(campaign["done"], used_s / 60, faults * 60 / used_s, len(flaws), first_s, replay_s, shrink_s)
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
@@ -68,6 +72,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--release", default="4.4.0")
     parser.add_argument("--other", metavar="FENCEPOST")
+    parser.add_argument("--store", metavar="DIR", help="keeps the failures")
     options = parser.parse_args(arguments)
     ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # a process that outlives its parent counts too
     whole = ("real", "kafka", "--virtual-time")
@@ -75,15 +80,17 @@ def main(arguments: Sequence[str] | None = None) -> None:
     for fencepost in installations.values():  # so that no figure pays for a download or a compilation
         with tempfile.TemporaryDirectory(prefix="fencepost-benchmark-") as folder:
             _measured(*fencepost, *whole, "--kafka-version", options.release, "--schedule", _FLAW, "--store", folder)
-    model = _costs(_OWN, ("campaign", "--as-released"), ("run", "--as-released"), options)
-    rows = {"model": model} | {name: _costs(words, whole, whole, options) for name, words in installations.items()}
+    model = _costs(_OWN, ("campaign", "--as-released"), ("run", "--as-released"), 6 * options.minutes, options)
     print(f"{'':<12}", *(f"{name:>20}" for name in Costs._fields))
-    for name, costs in rows.items():
-        cells = (
-            f"{own:.1f} ({own / usual:.2f}x)" if usual else f"{own:.1f}"
-            for own, usual in zip(costs, model, strict=True)
-        )
-        print(f"{name:<12}", *(f"{cell:>20}" for cell in cells))
+    _print("model", model, model)
+    for name, words in installations.items():
+        _print(name, _costs(words, whole, whole, 60 * options.minutes, options), model)
+
+
+def _print(name: str, costs: Costs, model: Costs) -> None:
+    pairs = zip(costs, model, strict=True)
+    cells = (f"{own:.1f} ({own / usual:.2f}x)" if usual else f"{own:.1f}" for own, usual in pairs)
+    print(f"{name:<12}", *(f"{cell:>20}" for cell in cells), flush=True)
 
 
 if __name__ == "__main__":
