@@ -154,7 +154,8 @@ class LogAppend(RecordsEvent, f="log-append"):
     All were written in `leader_epoch`. If `count` is set, `records` has only the name of a real client's batch, which
     holds that many records. `producer` is [producer id, epoch, sequence number]. For a transaction marker, `marker` is
     [COMMIT or ABORT, coordinator epoch]. If a follower has skipped offsets that its leader had compacted away,
-    `compacted_by` is that leader. With `restored`, a power loss has undone the records' removal.
+    `compacted_by` is that leader; `records` is empty if only its fetch has shown that. With `restored`, a power loss
+    has undone the records' removal.
     """
 
     role: Literal["leader", "follower"] | None = None

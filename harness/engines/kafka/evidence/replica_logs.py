@@ -235,6 +235,15 @@ class Replica:
                 fields = {}
         return fields
 
+    def fetches_from(self, offset: int) -> None:
+        """Take note of a follower's fetch. After a truncation into a batch, its log ends beyond its files.
+
+        That is a skip like any other only if the leader has deleted the offsets between them.
+        """
+        source = self.partition.sources.get(self.node)
+        if source is not None and self._end_offset < offset <= source.start_offset:
+            self._append(offset, [], self.epoch, {"role": "follower", "compacted_by": source.node})
+
     def truncated(self, old_end_offset: int) -> None:
         position = self._position()
         self._cut()

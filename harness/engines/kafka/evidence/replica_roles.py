@@ -64,6 +64,7 @@ class ReplicaRoles:
             # Without an id, a late request may be about an earlier topic of that name.
             if place.topic_id or self._is_only_topic(place.topic):
                 replica.act(asked["currentLeaderEpoch"], exchange.server)
+                replica.fetches_from(asked.get("fetchOffset", 0))
 
     def _is_only_topic(self, topic: str) -> bool:
         return len(self._journal.metadata.ids_of(topic)) == 1

@@ -274,6 +274,18 @@ def test_a_follower_may_skip_only_below_its_leaders_log_start_offset(
     assert [one.base_offset for one in cluster.all(ev.LogAppend) if one.records == [ev.NO_RECORD]] == gaps
 
 
+@pytest.mark.parametrize(("start", "skips"), [(2, [(2, [], 1)]), (1, [])])
+def test_a_fetch_shows_a_truncation_into_a_batch_only_below_the_leaders_start(
+    cluster: Cluster, start: int, skips: list[tuple[int, list[str], int]]
+) -> None:
+    cluster.write(1, 0, batch(0, "a", "b"))
+    cluster.serve(number := cluster.fetch(epoch=0), 2, start=start)
+    cluster.evidence.take_message([Moment.RESPONSE_READ, number])
+    cluster.ask("Fetch", 2, 1, {"topicId": str(TOPIC_ID)}, currentLeaderEpoch=0, fetchOffset=2)
+    appends = [one for one in cluster.all(ev.LogAppend) if one.node == 2]
+    assert [(one.base_offset, one.records, one.compacted_by) for one in appends] == skips
+
+
 def test_a_gap_that_a_power_loss_leaves_before_a_new_segment_stays_visible(cluster: Cluster) -> None:
     cluster.write(1, 0, batch(0, "a", "b"))
     cluster.file(1, FileChange.OPENED, 2)
