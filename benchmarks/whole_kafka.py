@@ -2,11 +2,11 @@
 
     python -m benchmarks.whole_kafka [--minutes N] [--seed FIRST] [--release VERSION] [--other FENCEPOST] [--store DIR]
 
-Each engine gets one default campaign with one job, the model for a tenth of the time. It also gets the schedule of
-KAFKA-20734: its first verdict, a replay and a shrink. `--other` is the `fencepost` command of another installation,
-whose whole Kafka is measured too. The CPU time covers all processes: their start, the checkers, and the runs that are
-repeated in a fresh JVM. It needs Linux, JDK 25 and Maven. `benchmarks.kafka_mistakes` counts the planted mistakes that
-seeds find.
+Each engine gets one default campaign with one job, the model for a tenth of the time. Its first failure is then shrunk,
+for at most as long. The first verdict and the replay are those of the schedule of KAFKA-20734. `--other` is the
+`fencepost` command of another installation, whose whole Kafka is measured too. The CPU time covers all processes: their
+start, the checkers, and the runs that are repeated in a fresh JVM. It needs Linux, JDK 25 and Maven.
+`benchmarks.kafka_mistakes` counts the planted mistakes that seeds find.
 """
 
 import argparse
@@ -18,6 +18,7 @@ import sys
 import tempfile
 from collections.abc import Sequence
 from contextlib import suppress
+from pathlib import Path
 from typing import Any, NamedTuple
 
 _PR_SET_CHILD_SUBREAPER = 36
@@ -26,7 +27,7 @@ _FLAW = "KAFKA-20734"
 
 
 class Costs(NamedTuple):
-    """What one engine has achieved. The last three are CPU-seconds."""
+    """What one engine has achieved. Times are CPU time. Without a failure, the last two are 0."""
 
     seeds: int
     cpu_minutes: float
@@ -35,6 +36,7 @@ class Costs(NamedTuple):
     first_verdict_s: float
     replay_s: float
     shrink_s: float
+    faults_left: int
 
 
 def _measured(*words: str) -> tuple[dict[str, Any], float]:
@@ -54,15 +56,20 @@ def _costs(
 ) -> Costs:
     """search, run: the words of this engine's campaign, and of its single run."""
     with tempfile.TemporaryDirectory(prefix="fencepost-benchmark-") as folder:
-        common = ("--kafka-version", options.release, "--store", options.store or folder)
+        common = ("--kafka-version", options.release, "--store", tempfile.mkdtemp(dir=options.store or folder))
         limits = ("--seed", str(options.seed), "--time-limit", f"{search_s}s", "--jobs", "1", "--no-shrink")
         verdict, first_s = _measured(*fencepost, *run, *common, "--schedule", _FLAW)
         _, replay_s = _measured(*fencepost, "replay", verdict["run_directory"])
-        _, shrink_s = _measured(*fencepost, "shrink", verdict["run_directory"], "--store", folder, "--jobs", "1")
         campaign, used_s = _measured(*fencepost, *search, *common, *limits)
+        shrink_s, faults_left = 0.0, 0
+        if failure := next((one["run_directory"] for one in campaign["violations"] if one["run_directory"]), None):
+            shrunk, shrink_s = _measured(*fencepost, "shrink", failure, "--jobs", "1", "--budget", f"{search_s}s")
+            spec = json.loads(Path(shrunk["run_directory"], "spec.json").read_text())
+            faults_left = len(spec.get("schedule", spec.get("faults")))  # the second is the name in 0.9.0
     faults = sum(campaign["coverage"]["faults"].values())
     flaws = {flaw["id"] for group in campaign.get("flaws", ()) for flaw in group["flaws"]}
-    return Costs(campaign["done"], used_s / 60, faults * 60 / used_s, len(flaws), first_s, replay_s, shrink_s)
+    minutes = used_s / 60
+    return Costs(campaign["done"], minutes, faults / minutes, len(flaws), first_s, replay_s, shrink_s, faults_left)
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
