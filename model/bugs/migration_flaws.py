@@ -323,6 +323,7 @@ BUGS: tuple[KnownBug, ...] = (
         also=("RollBackEventuallyCompletes", "NoServerFault"),
         releases=_IN_A_SEED,
         harm="one lost response stops the dual writes",
+        symptom="the controller logs that another KRaft controller is making writes to ZooKeeper",
         workaround="restart the active controller",
         stake=Stake.METADATA,
         trigger=Trigger(
@@ -371,6 +372,7 @@ BUGS: tuple[KnownBug, ...] = (
         also=_STUCK,
         releases=_IN_A_SEED,
         harm="the migration never reaches dual writes",
+        symptom="the controller logs `KRaft controller indicates an active migration, but the ZK state does not`",
         stake=Stake.SERVICE,
         trigger=Trigger(
             "The copy is committed, /migration never gets its offset, and the next driver becomes inactive. "
@@ -389,6 +391,8 @@ BUGS: tuple[KnownBug, ...] = (
         also=("RollBackEventuallyCompletes",),
         releases=Affected(first="3.5", seen=("3.9.1", "3.9.2")),
         harm="brokers on ZooKeeper get no metadata, so a crash takes partitions offline, and no restart helps",
+        symptom="the last state in the active controller's log is SYNC_KRAFT_TO_ZK, and the offset in /migration "
+        "stands still",
         workaround="add no partitions during dual writes, or create their znodes by hand",
         stake=Stake.SERVICE,
         trigger=Trigger(
@@ -407,6 +411,7 @@ BUGS: tuple[KnownBug, ...] = (
         (CreatesBeforeDeleting,),
         releases=Affected(first="3.5", seen=("3.9.1", "3.9.2")),
         harm="a rollback loses a re-created topic with its acknowledged records",
+        symptom="/brokers/topics lacks the topic",
         workaround="before a rollback, restart the active controller, and compare the topics with ZooKeeper's",
         stake=Stake.RECORDS,
         trigger=Trigger(
@@ -426,6 +431,7 @@ BUGS: tuple[KnownBug, ...] = (
         also=("RollBackEventuallyCompletes", "NoServerFault"),
         releases=Affected(first="3.4", seen=("3.9.1", "3.9.2")),
         harm="no leader is elected, and a restarted broker never rejoins an ISR",
+        symptom="the last state in the active controller's log is BECOME_CONTROLLER",
         workaround="restart the active controller",
         stake=Stake.SERVICE,
         trigger=Trigger(
@@ -445,6 +451,7 @@ BUGS: tuple[KnownBug, ...] = (
         also=(*_STUCK, "EventuallyUnfenced"),
         releases=Affected(first="3.6", seen=("3.9.1", "3.9.2")),
         harm="a running broker gets no metadata, and stays out of every ISR",
+        symptom="the broker logs RUNNING, but the cluster does not list it",
         workaround="restart the active controller",
         stake=Stake.SERVICE,
         trigger=Trigger(

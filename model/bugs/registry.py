@@ -49,7 +49,7 @@ class KnownBug:
     consumer_properties: (property, value) pairs of current consumers that its patches need.
     releases: those that have it, with the evidence. `on_zookeeper` has those of ZooKeeper mode, if they differ.
     condition: what a cluster must have for it to do harm.
-    harm, workaround: a clause each, for operators.
+    harm, symptom, workaround: a clause each, for operators.
     stake: the kind of its worst harm, which orders the table of flaws.
     is_flaw: False for a behaviour of older releases that does no harm.
     trigger: how it is recognised without a second run, if it can be.
@@ -71,6 +71,7 @@ class KnownBug:
     on_zookeeper: Affected | None = None
     condition: Condition = Condition.NONE
     harm: str = ""
+    symptom: str = ""
     workaround: str = ""
     stake: Stake = Stake.OTHER
     is_flaw: bool = True

@@ -12,6 +12,7 @@ from fencepost.harness.advice.compare.migration import STEPS
 from fencepost.histories.text.durations import measured_duration
 from fencepost.histories.text.plurals import count
 from fencepost.model.bugs.catalogue import all_entries
+from fencepost.model.bugs.registry import KnownBug
 
 
 class StepWords(NamedTuple):
@@ -81,8 +82,12 @@ def basis(advice: MigrationAdvice) -> str:
 def flaw_warnings() -> list[str]:
     """Describe each flaw of the migration that real servers have shown. The simulated times assume that none acts."""
     bugs = (bug for bug in all_entries().values() if bug.mode == "migration" and bug.releases.seen)
-    shown = (bug for bug in bugs if not bug.releases.fixed)
-    return ["; ".join(filter(None, (f"{bug.bug_id}: {bug.harm_words}", bug.workaround))) for bug in shown]
+    return [_warning(bug) for bug in bugs if not bug.releases.fixed]
+
+
+def _warning(bug: KnownBug) -> str:
+    parts = {bug.bug_id: bug.harm_words, "Symptom": bug.symptom, "What to do": bug.workaround}
+    return " ".join(f"{label}: {words}." for label, words in parts.items() if words)
 
 
 def to_data(advice: MigrationAdvice) -> dict[str, Any]:

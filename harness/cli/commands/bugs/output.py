@@ -33,6 +33,7 @@ def bug_data(bug: KnownBug, reproduction: BugReproduction | None) -> dict[str, A
         "what_went_wrong": bug.what_went_wrong,
         "versions": bug.versions,
         **{name: listed_data(bug)[name] for name in ("releases", "on_zookeeper", "evidence", "harm", "workaround")},
+        "symptom": bug.symptom,
         "trigger": reproduction and reproduction.trigger,
         "recognised_by": bug.trigger and bug.trigger.statement,
         "fix": reproduction and reproduction.fix,
@@ -51,7 +52,7 @@ def print_bug(data: dict[str, Any]) -> None:
     page = Printer()
     page.line((data["bug_id"], "bold"), "" if data["mode"] == "any" else f"  (--mode {data['mode']} only)")
     page.line(f"  {data['what_went_wrong']}")
-    for name in ("versions", "trigger", "fix"):
+    for name in ("versions", "symptom", "trigger", "fix"):
         page.listed(f"{name:<9}", [data[name]] if data[name] else [], 2)
     page.listed("named if ", [data["recognised_by"]] if data["recognised_by"] else [], 2)
     page.listed("avoid    ", [data["workaround"]] if data["workaround"] else [], 2)

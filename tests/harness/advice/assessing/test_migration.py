@@ -14,7 +14,7 @@ from fencepost.harness.advice.assessing.migration import (
     sizes_for,
 )
 from fencepost.harness.advice.compare.migration import STEPS, standard_cluster, time_migration
-from fencepost.harness.advice.wording.migration_words import to_data, worst
+from fencepost.harness.advice.wording.migration_words import flaw_warnings, to_data, worst
 
 
 def test_the_steps_add_up_and_a_rolling_restart_keeps_every_partition_led() -> None:
@@ -55,6 +55,13 @@ def test_the_json_has_every_step_with_its_rollback() -> None:
     data = json.loads(json.dumps(to_data(MigrationAdvice(10, 1, (10,), figures, dict.fromkeys(STEPS, ())))))
     assert [each["step"] for each in data["steps"]] == list(STEPS)
     assert data["steps"][-1]["way_back"] == "none"
+
+
+@pytest.mark.parametrize("flaw", ["RECREATED-TOPIC", "ADDED-PARTITION", "LOST-CLAIM", "ABORTED-UNFENCING"])
+def test_a_warning_has_the_symptom_and_the_cure(flaw: str) -> None:
+    [warning] = (line for line in flaw_warnings() if line.startswith(f"MIG-{flaw}: "))
+    assert ". Symptom: " in warning
+    assert ". What to do: " in warning
 
 
 @pytest.mark.parametrize(
