@@ -267,6 +267,8 @@ def test_a_feature_level_needs_a_clients_request(asked: str, is_requested: bool)
     history = whole_kafka()
     history.add(INVOKE, "update-feature", process=1, key="metadata.version", value={"name": "upgrade", "value": asked})
     history.commit(("FeatureLevelRecord", {"name": "metadata.version", "level": 25}))
-    header = history.header.updated(Header(observations=[ev.LogAppend.F, *RequestedRecords.needs]))
+    header = history.header.updated(
+        Header(observations=[ev.LogAppend.F, ev.MetadataApplied.F, ev.RaftSnapshotCreated.F])
+    )
     messages = [one.message for one in result_of(header, history.events, RequestedRecords).violations]
     assert any("FeatureLevelRecord" in message for message in messages) != is_requested

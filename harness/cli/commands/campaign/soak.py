@@ -31,6 +31,7 @@ class SoakOptions(VerdictOptions, ModelOptions):
     real_kafka: bool = False
     rate: int | None = None
     kafka_home: Path | None = None
+    upgrade_to: str | None = None
 
 
 @click.command(

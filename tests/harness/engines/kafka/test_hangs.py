@@ -34,7 +34,7 @@ IN_MAIN = "kafka.server.KafkaServer.awaitShutdown(KafkaServer.scala:1)"
 
 def examined(*threads: JavaThread, silent: int | None = None, outside: tuple[int, ...] = ()) -> tuple[bool, Mock]:
     """Examine the controllers 1 to 3 and broker 4 from 10 s on. Return whether they have passed, and the cluster."""
-    cluster = Mock(controllers=(1, 2, 3), brokers=(4,), zookeepers=(), voters=dict)
+    cluster = Mock(controllers=(1, 2, 3), brokers=(4,), zookeepers=(), voters=dict, retired=())
     cluster.clock = Mock(origin_us=0, jvm=Mock(now_us=10_000_000, threads=lambda: threads))
     answered = {(node, request) for node in (1, 2, 3) for request in CONTROLLER_PROBES if node != silent}
     examination = Examination(cluster, Mock(probed=answered), outside)
