@@ -157,7 +157,7 @@ def on_whole_kafka(
     kafka = replace(kafka, rate=usual_rate if options.rate is None else options.rate)
     kafka = replace(kafka, has_given_duration=options.duration is not None)
     if options.upgrade_to is not None:
-        kafka = replace(kafka, upgrade_to=WholeKafka.named(options.upgrade_to, "--upgrade-to").release)
+        kafka = replace(kafka, upgrade_to=WholeKafka.named(with_patch(options.upgrade_to), "--upgrade-to").release)
     if earlier is None:
         spec, remarks = _from_model(replace(spec, kafka_code=None) if chosen.code else spec, kafka, schedule)
         notes += remarks

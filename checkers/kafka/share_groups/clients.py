@@ -10,11 +10,12 @@ it was still the leader.
 must then have been accepted, rejected, or delivered as often as the limit allows. With `latest`, that holds from the
 first delivered offset. A lost response uses an attempt unseen, so a record is a loss by design if there were as many
 faults and ended consumers in its time as it had attempts left. In virtual time the history has each response that a
-broker has written, so that excuses only the last attempt. A loss of committed records in the partition explains a
-finding of these rules, and one in the log of the group's state explains a further delivery.
+broker has written, so that excuses only the last attempt. A loss of committed records explains a finding
+about one of their offsets. One in the log of the group's state explains a further delivery, if it reaches back to the
+acknowledgement.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
@@ -30,6 +31,7 @@ from fencepost.checkers.kafka.share_groups.rules import (
     WITHIN_LIMIT,
 )
 from fencepost.checkers.policy.causes import DEPOSED_LEADER, NO_CAUSE, UNSEEN_ATTEMPTS, Cause
+from fencepost.checkers.state.group_losses import loss_at
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
@@ -205,16 +207,23 @@ class ShareClients(BaseChecker):
                 fetch = self._fetch_of(event, partition.fetched.get(offset, ()), deliveries)
                 if done.index < (fetch.asked if fetch else asked.index) and self.is_new(key, event.index):
                     message = f"{words} again, although its acknowledgement was confirmed at {seconds(done.time_us)}"
-                    cause = self._cause_of(fetch, done) if fetch else self._deposed_leader(key, done, asked)
+                    cause = self._cause_of(fetch, done, offset) if fetch else self._deposed_leader(key, done, asked)
                     shown = (done.index, fetch.index) if fetch else (done.index,)
                     self.report(STAYS_FINISHED, message, event, shown, key=key, cause=cause)
 
-    def _lost_log(self, logs: Sequence[str], since: int) -> Cause:
-        """Return a loss of committed records in one of these logs, after the event with this index."""
-        if not self.header.is_tapped:
-            return NO_CAUSE
-        losses = (loss for log in self.state.ledger.partitions.values() if log.key in logs for loss in log.losses())
-        return next((loss.consequence() for loss in losses if loss.start.event.index > since), NO_CAUSE)
+    def _loss_at(self, key: str, offset: int) -> Cause:
+        return loss_at(self.state, key, offset) if self.header.is_tapped else NO_CAUSE
+
+    def _lost_state(self, key: str, done: Event) -> Cause:
+        """Return a later loss in a log of share states, of something that it had at a confirmation."""
+        appends = self.state.timeline.earlier(done.index, ev.LogAppend, key=key)
+        end = max((one.base_offset + len(one.records) for one in appends), default=0)
+        log = self.state.ledger.named.get(key)
+        for loss in log.losses() if log else ():
+            kept = min([len(loss.start.entries), *(entry.offset for entry in loss.entries)])
+            if loss.start.event.index > done.index and kept < end:
+                return loss.consequence()
+        return NO_CAUSE
 
     def _is_recreated(self, key: str) -> bool:
         return len(self.state.metadata.ids_of(topic_of(key))) > 1
@@ -227,10 +236,11 @@ class ShareClients(BaseChecker):
         own = (one for number, one in fetches if number == deliveries and one.index > began)
         return next((one for one in own if one.client == clients[poll.process % len(clients)]), None)
 
-    def _cause_of(self, fetch: ev.ShareFetched, done: Event) -> Cause:
-        if fetch.index not in self._of_deposed:
-            return self._lost_log([fetch.key, fetch.state_log], done.index)
-        return Cause(DEPOSED_LEADER, f"broker {fetch.node} no longer led {fetch.key}")
+    def _cause_of(self, fetch: ev.ShareFetched, done: Event, offset: int) -> Cause:
+        if fetch.index in self._of_deposed:
+            return Cause(DEPOSED_LEADER, f"broker {fetch.node} no longer led {fetch.key}")
+        lost = self._loss_at(fetch.key, offset)
+        return self._lost_state(fetch.state_log, done) if lost is NO_CAUSE else lost
 
     def _faults_between(self, begin_us: int, end_us: int) -> list[ev.Injected]:
         """Return the faults that began by `end_us`, and whose effects may have lasted until `begin_us`."""
@@ -281,8 +291,7 @@ class ShareClients(BaseChecker):
             if log.get(offset) != record:
                 words = f"Share group {name} got {record} at offset {offset} of {read.key}, where the final read has"
                 message = f"{words} {log.get(offset, 'no committed record')}"
-                cause = self._lost_log([read.key], group.first[poll.consumer].index)
-                self.report(ONLY_COMMITTED, message, read, (poll.index,), cause=cause)
+                self.report(ONLY_COMMITTED, message, read, (poll.index,), cause=self._loss_at(read.key, offset))
 
     def _check_delivered(self, name: str, group: _Group, read: ev.FinalRead) -> None:
         partition = group.partition(read.key)
@@ -290,8 +299,6 @@ class ShareClients(BaseChecker):
         limit = min(group.limits(self._limit))
         offline = self._unavailable(read.key, self.state.metadata.home(OFFSETS_TOPIC, name), SHARE_TOPIC)
         first = 0 if is_earliest else min(partition.delivered, default=None)
-        # A leader that has lost records reuses offsets which the group has finished.
-        explained = offline if offline.reason else self._lost_log([read.key], 0)
         # Retention goes on between the final read and the end of the drain.
         kept = max((start.log_start_offset for start in self.state.timeline.all(ev.LogStart, key=read.key)), default=0)
         missing: dict[Cause, list[int]] = {}
@@ -302,7 +309,8 @@ class ShareClients(BaseChecker):
             poll, deliveries = partition.attempts(offset)
             if offset in partition.answered or deliveries >= limit:
                 continue
-            if explained is not NO_CAUSE:
+            # A leader that has lost records reuses offsets which the group has finished.
+            if (explained := offline if offline.reason else self._loss_at(read.key, offset)) is not NO_CAUSE:
                 cause = explained
             elif not is_earliest and (partition.stored_from is None or offset < partition.stored_from):
                 cause = Cause(explanation=UNSTORED_START, is_flaw=True)

@@ -151,7 +151,7 @@ class KeptMetadata(ObjectChecker):
             self._take_setting(setting, answer, call)
 
     def _take_setting(self, setting: Setting, answer: ev.EntriesRead, call: Call[_Reading]) -> None:
-        """A simulated broker lists only overrides. A real one lists all, and older histories lack their source."""
+        """A real broker also lists a topic's defaults, and older histories lack their source. Quotas have none."""
         value = answer.entries.get(setting.setting)
         overrides = answer.overrides if isinstance(answer, ev.DescribeConfig) else None
         if value is None:
@@ -159,7 +159,7 @@ class KeptMetadata(ObjectChecker):
             self._add_read(setting, (Special.DEFAULT,), "not set", call, omitted if self.header.is_real_kafka else "")
         elif overrides is not None and setting.setting not in overrides:
             self._add_read(setting, (Special.DEFAULT,), f"the broker's default, {value}", call)
-        elif overrides is not None or not self.header.is_real_kafka:
+        elif overrides is not None or isinstance(answer, ev.DescribeClient) or not self.header.is_real_kafka:
             self._add_read(setting, (normalised(value),), f"overridden with {value}", call)
         else:
             text, defaults = normalised(value), set(self._defaults(setting.setting))

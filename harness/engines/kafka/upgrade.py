@@ -5,7 +5,7 @@ therefore waits only for the node that it has restarted, like a script with a ti
 taken in the recovery period, each in a healthy cluster, and the cluster counts as recovered only after the last.
 """
 
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Mapping, Sequence
 
 from fencepost.checkers.state.event_index import EventIndex
 from fencepost.harness.engines.kafka.classes import class_path_of_upgrade
@@ -15,6 +15,7 @@ from fencepost.harness.jvm.virtual_jvm import VirtualJvm
 from fencepost.harness.real.kafka.managed.upgrade_steps import Steps, UpgradeSteps
 from fencepost.harness.simulation.spec.spec import modelled_release
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
 from fencepost.histories.header import OPERATORS_PROCESS
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.features import METADATA_VERSION
@@ -28,12 +29,26 @@ _LANE = OPERATORS_PROCESS + 500
 _RESTS = 4
 
 
-def raised_levels(release: str, target: str) -> dict[str, int]:
-    """Return the features of which a new cluster of `target` has a higher level, with it. Later ones need the first."""
+def raised_levels(release: str, target: str, formatted: Mapping[str, int]) -> dict[str, int]:
+    """Return the features of which a new cluster of `target` has a higher level, with it. Later ones need the first.
+
+    formatted: the cluster's levels that differ from those of a new cluster of `release`.
+    """
     old, new = (TABLE[modelled_release(one)[0]] for one in (release, target))
     before = {METADATA_VERSION: old.metadata_version} | {name: one.default for name, one in old.features.items()}
     after = {METADATA_VERSION: new.metadata_version} | {name: one.default for name, one in new.features.items()}
-    return {name: level for name, level in after.items() if level > before.get(name, 0)}
+    return {name: level for name, level in after.items() if level > formatted.get(name, before.get(name, 0))}
+
+
+def uncommitted_levels(levels: Mapping[str, int], events: Sequence[Event]) -> list[str]:
+    """Return a sentence for each of these levels that the committed metadata does not have in the end."""
+    records = (record for event in events if isinstance(event, ev.MetadataApplied) for record in event.records)
+    found = {fields["name"]: fields["level"] for _, kind, fields in records if kind == "FeatureLevelRecord"}
+    return [
+        f"the upgrade has raised {name} to {level}, but the committed metadata has {found.get(name, 0)}"
+        for name, level in levels.items()
+        if found.get(name) != level
+    ]
 
 
 class UpgradingCluster(VirtualCluster):
@@ -90,9 +105,16 @@ class VirtualUpgrade(UpgradeSteps):
         self._nemesis, self._servers = nemesis, list(dict.fromkeys((*cluster.controllers, *cluster.brokers)))
         self._turn_us = setup.spec.duration_us // (len(self._servers) + _RESTS)
         self._turns = 0
-        self._levels = raised_levels(setup.kafka.release, cluster.target)
+        self._goal = raised_levels(setup.kafka.release, cluster.target, setup.levels) if cluster.controllers else {}
+        #: Those that Kafka has not confirmed yet.
+        self._levels = dict(self._goal)
         self._lane = cluster.operators_process.new_lane(_LANE, 1)
         self._lane.on_end = self._take_answer
+
+    def gaps(self) -> list[str]:
+        if self.is_finished and self._cluster.evidence is not None:
+            return uncommitted_levels(self._goal, self._cluster.recorder.events)
+        return super().gaps()
 
     def _rest(self) -> Steps:
         self._turns += 1

@@ -254,6 +254,16 @@ def test_a_topic_need_not_have_the_setting_of_a_user_with_its_name(f, key, verdi
     assert result_of(history.header, history.events, KeptMetadata).verdict == verdict
 
 
+@pytest.mark.parametrize(("entries", "verdict"), [({}, "valid"), ({"n": "1"}, "valid"), ({"n": "2"}, "invalid")])
+def test_a_removed_quota_may_be_stale_but_has_no_default(entries, verdict):
+    history = whole_kafka()
+    for setting in ({"name": "n", "value": "1"}, {"name": "n", "value": None}):
+        history.asks("alter-client", "user:a", setting, result=setting)
+    history.asks("describe-client", "user:a", {}, result={"entries": entries})
+    history.asks("describe-client", "user:a", {}, result={"entries": {}})
+    assert result_of(history.header, history.events, KeptMetadata).verdict == verdict
+
+
 @pytest.mark.parametrize(("f", "verdict"), [("delete-group", "valid"), ("commit-offsets", "unknown")])
 def test_only_an_offset_that_was_committed_needs_a_final_read(f, verdict):
     history = whole_kafka()

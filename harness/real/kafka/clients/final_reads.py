@@ -29,7 +29,7 @@ def is_final_read(operation: Op) -> bool:
 def reads_of_written(
     events: Sequence[Event], existing: Sequence[str], readable: Sequence[str], isolation_level: str | None
 ) -> Iterator[Op]:
-    """Yield a read of each partition, offset and topic's settings that a client has written, and that exists.
+    """Yield a read of each partition, offset, quota and topic's settings that a client has written, and that exists.
 
     existing: the cluster's partitions. readable: those of them that no lasting fault has taken away.
     """
@@ -52,6 +52,8 @@ def reads_of_written(
     altered = {event.key for event in events if isinstance(event, ev.AlterConfig)}
     for topic in sorted(altered.intersection(map(topic_of, readable))):
         yield Op("describe-config", key=topic)
+    for entity in sorted({event.key for event in events if isinstance(event, ev.AlterClient)}):
+        yield Op("describe-client", key=entity)
     yield Op("describe-topics")
 
 

@@ -38,9 +38,9 @@ class Sharing(PartitionHistory):
     def sets(self, name: str, value: str) -> None:
         self.ask(0, "alter-group-config", "g", {"name": name, "value": value})
 
-    def sends(self, client: int, count: int, broker: int = 1) -> None:
+    def sends(self, client: int, count: int, broker: int = 1, state_log: str = "__share_group_state-0") -> None:
         value = {"group": "g", "client": 1001 + client, "asked": len(self.events), "ranges": [[0, 0, count]]}
-        self.observe(ev.ShareFetched.F, broker, KEY, value | {"state_log": "__share_group_state-0"})
+        self.observe(ev.ShareFetched.F, broker, KEY, value | {"state_log": state_log})
 
     def polls(self, client: int, count: int = 0, is_final: bool = False) -> None:
         value = {"consumer": f"c{client}", "topics": ["orders"], "final": is_final}
@@ -51,8 +51,18 @@ class Sharing(PartitionHistory):
         self.polls(client, count)
         self.ask(client, "share-acknowledge", "g", {"consumer": f"c{client}", "offsets": {KEY: [[0, how]]}})
 
-    def end(self) -> Result:
-        self.ask(0, "final-read", KEY, {}, records=[[0, "r0"]], log_start_offset=0)
+    def commits_r1(self) -> None:
+        self.everyone_writes(0, "r1")
+        self.reaches(1, 0, 2, (1, 2, 3))
+
+    def loses_from(self, offset: int) -> None:
+        self.dies(2, lost_from=offset)
+        self.opened(2, offset)
+        self.commit(self.change((2, 3), 2))
+        self.leads(2, 1, (2, 3))
+
+    def end(self, record: str = "r0") -> Result:
+        self.ask(0, "final-read", KEY, {}, records=[[0, record]], log_start_offset=0)
         for _ in range(3):
             self.polls(0, is_final=True)
         return result_of(self.header, self.events, ShareClients)
@@ -117,19 +127,38 @@ def test_retention_may_delete_a_record_that_was_read_back(log_start_offset: int,
     assert rules_in(history.end()) == rules
 
 
-@pytest.mark.parametrize("is_lost", [True, False])
-def test_a_further_delivery_names_a_loss_since_the_confirmation(is_lost: bool) -> None:
+def blames_loss(result: Result, rule: str) -> bool:
+    (finding,) = [one for one in (*result.violations, *result.excused) if one.rule == rule]
+    return "had lost committed records" in finding.message
+
+
+@pytest.mark.parametrize("lost_from", [0, 1])
+@pytest.mark.parametrize("rule", [KEPT, DELIVERED, "ShareReadsCommitted"])
+def test_a_loss_explains_only_a_finding_about_its_offsets(rule: str, lost_from: int) -> None:
     history = Sharing()
+    history.commits_r1()
+    if rule != DELIVERED:
+        history.answers(0, 1, "accept")
+    history.loses_from(lost_from)
+    if rule == KEPT:
+        history.sends(1, 1, broker=2)
+        history.polls(1, 1)
+    assert blames_loss(history.end("r0" if rule == KEPT else "other"), rule) == (lost_from == 0)
+
+
+@pytest.mark.parametrize("is_before_confirmation", [True, False])
+def test_a_lost_state_explains_a_further_delivery_only_if_it_was_confirmed(is_before_confirmation: bool) -> None:
+    """Here orders-0 also stores the state, and loses only r1."""
+    history = Sharing()
+    if is_before_confirmation:
+        history.commits_r1()
     history.answers(0, 1, "accept")
-    history.dies(2, lost_from=0 if is_lost else None)
-    history.opened(2, 0 if is_lost else 1)
-    history.commit(history.change((2, 3), 2))
-    history.leads(2, 1, (2, 3))
-    history.sends(1, 1, broker=2)
+    if not is_before_confirmation:
+        history.commits_r1()
+    history.loses_from(1)
+    history.sends(1, 1, broker=2, state_log=KEY)
     history.polls(1, 1)
-    result = history.end()
-    (finding,) = [one for one in (*result.violations, *result.excused) if one.rule == KEPT]
-    assert ("had lost committed records" in finding.message) == is_lost
+    assert blames_loss(history.end(), KEPT) == is_before_confirmation
 
 
 def test_a_topic_that_is_created_again_leaves_a_gap() -> None:

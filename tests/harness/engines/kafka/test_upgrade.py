@@ -4,12 +4,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 import pytest
+from partition_history import PartitionHistory
 from prerequisites import providing
 
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.engines.kafka.generation import completed
-from fencepost.harness.engines.kafka.upgrade import raised_levels
+from fencepost.harness.engines.kafka.upgrade import raised_levels, uncommitted_levels
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.simulation.obstacles.virtual_obstacles import NOT_IN_UPGRADES
@@ -40,9 +41,22 @@ def repeated(spec: RunSpec) -> RunResult:
 
 
 def test_only_the_levels_rise_that_the_new_release_has_raised() -> None:
-    assert next(iter(raised_levels("3.9.1", "4.0.0").items())) == ("metadata.version", 25)
-    assert raised_levels("4.0.0", "4.1.0") == {"metadata.version": 27, "eligible.leader.replicas.version": 1}
-    assert raised_levels("3.9.0", "3.9.1") == {}
+    assert next(iter(raised_levels("3.9.1", "4.0.0", {}).items())) == ("metadata.version", 25)
+    assert raised_levels("4.0.0", "4.1.0", {}) == {"metadata.version": 27, "eligible.leader.replicas.version": 1}
+    assert raised_levels("3.9.0", "3.9.1", {}) == {}
+
+
+def test_a_level_rises_from_that_of_the_format() -> None:
+    formatted = {"transaction.version": 1, "eligible.leader.replicas.version": 1}
+    assert raised_levels("4.0.0", "4.1.0", formatted) == {"metadata.version": 27, "transaction.version": 2}
+
+
+@pytest.mark.parametrize(("committed", "gaps"), [([21, 25], 0), ([21], 1), ([25, 21], 1), ([], 1)])
+def test_a_confirmed_level_must_be_in_the_committed_metadata(committed: list[int], gaps: int) -> None:
+    history = PartitionHistory()
+    for level in committed:
+        history.commit(("FeatureLevelRecord", {"name": "metadata.version", "level": level}))
+    assert len(uncommitted_levels({"metadata.version": 25}, history.events)) == gaps
 
 
 def test_a_stored_upgrade_keeps_its_target() -> None:
@@ -66,7 +80,7 @@ def test_each_node_gets_the_new_release_and_then_the_levels_rise() -> None:
         log = result.logs[f"{node}.log"]
         assert log.index("Kafka version: 3.9.1") < log.index("Kafka version: 4.4.0")
     raised = [event.key for event in result.events if isinstance(event, ev.UpdateFeature) and event.type == OK]
-    assert raised == list(raised_levels("3.9.1", "4.4.0"))
+    assert raised == list(raised_levels("3.9.1", "4.4.0", {}))
 
 
 @pytest.mark.needs("jdk25")

@@ -6,7 +6,9 @@ import pytest
 
 from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.clients.choice import ClientChoice
+from fencepost.harness.real.kafka.clients.final_reads import reads_of_written
 from fencepost.harness.real.kafka.clients.pool import KafkaClients
+from fencepost.histories.event import OK, Event
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.workload import Op
 
@@ -50,3 +52,8 @@ def test_only_final_reads_wait_for_the_recovery(read, heal_s, recovered_s, read_
     work = Mock(operations=lambda: [operations], choice=ClientChoice(), prefix="")
     KafkaClients(work, Mock(), cluster, {1001: lambda run, number: run(number)}).start()
     assert done_s == [5, 15, *read_s]
+
+
+def test_a_changed_quota_is_read_back() -> None:
+    change = Event(0, 0, OK, "alter-client", 0, None, "user:a", {"name": "producer_byte_rate", "value": None})
+    assert Op("describe-client", key="user:a") in list(reads_of_written([change], [], [], None))
