@@ -34,7 +34,7 @@ def pairs_of(mode: Mode, seed: int) -> set[Pair]:
     """Return the pairs of features that have an effect in a default seed."""
     features = set(features_of(mode, seed))
     if Feature.TRANSACTIONS in features:
-        features -= {Feature.OFFSET_EXPIRY, Feature.OFFSETS_IN_ZOOKEEPER}
+        features.discard(Feature.OFFSETS_IN_ZOOKEEPER)  # the old consumer has no transactions
     if Feature.FRAGILE_SETTINGS in features:  # it allows no opt-in faults
         features -= {one for one in features if kinds_of_features(mode, [one])} - {Feature.TIERED_STORAGE}
     return set(map(frozenset, combinations(features, 2)))

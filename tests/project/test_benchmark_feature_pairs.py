@@ -4,6 +4,7 @@ from collections import Counter
 
 from benchmarks.feature_pairs import pairs_of, select
 from fencepost.harness.simulation.spec.features import Feature
+from fencepost.harness.simulation.spec.generated_cluster import expires_offsets
 from fencepost.harness.simulation.spec.spec import RunSpec, uses_tiered_topics, uses_transactions
 
 CANDIDATES = {seed: pairs_of("kraft", seed) for seed in range(1500)}
@@ -19,7 +20,8 @@ def test_few_seeds_give_each_pair_its_number() -> None:
 
 def test_a_pair_counts_only_if_the_spec_has_both_features() -> None:
     pair = frozenset((Feature.TIERED_STORAGE, Feature.TRANSACTIONS))
+    expiring = frozenset((Feature.OFFSET_EXPIRY, Feature.TRANSACTIONS))
     for seed, pairs in CANDIDATES.items():
         spec = RunSpec(seed, "kraft", draws_cluster=True)
         assert (pair in pairs) == (uses_tiered_topics(spec) and uses_transactions(spec))
-        assert frozenset((Feature.OFFSET_EXPIRY, Feature.TRANSACTIONS)) not in pairs
+        assert (expiring in pairs) == (expires_offsets(spec) and uses_transactions(spec))
