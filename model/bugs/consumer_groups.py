@@ -701,6 +701,22 @@ BUGS: tuple[KnownBug, ...] = (
         ),
     ),
     KnownBug(
+        "REFUSED-JOIN-HIDES-OFFSETS",
+        "kraft",
+        "A refused JoinGroup hides a group's offsets. A former classic member joins an empty KIP-848 group with its "
+        "old id. The coordinator removes the group from memory and writes nothing, so a fetch gets -1 until the next "
+        "join or load.",
+        "GroupMetadataManager.classicGroupJoinToClassicGroup; JIRA was not searched",
+        (),
+        (),
+        releases=Affected(
+            first="4.4", seen=("4.4.0",), caveat="no command repeats it", note="Earlier releases may have it too."
+        ),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="after a refused join, an empty group seems to have no offsets until the next join",
+        stake=Stake.DELIVERY,
+    ),
+    KnownBug(
         "KAFKA-20601",
         "kraft",
         "A full group refuses a static member that only replaces itself.",

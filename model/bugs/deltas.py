@@ -136,6 +136,23 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.METADATA,
     ),
     KnownBug(
+        "MIG-ABORTED-IN-IMAGE",
+        "migration",
+        "An aborted migration's records can reach a node's image. The loader discards an aborted transaction only if "
+        "the abort ends a read. A failover during the copy, followed by a restart, can therefore leave a revoked ACL "
+        "in force.",
+        "MetadataBatchLoader; JIRA was not searched",
+        (),
+        (),
+        releases=Affected(
+            first="3.9",
+            read=("3.9.1",),
+            note="The classes of 3.9.1 to 4.4.0 keep the records. Earlier releases may have it too.",
+        ),
+        harm="after a failover during the copy and a restart, a revoked ACL can apply again",
+        stake=Stake.METADATA,
+    ),
+    KnownBug(
         "MOVED-IN-SNAPSHOT",
         "kraft",
         "A broker that catches up by a snapshot keeps the replicas that were moved away. It goes on leading them in "

@@ -126,7 +126,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoFencedBrokerInIsr",),
         (ElectsFencedLastLeader,),
         kafka_config=_ELR,
-        releases=Affected(first="4.0", fixed=("4.1.0",)),
+        releases=Affected(first="4.0", fixed=("4.1.0",), seen=("4.0.0",), caveat="only in virtual time"),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a fenced broker is elected",
         trigger=Trigger(

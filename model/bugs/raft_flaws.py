@@ -197,6 +197,19 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
     ),
     KnownBug(
+        "OBSERVER-BUSY-LOOP",
+        "kraft",
+        "An observer without a leader uses a whole core. Once its fetch timer has expired, it polls with a timeout "
+        "of 0. Brokers do so in any longer outage of the controllers.",
+        "KafkaRaftClient in 4.4.0; KAFKA-19605 fixed a similar loop; JIRA was not searched",
+        (),
+        (),
+        releases=Affected(
+            first="4.4", seen=("4.4.0",), caveat="no command repeats it", note="Earlier releases may have it too."
+        ),
+        harm="each broker uses a whole core during a longer outage of the controllers",
+    ),
+    KnownBug(
         "STORED-LEADER-UNKNOWN",
         "kraft",
         "A restarted node exits at its first fetch if its voter set lacks the stored leader. It starts unattached, and "
@@ -234,9 +247,7 @@ BUGS: tuple[KnownBug, ...] = (
         also=("NoUnexplainedExit", "NoServerFault"),
         kafka_config=_DYNAMIC,
         faults=_VOTER_CHANGES,
-        releases=Affected(
-            first="4.0", seen=("4.4.0",), caveat="once, and no command repeats it", read=("4.0.0", "4.3.0")
-        ),
+        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.0.0", "4.3.0")),
         condition=Condition.DYNAMIC_QUORUM,
         harm="the active controller exits during the removal of a slow voter",
         workaround="stop a controller before you remove it, if the other voters are a majority",

@@ -25,7 +25,9 @@ def is_run_on_real_brokers(command: str) -> bool:
     name = next(words[place + 1] for place, word in enumerate(words) if word in ("--schedule", "--flaw"))
     if f'"{name}"' in _OF_CATALOGUE.read_text().partition("_FIVE = ")[2].partition(")")[0]:
         return True
-    return any(form in _REAL_RUNS.read_text() for form in (f'"{name}": ', f'"--schedule={name}"'))
+    return any(
+        form in _REAL_RUNS.read_text() for form in (f'"{name}": ', f'"--schedule={name}"', f'"--flaw", "{name}"')
+    )
 
 
 def test_the_page_lists_confirmed_flaws() -> None:

@@ -181,7 +181,8 @@ def advise(options: AdviseOptions) -> int:
 
     Each kind of failure is simulated on each role, alone, in pairs and during maintenance. The output lists the
     recommended changes, and then one row per failure, mildest first. The exit code is 1 if any row loses data, unless
-    --must-survive or --must-stay-writable names the rows that count.
+    --must-survive or --must-stay-writable names the rows that count. Otherwise it is 2 if an outcome is unknown. With
+    --migration it is 1 if the migration is refused or fails, and 2 if some input is untested.
     """
     from fencepost.harness.advice.planned.migration_progress import is_in_progress
     from fencepost.harness.cli.commands.advise import given_input as advise_input

@@ -166,9 +166,10 @@ def test_each_flaw_of_the_newest_release_shows_or_has_a_reason() -> None:
     assert len(running) >= 45
 
 
-def test_each_flaw_that_shows_has_a_trigger_and_more_evidence_than_the_model() -> None:
+def test_each_flaw_that_shows_has_a_trigger_and_says_that_real_servers_show_it() -> None:
     shown = [all_bugs()[name] for name in SHOWN | SHOWN_EARLIER | BROKEN_BY_OWN_SEED]
-    assert [bug.bug_id for bug in shown if not bug.trigger or bug.releases.evidence is Evidence.MODEL] == []
+    assert [bug.bug_id for bug in shown if not bug.trigger or bug.releases.evidence is not Evidence.REAL] == []
+    assert [bug.bug_id for bug in shown if "no command" in bug.releases.caveat] == []
 
 
 @pytest.mark.conformance
