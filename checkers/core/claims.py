@@ -111,7 +111,7 @@ class Status(StrEnum):
     WAIVED = "waived"
 
 
-class Outcome(StrEnum):
+class ClaimOutcome(StrEnum):
     """What a result says about a claim. Unlike its `Status`, this has no effect on the verdict."""
 
     HELD = "held"
@@ -325,17 +325,17 @@ class Claim:
         return Status.WAIVED if self.waived else Status.OPEN
 
     @property
-    def outcome(self) -> Outcome:
+    def outcome(self) -> ClaimOutcome:
         """What a result says about the claim: "held" needs a test of that very thing."""
         if self.status == Status.VIOLATED:
-            return Outcome.VIOLATED
+            return ClaimOutcome.VIOLATED
         if self.status == Status.OPEN or (self.by_design and self.kind == ClaimKind.RECOVERY):
-            return Outcome.NOT_CHECKED
+            return ClaimOutcome.NOT_CHECKED
         if self.promised_losses or (self.by_design and not self.is_of_committed_data):
-            return Outcome.LOST_BY_DESIGN
+            return ClaimOutcome.LOST_BY_DESIGN
         has_no_data = self.kind in OF_COMMITTED_DATA and not self.checked_data
         is_untried = self.status == Status.WAIVED or has_no_data or self.counts.get(Count.CHALLENGES) == 0
-        return Outcome.NOT_TRIED if is_untried or self.counts[Count.UNREACHED_LEADERS] else Outcome.HELD
+        return ClaimOutcome.NOT_TRIED if is_untried or self.counts[Count.UNREACHED_LEADERS] else ClaimOutcome.HELD
 
     def checks(self, rule: str) -> Checks:
         """Return the checks of a rule, to add to them."""

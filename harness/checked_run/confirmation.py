@@ -11,6 +11,7 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.text.plurals import count
 
+#: Fewer seeds would miss failures that need one timing. Each further one costs a whole run if Kafka lacks the flaw.
 SEEDS = 6
 
 

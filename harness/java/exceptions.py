@@ -10,6 +10,7 @@ _HEAD = re.compile(rf'(Exception in thread ".*?" )?({_THROWN})')
 _CAUSE = re.compile(r"Caused by: (.*)")
 #: The beginning of a log's entry, with its level after an optional time and thread.
 _ENTRY = re.compile(r".{0,100}?\b(TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\b")
+#: A message can print a whole request, which would fill the screen.
 _LONGEST = 400
 
 

@@ -5,6 +5,7 @@ from enum import Enum
 from typing import NamedTuple, Self
 
 _OF_LANGUAGE = ("java.", "sun.", "scala.")
+#: Fewer frames could end inside a library, before the code of Kafka that called it.
 _SHOWN_FRAMES = 20
 
 

@@ -10,7 +10,7 @@ from documents import DOCS
 from stated_invariants import unreported_counterexamples
 
 from fencepost import RunSpec, run
-from fencepost.checkers.core.claims import INVARIANTS, Claim, ClaimKind, Count, Outcome, Status
+from fencepost.checkers.core.claims import INVARIANTS, Claim, ClaimKind, ClaimOutcome, Count, Status
 from fencepost.checkers.invariants import STATEMENTS, main
 from fencepost.harness.search.soak import read_ledger
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
@@ -66,7 +66,11 @@ def test_each_counterexample_in_a_soaks_seed_is_reported(spec: RunSpec) -> None:
 )
 def test_a_rule_of_another_claim_refutes_its_invariant(bug: str, kind: ClaimKind, rule: str) -> None:
     claims = {claim.kind: Claim.from_json(claim.to_json()) for claim in run(bug_reproduction(bug).run).claims}
-    assert (claims[kind].status, claims[kind].outcome, claims[kind].refuted) == (Status.VIOLATED, Outcome.VIOLATED, 0)
+    assert (claims[kind].status, claims[kind].outcome, claims[kind].refuted) == (
+        Status.VIOLATED,
+        ClaimOutcome.VIOLATED,
+        0,
+    )
     assert rule in claims[kind].refuted_by
     assert claims[ClaimKind.SINGLE_CONTROLLER].status == Status.HELD
 

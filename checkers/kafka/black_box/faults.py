@@ -29,6 +29,7 @@ NO_FAULT = Rule(
 
 _OF_DISKS = Trait.FAILS_WRITES | Trait.FAILS_LOG_DIRECTORY
 _OF_SHUTDOWNS = Trait.SHUTS_DOWN_PROCESS | Trait.RESTARTS_REPEATEDLY
+#: A server may notice a failed disk this late. Less would blame correct servers, and more would hide their own faults.
 _AFTER_US = 60_000_000
 
 

@@ -60,6 +60,7 @@ _FAILURES = frozenset(
 _DOCUMENTED = ("NoOffsetForPartitionException", "OffsetOutOfRangeException", "LogTruncationException")
 #: This lasts only as long as a rebalance may.
 _REBALANCING = "REBALANCE_IN_PROGRESS"
+#: Only the longest stalls get a note. A busy machine causes many, which would bury the other notes.
 _SHOWN_STALLS = 3
 
 

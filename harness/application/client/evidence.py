@@ -7,7 +7,7 @@ This serves `fencepost client`, in which each instance of a driver program uses 
 is one request with its response and its events. A `DriverLine` is what the driver printed about a call.
 
 A violation lists the history's events that prove it (`involved`), and the last of them is the `decisive` one. Its `key`
-is the partition or the topic. The result is a list of `Step`s: the numbered lines that are printed below it.
+is the partition or the topic. The result is a list of `ExplanationStep`s: the numbered lines that are printed below it.
 """
 
 from bisect import bisect_right
@@ -27,7 +27,7 @@ from fencepost.checkers.kafka.client_library.rules import (
 from fencepost.harness.application.client.transcript import CLOSED, Exchange
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
-from fencepost.harness.results.violations.explanation import Explanation, Step
+from fencepost.harness.results.violations.explanation import Explanation, ExplanationStep
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.event import FAULT, INVOKE, OK, Event
 from fencepost.histories.header import Header
@@ -139,10 +139,10 @@ class ViolationSteps:
         end_us = self._facts.checked_us
         return exchange.sent_us > end_us - _CUT_SHORT_US and (exchange.ended_us or end_us) >= end_us
 
-    def _step(self, time_us: int, text: str, events: list[int], node: int | None) -> Step:
+    def _step(self, time_us: int, text: str, events: list[int], node: int | None) -> ExplanationStep:
         position = bisect_right(self._events, time_us, key=lambda event: event.time_us) - 1
         kind = "fault" if events and self._events[events[0]].type == FAULT else "event"
-        return Step(
+        return ExplanationStep(
             time_us=time_us,
             node=node,
             kind=kind,

@@ -32,6 +32,7 @@ from fencepost.model.client.operation import READ_COMMITTED
 _OF_READS = ("f", "key", "topic", "partition", "group", "partitions", "isolation_level")
 #: The lanes of a client. Those of the named queues follow.
 _MAIN, _READS, _LANES = range(3)
+#: How often the end of a phase is checked. Each check stops the JVM, and a longer interval prolongs every run.
 _CHECK_US = 250_000
 #: An internal topic is created so long before the simulation had it, by this lane of the operators.
 _AHEAD_US, _OF_INTERNAL_TOPICS = 150_000, 0

@@ -7,6 +7,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE
 from fencepost.histories.header import Header
 
+#: With less patience, a broker that is only slow would make the run UNKNOWN. The pause spares it a flood of requests.
 _PATIENCE_US, _PAUSE_US = 60_000_000, 500_000
 
 

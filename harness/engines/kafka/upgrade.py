@@ -22,6 +22,7 @@ from fencepost.model.configuration.features import METADATA_VERSION
 from fencepost.model.configuration.releases import TABLE
 from fencepost.model.procedures.operated import Faults
 
+#: How often the operator looks whether a step has ended. A longer interval would keep each node down for longer.
 _POLL_US = 100_000
 #: The lane of the requests for feature levels. The nemesis's requests do not wait for it.
 _LANE = OPERATORS_PROCESS + 500

@@ -22,7 +22,7 @@ from fencepost.harness.results.debugger.what_if import WhatIfResult
 from fencepost.harness.results.terminal.event_lines import numbered_lines, plain
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.violations import add_explanation
-from fencepost.harness.results.violations.explanation import LogLine, Step
+from fencepost.harness.results.violations.explanation import ExplanationStep, LogLine
 from fencepost.harness.results.violations.order import rules
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.text.printer import Printer
@@ -85,7 +85,7 @@ class Answers:
         if next(causes, None) is not None:
             self._printer.line((f"  `why {3 * limit}` shows more steps", "dim"))
 
-    def step(self, number: int, step: Step, at: Event | Message | None) -> None:
+    def step(self, number: int, step: ExplanationStep, at: Event | Message | None) -> None:
         """Print a step of the explanation, and the functions of the model that took it."""
         self._printer.line((f"{number}. ", "bold"), step.words, hang=3)
         for remark in step.remarks:

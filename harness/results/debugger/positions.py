@@ -17,7 +17,7 @@ from fencepost.harness.results.analysis.kafka_names import api_of
 from fencepost.harness.results.analysis.sentences import event_sentence, message_sentence
 from fencepost.harness.results.debugger.recorded_run import RecordedRun
 from fencepost.harness.results.debugger.stored_run import StoredRun
-from fencepost.harness.results.violations.explanation import Step
+from fencepost.harness.results.violations.explanation import ExplanationStep
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 
@@ -95,7 +95,7 @@ class Positions:
         arrivals = bisect_right(self._arrival_steps, self._trace.step_of(index))
         return Position(event.time_us, index + 1, arrivals, event)
 
-    def at_step(self, step: Step) -> Position:
+    def at_step(self, step: ExplanationStep) -> Position:
         """Return the position of a step of an explanation, as `results.json` has it."""
         if step.events and step.events[-1] < len(self._events):
             return self.at_event(step.events[-1])

@@ -19,8 +19,8 @@ from fencepost.checkers.core.claims import (
     Checks,
     Claim,
     ClaimKind,
+    ClaimOutcome,
     Count,
-    Outcome,
     Status,
     checks_by_rule,
 )
@@ -93,7 +93,7 @@ def essential(claims: Iterable[Claim], asked: Collection[ClaimKind]) -> list[Cla
     These are the invariants, those that the user has added or `asked` about, and a recovery that was not checked.
     """
     kinds = (*INVARIANTS, ClaimKind.PROCEDURE, ClaimKind.USER_RULE, *asked)
-    return [claim for claim in leading(claims) if claim.kind in kinds or claim.outcome == Outcome.NOT_CHECKED]
+    return [claim for claim in leading(claims) if claim.kind in kinds or claim.outcome == ClaimOutcome.NOT_CHECKED]
 
 
 def linearizability(claims: Iterable[Claim], is_simulated: bool = False) -> tuple[str, str]:
@@ -125,9 +125,9 @@ def invariant_lines(claims: Sequence[Claim]) -> list[str]:
         return []  # Real servers and applications have other claims.
     titles: dict[str, list[str]] = {}
     for claim in invariants:
-        outcome = Outcome.NOT_CHECKED if is_incomplete(claims) and not claim.violations else claim.outcome
+        outcome = ClaimOutcome.NOT_CHECKED if is_incomplete(claims) and not claim.violations else claim.outcome
         title = claim.title
-        if outcome == Outcome.HELD and claim.stale_requests:
+        if outcome == ClaimOutcome.HELD and claim.stale_requests:
             title += f" ({joined(_epochs(claim, were_tried=True))} epochs)"
         titles.setdefault(outcome.words, []).append(title)
     return [f"{outcome}: {', '.join(names)}" for outcome, names in titles.items()]
@@ -157,7 +157,7 @@ def _waiver_reasons(claim: Claim) -> str:
 def _was_challenged(claim: Claim, has_faults: bool) -> bool:
     # None means that this claim does not count its challenges. Then any fault is taken as one.
     challenges = claim.counts.get(Count.CHALLENGES)
-    return bool(challenges or claim.outcome == Outcome.LOST_BY_DESIGN or (has_faults and challenges is None))
+    return bool(challenges or claim.outcome == ClaimOutcome.LOST_BY_DESIGN or (has_faults and challenges is None))
 
 
 def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False, is_simulated: bool = False) -> str:
@@ -165,7 +165,7 @@ def claim_words(claim: Claim, has_faults: bool, in_pytest: bool = False, is_simu
 
     is_simulated: say what happened to the cluster, and leave the counts of comparisons to `details_of`.
     """
-    if claim.outcome == Outcome.NOT_CHECKED and claim.by_design:
+    if claim.outcome == ClaimOutcome.NOT_CHECKED and claim.by_design:
         return f"not checked where {' or '.join(map(causes.reason_words, claim.by_design))}"
     if is_simulated and claim.kind in OF_COMMITTED_DATA:
         return _data_words(claim, has_faults, in_pytest)

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
-from fencepost.checkers.core.claims import Claim, ClaimKind, Outcome, Status
+from fencepost.checkers.core.claims import Claim, ClaimKind, ClaimOutcome, Status
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.plugin_claims import WAIVED, patch_lines, plugin_lines
 from fencepost.checkers.policy.causes import SLOW
@@ -108,7 +108,7 @@ class Summary:
             words = "; ".join(gap.message for gap in claim.gaps) or "nothing was compared"
             return Guarantee(claim, claim.title, "unknown", f"unknown: {words}")
         has_faults = self.faults > 0
-        if claim.outcome in (Outcome.LOST_BY_DESIGN, Outcome.NOT_CHECKED):
+        if claim.outcome in (ClaimOutcome.LOST_BY_DESIGN, ClaimOutcome.NOT_CHECKED):
             status = claim.outcome.words
         else:
             status = "not tried" if guarantees.why_untried(claim, has_faults) else "held"

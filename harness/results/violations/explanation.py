@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, Self
 
 
-class Step(NamedTuple):
+class ExplanationStep(NamedTuple):
     """One step on the way to a violation.
 
     time_us, node: when and where it happened.
@@ -157,7 +157,7 @@ class Explanation(Mapping[str, Any]):
     log_lines: with whole Kafka, the few that are about the violation.
     """
 
-    steps: Sequence[Step] = ()
+    steps: Sequence[ExplanationStep] = ()
     is_about_servers: bool = False
     before: Situation | None = None
     experiments: Sequence[ExperimentResult] | None = None
@@ -192,7 +192,7 @@ class Explanation(Mapping[str, Any]):
         """Read the explanation of a stored violation. Raises LookupError or TypeError if it is malformed."""
         experiments = data.get("experiments")
         return cls(
-            steps=[Step.from_data(step) for step in data.get("steps") or ()],
+            steps=[ExplanationStep.from_data(step) for step in data.get("steps") or ()],
             is_about_servers="before" in data,
             before=Situation(**data["before"]) if data.get("before") else None,
             experiments=experiments and [ExperimentResult(**experiment) for experiment in experiments],
@@ -230,6 +230,8 @@ class StoryLine(NamedTuple):
     places: list[str]
     words: str
 
-    def as_step(self) -> Step:
-        """Return this line of a record's story as a `Step`, so that reports and the debugger can show it."""
-        return Step(self.time_us, None, self.kind, self.words, [], self.events, position=self.events[-1], message=None)
+    def as_step(self) -> ExplanationStep:
+        """Return this line of a record's story as an `ExplanationStep`, for reports and the debugger."""
+        return ExplanationStep(
+            self.time_us, None, self.kind, self.words, [], self.events, position=self.events[-1], message=None
+        )

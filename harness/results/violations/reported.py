@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, Self
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import Result, Violation
 from fencepost.harness.kafka_code.findings import CodeFindings
-from fencepost.harness.results.violations.explanation import Explanation, Step, StoryLine
+from fencepost.harness.results.violations.explanation import Explanation, ExplanationStep, StoryLine
 from fencepost.model.bugs.released import FlawData
 
 #: A broken rule, with the partition, group or key on which it broke.
@@ -93,7 +93,7 @@ class ReportedViolation:
         return self.because or [step.line for step in self.explanation.steps]
 
     @property
-    def shown_steps(self) -> Sequence[Step]:
+    def shown_steps(self) -> Sequence[ExplanationStep]:
         """The story of the affected record if there is one, or else the cluster's steps."""
         return [line.as_step() for line in self.story] if self.story else self.explanation.steps
 

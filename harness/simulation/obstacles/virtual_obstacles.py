@@ -73,6 +73,7 @@ _OF_FEATURES = ("authorizer.", "super.users", "allow.everyone.", "share.", "grou
 #: The limits of the servers' settings, by the ends of their names.
 _MOST = {"num.partitions": 10_000, ".threads": 1_000, ".fetchers": 1_000, ".threads.per.data.dir": 1_000}
 _LEAST = re.compile(r"\[(\d+),\.\.\.")
+#: More names would make a refusal hard to read. All operations are kept in memory, so a mistyped rate could fill it.
 _MOST_NAMED, _MOST_OPERATIONS = 4, 1_000_000
 _VOTER = ("key", "directory", "describe_first")
 _FURTHER = {

@@ -19,6 +19,7 @@ from fencepost.nemesis.generators.themes.opening import Opening
 CALM_SEEDS = (2, 3, 7, 8, 13)
 #: The name of the stretch's own topic and group.
 NAME = "calm"
+#: Together they must outlast the time that a change may take to spread, or a late server would pass.
 _ROUNDS, _ROUND_US = 8, 450_000
 #: So many clients leave the ordinary load.
 _CLIENTS = 2

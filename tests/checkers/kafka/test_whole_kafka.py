@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 import pytest
 
-from fencepost.checkers.core.claims import ClaimKind, Outcome, checks_by_rule
+from fencepost.checkers.core.claims import ClaimKind, ClaimOutcome, checks_by_rule
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.invariants import STATEMENTS
 from fencepost.checkers.kafka.black_box.services import Services
@@ -112,7 +112,7 @@ def test_all_four_invariants_hold_and_were_tried(mode: str) -> None:
     conclusion = checked(mode, history.events)
     claims = {claim.kind: claim for claim in conclusion.claims}
     assert conclusion.verdict == "valid"
-    assert {claims[kind].outcome for kind in (CONTROLLER, FENCING, RECORDS, OFFSETS, METADATA)} == {Outcome.HELD}
+    assert {claims[kind].outcome for kind in (CONTROLLER, FENCING, RECORDS, OFFSETS, METADATA)} == {ClaimOutcome.HELD}
     assert claims[FENCING].stale_requests["controller"]
     assert not [name for name, statement in STATEMENTS.items() if any(statement(history.header, history.events))]
 

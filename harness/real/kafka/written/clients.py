@@ -9,7 +9,7 @@ from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.pace import Pace
 from fencepost.harness.real.kafka.written.cluster import FollowingCluster, placed
-from fencepost.harness.real.kafka.written.rehearsal import Ending, Invoke, Outcome
+from fencepost.harness.real.kafka.written.rehearsal import Ending, Invoke, RehearsedOutcome
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.transaction_steps import SendPositions
@@ -108,7 +108,7 @@ class FollowingClient:
             operation |= Op(awaited=step.outcome.polled)
         return operation
 
-    def _attempt(self, operation: Op) -> tuple[Outcome, bool]:
+    def _attempt(self, operation: Op) -> tuple[RehearsedOutcome, bool]:
         """Return the outcome, and whether the operation has certainly had no effect and may succeed later."""
         application = self._application
         if application.is_administration(operation) and (broker := self._cluster.serving_broker()) is not None:
@@ -116,10 +116,12 @@ class FollowingClient:
         before = application.last_completion
         error = application.do(operation)
         if (completion := application.last_completion) is None or completion is before:
-            return Outcome(Ending.SKIPPED), False
+            return RehearsedOutcome(Ending.SKIPPED), False
         if operation.output and completion.type != OK:
             self._transactions.member.return_to_committed()  # as a simulated worker does
-        return Outcome.of(completion), completion.type == FAIL and operation.f != "txn" and not is_refusal(error)
+        return RehearsedOutcome.of(completion), completion.type == FAIL and operation.f != "txn" and not is_refusal(
+            error
+        )
 
     def _pause(self, _time_us: int) -> None:
         self.pauses += 1

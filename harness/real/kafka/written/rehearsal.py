@@ -42,14 +42,14 @@ class Ending(StrEnum):
     SKIPPED = "had nothing to do"
 
 
-class Outcome(NamedTuple):
+class RehearsedOutcome(NamedTuple):
     """How an operation has ended, and how many records each of its polls returned, unless that was none."""
 
     ending: Ending
     polled: tuple[int, ...] = ()
 
     @classmethod
-    def of(cls, completion: Event) -> "Outcome":
+    def of(cls, completion: Event) -> "RehearsedOutcome":
         polls = polls_of(completion) if isinstance(completion, ev.Txn) or completion.type == OK else ()
         sizes = [] if isinstance(completion, ev.FinalRead) else [sum(map(len, poll.values())) for poll in polls]
         is_intended = completion.type == OK or completion.error in (ABORTED_ON_PURPOSE, "CRASHED")
@@ -83,7 +83,7 @@ class Invoke(Creating):
     """A client begins an operation. `outcome` is None if it was open when the simulation ended."""
 
     operation: Op
-    outcome: Outcome | None = None
+    outcome: RehearsedOutcome | None = None
 
     def __str__(self) -> str:
         return f"the {self.operation.f} of client {self.operation.client}"
@@ -365,7 +365,7 @@ class _Path:
             if isinstance(event, ev.CreateTopic):
                 self._creators.setdefault(event.key, []).append(step)
         elif (done := self._open.pop(client.index, None)) is not None:
-            done.outcome = Outcome.of(event)
+            done.outcome = RehearsedOutcome.of(event)
             self._count(Fact(Aspect.OPERATIONS, client.index))
             if isinstance(event, ev.CreateTopic) and event.type == FAIL:
                 self._creators[event.key] = [one for one in self._creators.get(event.key, ()) if one is not done]

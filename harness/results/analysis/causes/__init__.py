@@ -37,7 +37,7 @@ from fencepost.harness.results.analysis.causes.trace import Message, Trace
 from fencepost.harness.results.analysis.facts.remarks import MALFORMED
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
-from fencepost.harness.results.violations.explanation import Divergence, Situation, Step
+from fencepost.harness.results.violations.explanation import Divergence, ExplanationStep, Situation
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -88,7 +88,7 @@ class Causes:
         passing: Sequence[PassingRun] = (),
         needed: Mapping[int, bool] | None = None,
         overrides: Collection[str] = (),
-    ) -> list[Step]:
+    ) -> list[ExplanationStep]:
         """Return the steps that lead to a violation, in time order; none if an event is malformed.
 
         passing: variations of the run, such as one with a fault less, that break no rule.
@@ -107,7 +107,7 @@ class Causes:
         except MALFORMED:
             return []  # the violation must still be reported
 
-    def with_faults(self, steps: Sequence[Step], needed: Mapping[int, bool]) -> list[Step]:
+    def with_faults(self, steps: Sequence[ExplanationStep], needed: Mapping[int, bool]) -> list[ExplanationStep]:
         """Add each fault before the last step that the experiments have shown to be needed."""
         told, added = {index for step in steps for index in step.events}, list(steps)
         first = {fault.fault: fault for fault in reversed(self.history_index.faults)}
@@ -119,7 +119,9 @@ class Causes:
                     added.insert(before, self._step_of(fault, "fault"))
         return added
 
-    def _with_decision(self, steps: list[Step], scope: Scope, overrides: Collection[str]) -> list[Step]:
+    def _with_decision(
+        self, steps: list[ExplanationStep], scope: Scope, overrides: Collection[str]
+    ) -> list[ExplanationStep]:
         """Add the last decision in which one of these overrides differed from Kafka, preferably about the scope."""
         decisions = [
             event
@@ -134,7 +136,7 @@ class Causes:
         before = sum(other.position < last.index for other in steps)
         return [*steps[:before], step, *(other for other in steps[before:] if other.events != step.events)]
 
-    def _of_procedure(self, violation: ReportedViolation, needed: Mapping[int, bool]) -> list[Step]:
+    def _of_procedure(self, violation: ReportedViolation, needed: Mapping[int, bool]) -> list[ExplanationStep]:
         """Explain a failed operating procedure by its faults, the operator's step and the first bad event."""
         faults = [fault.index for fault in self.history_index.faults if needed.get(fault.fault or 0, True)]
         indexes = {*faults, *violation.events}
@@ -144,8 +146,8 @@ class Causes:
             if event.index in indexes and not isinstance(event, ProcedureEnded)
         ]
 
-    def _step_of(self, event: Event, kind: str) -> Step:
-        return Step(
+    def _step_of(self, event: Event, kind: str) -> ExplanationStep:
+        return ExplanationStep(
             time_us=event.time_us,
             node=event.node,
             kind=kind,
@@ -160,7 +162,7 @@ class Causes:
         sentence = event_sentence(event, self.history_index)
         return sentence if isinstance(event, Injected) else f"{sentence} at {seconds(event.time_us)}"
 
-    def before(self, violation: ReportedViolation, steps: Sequence[Step]) -> Situation | None:
+    def before(self, violation: ReportedViolation, steps: Sequence[ExplanationStep]) -> Situation | None:
         """Return the cluster's state just before the wrong decision among these steps, or None if there is none."""
         try:
             return None if _is_about_step(violation) else situation(self.history_index, self.scope(violation), steps)

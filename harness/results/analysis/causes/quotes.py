@@ -9,10 +9,12 @@ from collections import Counter
 from collections.abc import Sequence
 
 from fencepost.harness.results.analysis.causes.scope import Scope
-from fencepost.harness.results.violations.explanation import LogLine, Quote, Step
+from fencepost.harness.results.violations.explanation import ExplanationStep, LogLine, Quote
 from fencepost.harness.runtime.text.words import NodeNames
 
+#: A line that is further from a step is usually about other work.
 _NEAR_US = 50_000
+#: More quotes would hide the steps. Without the second limit, one step could get them all.
 _MOST_LINES, _MOST_OF_STEP = 4, 2
 #: Longer lines are cut. They print whole objects, which also makes them less likely to be chosen.
 _MOST_LETTERS = 300
@@ -20,7 +22,7 @@ _MOST_LETTERS = 300
 _VARYING = re.compile(r"\S*\d\S*")
 
 
-def quotes(lines: Sequence[LogLine], scope: Scope, steps: Sequence[Step], names: NodeNames) -> list[Quote]:
+def quotes(lines: Sequence[LogLine], scope: Scope, steps: Sequence[ExplanationStep], names: NodeNames) -> list[Quote]:
     """Return the quotes in time order."""
     kinds = scope.partitions, [key for key in scope.keys if key not in scope.partitions]
     patterns = [re.compile(rf"(?<![\w.-])({'|'.join(map(re.escape, keys))})(?![\w-])") for keys in kinds if keys]

@@ -11,7 +11,7 @@ from fencepost.checkers.state.roles import Replica
 from fencepost.harness.results.analysis.causes.scope import Closeness, Scope
 from fencepost.harness.results.analysis.history_index import HistoryIndex, at
 from fencepost.harness.results.analysis.sentences import event_sentence
-from fencepost.harness.results.violations.explanation import Situation, Step
+from fencepost.harness.results.violations.explanation import ExplanationStep, Situation
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
@@ -22,7 +22,7 @@ _MOST_KEYS = 2
 _MOST_OPERATIONS = 3
 
 
-def situation(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) -> Situation | None:
+def situation(history_index: HistoryIndex, scope: Scope, steps: Sequence[ExplanationStep]) -> Situation | None:
     """Return the cluster's state just before the wrong decision, or None if no server took any of the steps."""
     acts = [step for step in steps if step.kind != "fault" and step.node in history_index.header.servers]
     if not acts:

@@ -36,7 +36,7 @@ from fencepost.harness.results.analysis.history_index import (
     records_of,
 )
 from fencepost.harness.results.analysis.sentences import event_sentence, records_words, without_topic_ids
-from fencepost.harness.results.violations.explanation import Step
+from fencepost.harness.results.violations.explanation import ExplanationStep
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.text.durations import rounded_duration, seconds
@@ -211,7 +211,7 @@ class Wording:
     def __init__(self, history_index: HistoryIndex, scope: Scope, exchanges: Exchanges | None) -> None:
         self._history_index, self._scope, self._exchanges = history_index, scope, exchanges
 
-    def steps(self, chosen: Sequence[Sequence[Candidate]]) -> list[Step]:
+    def steps(self, chosen: Sequence[Sequence[Candidate]]) -> list[ExplanationStep]:
         """Return the steps with their sentences. After a missed deadline, the last says how long nothing followed."""
         sent = [step[0].message for step in chosen if step[0].is_sent]
         written = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
@@ -226,7 +226,7 @@ class Wording:
 
     def _step(
         self, candidates: Sequence[Candidate], sent: Sequence[Message | None], times_us: Sequence[int]
-    ) -> tuple[Step, list[Remark]]:
+    ) -> tuple[ExplanationStep, list[Remark]]:
         """Put the events and messages of one step into a sentence. Return the step and its remarks.
 
         sent: the messages that other steps describe.
@@ -235,7 +235,7 @@ class Wording:
         best = candidates[0]
         if best.event is not None and best.event.type == FAULT:
             words = self.sentence(best.event)
-            return Step(
+            return ExplanationStep(
                 time_us=best.time_us,
                 node=best.node,
                 kind="fault",
@@ -278,7 +278,7 @@ class Wording:
                 main_remark = main_remark or (without_topic_ids(lines[0]) if best.is_traced else None)
         lines += self._beside(main, clauses)
         trace = self._exchanges and self._exchanges.trace  # the debugger can show only the messages of a complete one
-        step = Step(
+        step = ExplanationStep(
             time_us=best.time_us,
             node=best.node,
             kind="contrary" if is_contrary else "event",

@@ -7,8 +7,8 @@ Other panels show a group's members, a transaction, or who believed in which con
 - `history_index` is the run's history with indexes. It gives the state after any event.
 - `scope` has the partitions, groups and transactional ids (all are `keys`) that the violation is about. Those in
   `further` are only involved. The violation lies before the event number `end`.
-- A `Step` has its `position` in the history and its `events`. Its kind is "contrary" if a node acted against
-  the cluster's true state.
+- An `ExplanationStep` has its `position` in the history and its `events`. Its kind is "contrary" if a node acted
+  against the cluster's true state.
 - A `PanelMoment` is a step's label with the event after which its state is shown.
 """
 
@@ -21,7 +21,7 @@ from fencepost.harness.results.analysis.facts.remarks import remarks_on
 from fencepost.harness.results.analysis.history_index import HistoryIndex, RemarkKind
 from fencepost.harness.results.report.panels.logs import log_panel, tiers_panel
 from fencepost.harness.results.report.panels.tables import PanelMoment, controller_panel, group_panel, transaction_panel
-from fencepost.harness.results.violations.explanation import Step
+from fencepost.harness.results.violations.explanation import ExplanationStep
 from fencepost.histories import vocabulary as ev
 
 #: The maximum number of partitions whose logs are shown.
@@ -30,7 +30,7 @@ _MAX_LOGS = 2
 _COMMIT_US = 20_000
 
 
-def panels(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) -> list[dict[str, Any]]:
+def panels(history_index: HistoryIndex, scope: Scope, steps: Sequence[ExplanationStep]) -> list[dict[str, Any]]:
     """Return the report's tables of logs, groups, transactions or controllers for a violation, the main one first."""
     moments = _moments(history_index, scope, steps)
     groups_and_ids = [key for key in scope.keys if key not in scope.partitions]
@@ -50,7 +50,7 @@ def panels(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) -> 
     return [panel for panel in candidates if panel is not None]
 
 
-def _shows_deposed_controller(history_index: HistoryIndex, step: Step) -> bool:
+def _shows_deposed_controller(history_index: HistoryIndex, step: ExplanationStep) -> bool:
     """Whether a controller acted in this step, or sent its message, after another had taken over.
 
     A stored step has its remarks only as text, without their kinds. So they are computed again from the history.
@@ -93,7 +93,7 @@ def _may_matter(history_index: HistoryIndex, partition: str, end: int) -> bool:
     )
 
 
-def _moments(history_index: HistoryIndex, scope: Scope, steps: Sequence[Step]) -> list[PanelMoment]:
+def _moments(history_index: HistoryIndex, scope: Scope, steps: Sequence[ExplanationStep]) -> list[PanelMoment]:
     """Return the points of the history whose state the tables show: after each step, and at the violation.
 
     Two kinds of step are shown a little later, so that their effect is visible: a fault after all events of the same

@@ -19,7 +19,7 @@ from fencepost.checkers.state.snapshots import Log, Logs
 from fencepost.harness.results.analysis.facts.tiers import local_words, stored_at
 from fencepost.harness.results.analysis.history_index import HistoryIndex, producer_of
 from fencepost.harness.results.report.panels.tables import Cells, PanelMoment, distinct, heading, table
-from fencepost.harness.results.violations.explanation import Step
+from fencepost.harness.results.violations.explanation import ExplanationStep
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.text.plurals import count
 
@@ -47,7 +47,7 @@ _MAX_MOMENTS, _MAX_COLUMNS = 3, 6
 
 
 def log_panel(
-    history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Step]
+    history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[ExplanationStep]
 ) -> dict[str, Any] | None:
     """Return the replicas' logs of a partition at the steps to a violation, as the report draws them.
 
@@ -113,7 +113,7 @@ def _kinds(history_index: HistoryIndex, partition: str) -> _Kinds:
 
 
 def _decisive(
-    history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[Step]
+    history_index: HistoryIndex, partition: str, moments: Sequence[PanelMoment], steps: Sequence[ExplanationStep]
 ) -> list[list[PanelMoment]]:
     """Choose when to show the logs: at the violation, before and after the last wrong step, then at later steps."""
     logs = history_index.logs(partition)

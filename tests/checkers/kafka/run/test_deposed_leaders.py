@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.checkers.core.claims import ClaimKind, Outcome
+from fencepost.checkers.core.claims import ClaimKind, ClaimOutcome
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.results.terminal.guarantees import claim_words
 from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
@@ -28,14 +28,14 @@ def result_of(faults: list[dict[str, Any]], *operations: Op):
 
 def test_a_generated_workload_that_misses_the_deposed_leader_is_unknown():
     result, records = result_of([CUT], LOAD)
-    assert (result.verdict, records.outcome) == ("unknown", Outcome.NOT_TRIED)
+    assert (result.verdict, records.outcome) == ("unknown", ClaimOutcome.NOT_TRIED)
     assert "as the leader of orders-0" in result.gaps[0].message
     assert "no write reached it before it learned that at 4.5" in result.gaps[0].message
 
 
 def test_a_written_workload_that_misses_it_has_not_tried_the_records():
     result, records = result_of([CUT])
-    assert (result.verdict, records.outcome) == ("valid", Outcome.NOT_TRIED)
+    assert (result.verdict, records.outcome) == ("valid", ClaimOutcome.NOT_TRIED)
     assert claim_words(records, True, is_simulated=True).endswith("kept; not tried: no write reached a deposed leader")
 
 
@@ -54,4 +54,4 @@ def test_a_write_counts_only_if_the_successor_lacks_it(at_us, verdict):
 )
 def test_a_leader_that_clients_cannot_reach_needs_no_write(faults):
     result, records = result_of(faults, LOAD)
-    assert (result.verdict, records.outcome) == ("valid", Outcome.HELD)
+    assert (result.verdict, records.outcome) == ("valid", ClaimOutcome.HELD)

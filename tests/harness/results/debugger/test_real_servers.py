@@ -12,7 +12,7 @@ from fencepost.harness.results.analysis.causes.quotes import quotes
 from fencepost.harness.results.debugger.recorded_run import RecordedRun
 from fencepost.harness.results.debugger.session import Session
 from fencepost.harness.results.runs.server_logs import merged_lines, stored_lines
-from fencepost.harness.results.violations.explanation import LogLine, Step
+from fencepost.harness.results.violations.explanation import ExplanationStep, LogLine
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.runtime.text.printer import Printer
@@ -57,7 +57,7 @@ def test_only_lines_near_a_step_that_name_the_subject_are_quoted() -> None:
         LogLine(3_000_000, 2, "WARN orders-10 is another partition"),
         LogLine(3_001_000, 2, "INFO Skipped orders-1"),
     ]
-    steps = [Step(3_000_000, 1, "event", "", [], [], 0, None)]
+    steps = [ExplanationStep(3_000_000, 1, "event", "", [], [], 0, None)]
     quoted = quotes(lines, scope, steps, causes.history_index.names)
     assert [(one.step, one.who, one.text[-20:]) for one in quoted] == [
         (1, "broker 1", "fetcher for orders-1"),
