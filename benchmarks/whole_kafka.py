@@ -2,11 +2,11 @@
 
     python -m benchmarks.whole_kafka [--minutes N] [--seed FIRST] [--release VERSION] [--other FENCEPOST] [--store DIR]
 
-Each engine gets one default campaign with one job, the model for a tenth of the time. Its first failure is then shrunk,
-for at most as long. The first verdict and the replay are those of the schedule of KAFKA-20734. `--other` is the
-`fencepost` command of another installation, whose whole Kafka is measured too. The CPU time covers all processes: their
-start, the checkers, and the runs that are repeated in a fresh JVM. It needs Linux, JDK 25 and Maven.
-`benchmarks.kafka_mistakes` counts the planted mistakes that seeds find.
+Whole Kafka gets one default campaign with one job. The model gets a tenth of the time, both repaired and as released.
+A campaign's first failure is then shrunk, for at most as long. The first verdict and the replay are those of the
+schedule of KAFKA-20734. `--other` is the `fencepost` command of another installation, whose whole Kafka is measured
+too. The CPU time covers all processes: their start, the checkers, and the runs that are repeated in a fresh JVM. It
+needs Linux, JDK 25 and Maven. `benchmarks.kafka_mistakes` counts the planted mistakes that seeds find.
 """
 
 import argparse
@@ -87,9 +87,11 @@ def main(arguments: Sequence[str] | None = None) -> None:
     for fencepost in installations.values():  # so that no figure pays for a download or a compilation
         with tempfile.TemporaryDirectory(prefix="fencepost-benchmark-") as folder:
             _measured(*fencepost, *whole, "--kafka-version", options.release, "--schedule", _FLAW, "--store", folder)
-    model = _costs(_OWN, ("campaign", "--as-released"), ("run", "--as-released"), 6 * options.minutes, options)
+    model = _costs(_OWN, ("campaign",), ("run",), 6 * options.minutes, options)
     print(f"{'':<12}", *(f"{name:>20}" for name in Costs._fields))
     _print("model", model, model)
+    released = _costs(_OWN, ("campaign", "--as-released"), ("run", "--as-released"), 6 * options.minutes, options)
+    _print("as released", released, model)
     for name, words in installations.items():
         _print(name, _costs(words, whole, whole, 60 * options.minutes, options), model)
 
