@@ -41,7 +41,7 @@ LOST_METADATA = (
     *("StateMachineDeterminism", "MetadataLogMatching", "MetadataMatchesRecords", "SnapshotEquivalence"),
     *("AcknowledgedMetadataWrite", "MetadataWritesLinearizable", "MetadataGoesForward", "MonotonicMetadataRead"),
     *("EventuallyMetadataConverges", "DecidedBeforeUsed", "NamedStateExists", "NoIllegalState"),
-    *("MetadataChangeRequested", "NoFencedBrokerInIsr"),
+    *("MetadataChangeRequested", "NoFencedBrokerInIsr", "TopicIdConsistency"),
 )
 #: A transaction has ended differently in its partitions, or not at all in one.
 TORN_TRANSACTION = (

@@ -92,7 +92,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.METADATA,
         trigger=Trigger(
             "After a truncation, a node appends a voter set below its former log end. It concerns the quorum for good.",
-            (*LOST_METADATA, *NO_QUORUM),
+            (*LOST_METADATA, *NO_QUORUM, "NoUnexplainedExit"),  # a node exits rather than truncate committed records
         ),
     ),
     KnownBug(

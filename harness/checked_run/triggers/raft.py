@@ -78,6 +78,7 @@ class _Scan:
         self._lasting: dict[tuple[str, int], int] = {}
         self._processes: defaultdict[int, _Process] = defaultdict(_Process)
         self._voters: dict[int, ev.RaftVoters] = {}
+        self._first_addresses: dict[int, str] = {}
         self._committed_voters_offset = -1
         #: The highest end of any leader's log, and whether a voter set has been written below it.
         self._leaders_end_offset, self._has_reused_offset = 0, False
@@ -145,7 +146,7 @@ class _Scan:
         """An observer starts as the follower of a leader that has moved. The history lacks its voter set."""
         self._end(event, node, _ADDRESS)
         of_leader = self._voters.get(event.leader) if event.leader is not None else None
-        has_moved = of_leader is not None and bool(of_leader.own[2])
+        has_moved = of_leader is not None and of_leader.own[2] != self._first_addresses[of_leader.own[0]]
         if self._processes[node].role is None and event.state == FOLLOWER and not event.voter and has_moved:
             self._lasting[_ADDRESS, node] = event.time_us
 
@@ -188,6 +189,7 @@ class _Scan:
     def _on_voters(self, event: ev.RaftVoters, node: int) -> None:
         process, before = self._processes[node], self._voters.get(node)
         self._voters[node] = event
+        self._first_addresses.setdefault(event.own[0], event.own[2])
         if process.leads and before is not None:
             process.removed |= {voter[0] for voter in before.voters} - {voter[0] for voter in event.voters}
         if _is_voter(event):

@@ -127,11 +127,12 @@ def test_an_exit_is_known_only_in_its_state_and_with_its_exception(state, reason
 
 @pytest.mark.parametrize(
     ("address", "is_voter", "is_first", "expected"),
-    [("new", False, True, True), ("", False, True, False), ("new", True, True, False), ("new", False, False, False)],
+    [("new", False, True, True), ("old", False, True, False), ("new", True, True, False), ("new", False, False, False)],
 )
 def test_only_an_observer_that_starts_under_a_moved_leader_keeps_its_address(address, is_voter, is_first, expected):
     history = WrittenHistory()
-    history.observe("raft-voters", 2, {"voters": [], "offset": 0, "own": [2, "2-1", address]}, leader_epoch=1)
+    for one in ("old", address):
+        history.observe("raft-voters", 2, {"voters": [], "offset": 0, "own": [2, "2-1", one]}, leader_epoch=1)
     if not is_first:
         history.state(1, "unattached", 1)
     role = {"state": "follower", "leader": 2, "voted": None, "voter": is_voter}
