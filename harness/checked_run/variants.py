@@ -31,9 +31,10 @@ def inspected(spec: RunSpec, inspection: Inspection) -> RunSpec:
 
 
 def with_flaws(spec: RunSpec, flaws: Iterable[str]) -> RunSpec:
-    """Return the spec with only these of its flaws, which keep their order."""
-    kept = set(flaws)
-    return replace(spec, flaws=spec.flaws and tuple(flaw for flaw in spec.flaws if flaw in kept))
+    """Return the spec with only these of its flaws, which keep their order. The others leave its bugs too."""
+    left_out = set(spec.flaws or ()).difference(flaws)
+    bugs = tuple(bug for bug in spec.bugs if bug not in left_out)
+    return replace(spec, bugs=bugs, flaws=spec.flaws and tuple(flaw for flaw in spec.flaws if flaw not in left_out))
 
 
 def without_flaws(spec: RunSpec, flaws: Iterable[str]) -> RunSpec:

@@ -151,8 +151,9 @@ class HistoryIndex(Timeline):
         if kind is not None and kind.description is not None:
             when = span if kind.lasts else f"at {seconds(fault.time_us)}"
             texts = self._placeholders(fault)
+            were = "{nodes} were" if len(fault_nodes(fault)) > 1 else "{nodes} was"
             try:
-                return f"{kind.description.format_map(texts)} {when}"
+                return f"{kind.description.replace('{nodes} was', were).format_map(texts)} {when}"
             except KeyError as error:
                 raise KeyError(
                     f"the description of the kind {kind.name} has the placeholder {{{error.args[0]}}}, "

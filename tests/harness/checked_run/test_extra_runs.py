@@ -215,3 +215,8 @@ class Needs(Partition):
   super().on_isr_committed()"""
     )
     assert (result.verdict, result.header.history_changed_by) == ("valid", ["Gives", "Needs"])
+
+
+def test_a_flaws_own_schedule_as_released_names_that_flaw(fencepost: Command) -> None:
+    _, out, _ = fencepost("run", "--as-released", "--schedule", "RAFT-UNSYNCED-START", "--json")
+    assert {flaw["id"] for one in json.loads(out)["violations"] for flaw in one["flaws"]} == {"RAFT-UNSYNCED-START"}

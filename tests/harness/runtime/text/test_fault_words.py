@@ -58,6 +58,13 @@ def test_a_fault_of_less_than_a_millisecond() -> None:
     assert words == "broker 1 was cut off from everyone at 21.000 s, for less than 1 ms"
 
 
+def test_a_fault_of_several_nodes_has_a_plural_verb() -> None:
+    recorder = Recorder()
+    recorder.fault(1_000_000, "isolate", None, {"fault": 0, "nodes": [1, 2]})
+    words = HistoryIndex(Header.of({"brokers": [1, 2]}), recorder.events).fault_words(recorder.events[0])
+    assert words.startswith("broker 1 and broker 2 were cut off")
+
+
 def test_a_wrong_placeholder_is_named_with_its_kind(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(type(KINDS["pause"]), "description", "{node} was paused")
     recorder = Recorder()
