@@ -1,5 +1,6 @@
 """Flaws of the migration in Kafka 3.9 that Fencepost found (docs/reference/bugs.md)."""
 
+from dataclasses import replace
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
@@ -168,10 +169,12 @@ _NOT_UPDATED = (
     "NoLastingFailure",
     "ControllerAvailability",
     "NamedStateExists",
+    "AcknowledgedMetadataWrite",  # they serve old metadata
 )
 #: ZooKeeper lacks a change, and a rollback undoes it.
 _UNDONE = ("WrittenBehind", "AcknowledgedMetadataWrite", "MetadataWritesLinearizable", "EventuallyMetadataConverges")
 _UNTIL_DUAL_WRITES = "It concerns the whole cluster until a controller begins dual writes."
+_LATE_WRITE = "A broker writes {} to ZooKeeper after the quorum's claim, and the quorum lacks it. It concerns its owner."
 
 _IN_A_SEED = Affected(first="3.4", seen=("3.9.1",), caveat="in virtual time only; no command", read=("3.9",))
 
@@ -215,7 +218,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkTopicMigrationClient and PartitionStateMachine.doElectLeaderForPartitions in 3.9; KAFKA-20488",
         ("LeaderBoundedTime", "EventuallyLeaderElected"),
         (IncrementsControllerEpoch, SkipsEpochCheck),
-        releases=Affected(first="3.4", read=("3.9",), is_reported=True),
+        releases=replace(_IN_A_SEED, is_reported=True),
         harm="after a rollback, partitions get no leader",
         workaround="raise /controller_epoch above the quorum's epoch first",
         stake=Stake.SERVICE,
@@ -343,6 +346,42 @@ BUGS: tuple[KnownBug, ...] = (
         harm="an acknowledged ACL is lost",
         workaround="change no ACL while the last broker restarts for the migration",
         stake=Stake.METADATA,
+        trigger=Trigger(_LATE_WRITE.format("an ACL"), _UNDONE),
+    ),
+    KnownBug(
+        "MIG-LATE-SETTING",
+        "migration",
+        "A setting written to ZooKeeper just after the quorum's claim is acknowledged and lost. The write checks the "
+        "version of /controller, but the claim creates that znode again, so its version stays 0.",
+        "KafkaZkClient.setOrCreateEntityConfigs in 3.9",
+        (),
+        (),
+        also=("AcknowledgedMetadataWrite", "MetadataWritesLinearizable", "WrittenBehind"),
+        releases=_IN_A_SEED,
+        harm="an acknowledged setting or quota is lost",
+        workaround="change no setting while the last broker restarts for the migration",
+        stake=Stake.METADATA,
+        trigger=Trigger(_LATE_WRITE.format("a setting, a quota or a credential"), _UNDONE),
+    ),
+    KnownBug(
+        "MIG-EXPIRED-SESSION",
+        "migration",
+        "The driver stays inactive if its controller's ZooKeeper session expires at its election. It handles the "
+        "election only once, and that needs ZooKeeper.",
+        "KRaftMigrationDriver.KRaftLeaderEvent in 3.9",
+        (),
+        (),
+        also=(*_STUCK, "NoServerFault"),
+        releases=Affected(first="3.4", seen=("3.9.1",), caveat="in virtual time only", read=("3.9",)),
+        harm="the migration or the dual writes stop, and brokers on ZooKeeper get no metadata",
+        symptom="the active controller logs an error in KRaftLeaderEvent, and no later state of its driver",
+        workaround="restart the active controller",
+        stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A fault hits a controller or ZooKeeper at that controller's election, and its driver never begins. It "
+            "concerns the whole cluster while that controller is active.",
+            _NOT_UPDATED,
+        ),
     ),
     KnownBug(
         "MIG-SKIPPED-RESYNC",

@@ -6,7 +6,7 @@
 
 - The server's disk was failing, at most a minute before.
 - A broker gave up its start while a fault kept it from ZooKeeper or the quorum, or from one of its log directories.
-- A ZooKeeper-mode broker started while the session of its killed process could still hold its id.
+- A ZooKeeper-mode broker started while the session of its killed or halted process could still hold its id.
 - A controller of a migration gave up its start while a fault kept it from ZooKeeper.
 - It ended itself because its copy of the metadata was cut short, by a fault or by a change of the quorum's leader.
 - A voter or ZooKeeper server exited after one of them had lost its disk, and before the heal.
@@ -116,8 +116,7 @@ class Exits(BaseChecker):
     def _failed_start(self, start: ev.NodeStarted, stop: ev.NodeStopped) -> str | None:
         """Return why a broker may have given up its start, or None. One that has answered a poll had started."""
         timeline, broker = self.state.timeline, stop.node
-        has_served = any(seen.told_by == broker for seen in timeline.later(start.index, ev.LeaderSeen))
-        if has_served or broker not in self.header.brokers:
+        if self._has_served(stop) or broker not in self.header.brokers:
             return None
         for fault in timeline.all(ev.Injected):
             is_own = fault.error is None and broker in fault.nodes and has_trait(fault.f, Trait.FAILS_LOG_DIRECTORY)
@@ -131,13 +130,21 @@ class Exits(BaseChecker):
         if was_cut_off:
             return "a fault kept it from ZooKeeper during its start"
         stops = timeline.earlier(start.index, ev.NodeStopped, node=broker)
-        former = next((stop for stop in stops if stop.exit_code is None), None)
+        # A failed start closes its session. A running broker that halts, as for a failed disk, does not.
+        former = next((one for one in stops if one.exit_code is None or self._has_served(one)), None)
         if former is None:
             return None
         # A new leader of the ensemble renews every session, and sessions expire only at its ticks.
         renewed_us = max(former.time_us, self.state.faults.healthy_since(self._quorum))
         is_held = start.time_us < renewed_us + 2 * self._setting_us("zookeeper.session.timeout.ms", 18_000)
         return "the ZooKeeper session of its former process could still hold its id" if is_held else None
+
+    def _has_served(self, stop: ev.NodeStopped) -> bool:
+        """Whether the process of a broker had answered a poll."""
+        timeline = self.state.timeline
+        start = timeline.last(stop.index, ev.NodeStarted, node=stop.node)
+        polls = () if start is None else timeline.later(start.index, ev.LeaderSeen)
+        return any(seen.told_by == stop.node and seen.index < stop.index for seen in polls)
 
     def _failed_driver(self, start: ev.NodeStarted, stop: ev.NodeStopped) -> str | None:
         """Return why a controller of a migration may have exited, or None."""

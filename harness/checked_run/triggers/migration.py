@@ -3,16 +3,24 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, takes_over
+from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, entries_of, takes_over
 from fencepost.checkers.state.event_index import NOW
 from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, index_of, only, time_of
 from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
 from fencepost.model.migration import driver
+from fencepost.model.procedures.migration_steps import FINALISE
 from fencepost.model.zk_controller import znodes
 
 _COMPLETION = ("MigrationEventuallyCompletes", "RollBackEventuallyCompletes")
+_EXPIRY_AT_ELECTION = ("KRaftLeaderEvent", "ZooKeeperClientExpiredException")
+_OF_LATE_RECORDS = {
+    **dict.fromkeys(("ConfigRecord", "ClientQuotaRecord"), "MIG-LATE-SETTING"),
+    **dict.fromkeys(("UserScramCredentialRecord", "RemoveUserScramCredentialRecord"), "MIG-LATE-SETTING"),
+    **dict.fromkeys(("AccessControlEntryRecord", "RemoveAccessControlEntryRecord"), "MIG-LATE-ACL"),
+}
 
 
 class _Stay(NamedTuple):
@@ -49,10 +57,13 @@ def _sides(history: History, index: int) -> tuple[MetadataTables, MetadataTables
     return zookeeper, quorum
 
 
-def _without_controller(history: History, flaw: str, start: Event) -> Act:
-    """Return a trigger on all that needs the brokers on ZooKeeper to be updated, until dual writes begin again."""
+def _without_controller(history: History, flaw: str, start: Event, end: Event | None) -> Act:
+    """Return a trigger on all that needs the brokers on ZooKeeper to be updated, until dual writes begin again.
+
+    end: that of the stuck driver. If its successor never begins dual writes, that needs a cause of its own.
+    """
     resumed = (one for one in history.later(start.index, ev.MigrationState) if one.state == driver.DUAL_WRITE)
-    return Act(start.time_us, flaw, WHOLE_CLUSTER, time_of(next(resumed, None)))
+    return Act(start.time_us, flaw, WHOLE_CLUSTER, time_of(next(resumed, end)))
 
 
 def _logged_faults(history: History, flaw: str, node: int, from_us: int, until_us: int | None) -> Iterator[Act]:
@@ -83,12 +94,48 @@ def _lost_claims(history: History) -> Iterator[Act]:
         for claim in () if stay.has_advanced else claims:
             is_own = claim.index in stay.indexes and znodes.CONTROLLER in claim.znodes
             if is_own and not any(znodes.MIGRATION in one.znodes for one in _commits_in(history, claim, stay)):
-                yield _without_controller(history, "MIG-LOST-CLAIM", claim)
+                yield _without_controller(history, "MIG-LOST-CLAIM", claim, stay.end)
                 yield from _logged_faults(history, "MIG-LOST-CLAIM", stay.entry.node, claim.time_us, time_of(stay.end))
 
 
 def _commits_in(history: History, after: Event, stay: _Stay) -> list[ev.ZkCommitted]:
     return [one for one in history.later(after.index, ev.ZkCommitted) if one.index in stay.indexes]
+
+
+@finds("MIG-EXPIRED-SESSION")
+def _dropped_elections(history: History) -> Iterator[Act]:
+    finalising = next((one for one in history.all(ev.MigrationStep) if one.step == FINALISE), None)
+    begun = {(stay.entry.node, stay.entry.leader_epoch) for stay in _stays(history, driver.WAIT_FOR_CONTROLLER_QUORUM)}
+    for claim in history.all(ev.ControllerClaimed):
+        if claim.node not in history.header.controllers or claim.index > index_of(finalising):
+            continue
+        has_begun = (claim.node, claim.controller_epoch) in begun
+        end, at_us = history.following(claim, ev.ControllerRenounced, ev.NodeStopped), claim.time_us
+        if not has_begun and _is_disturbed(history, claim.node, at_us - HANDLING_US, at_us + HANDLING_US):
+            yield Act(at_us, "MIG-EXPIRED-SESSION", WHOLE_CLUSTER, time_of(end))
+    for logged in history.all(ev.ServerFault):
+        if all(words in " ".join(logged.lines) for words in _EXPIRY_AT_ELECTION):
+            yield Act(logged.at_us, "MIG-EXPIRED-SESSION", QUORUM, node=logged.node, events=only(logged))
+
+
+@finds("MIG-LATE-SETTING", "MIG-LATE-ACL")
+def _late_writes(history: History) -> Iterator[Act]:
+    claims, copy = history.all(ev.MigrationClaimed), _copy_in(history)
+    if not claims or copy is None:
+        return
+    # Each of the quorum's writes of a setting or an ACL also writes /migration.
+    later = history.later(claims[0].index, ev.ZkCommitted)
+    of_brokers = {one.zxid for one in later if znodes.MIGRATION not in one.znodes}
+    successors = history.later(copy.index, ev.ControllerClaimed)
+    rollback = next((one for one in successors if one.node not in history.header.controllers), None)
+    for commit in history.later(claims[0].index, ev.MetadataApplied):
+        if commit.node not in history.header.zookeepers or commit.index > index_of(rollback):
+            continue
+        for offset, kind, fields in commit.records:
+            if offset // RECORDS_PER_TRANSACTION in of_brokers and (flaw := _OF_LATE_RECORDS.get(kind)):
+                _, quorum = _sides(history, max(copy.index, commit.index) + 1)
+                if not quorum.holds(kind, fields):
+                    yield from _on_entry(flaw, quorum, entries_of(kind, fields)[0][0], commit)
 
 
 @finds("MIG-ABORTED-UNFENCING")
@@ -141,7 +188,7 @@ def _unrecorded_copies(history: History) -> Iterator[Act]:
     for stay in _stays(history, driver.WAIT_FOR_CONTROLLER_QUORUM) if copy else ():
         is_refused = isinstance(stay.end, ev.MigrationState) and stay.end.state == driver.INACTIVE
         if copy and is_refused and copy.index < stay.indexes.stop and not history.all(ev.MigrationWritten):
-            yield _without_controller(history, "MIG-UNRECORDED-COPY", copy)
+            yield _without_controller(history, "MIG-UNRECORDED-COPY", copy, None)
             return
 
 
@@ -155,10 +202,16 @@ def _synchronisations(history: History) -> Iterator[Act]:
         stored = {entry[1]: topic_id for entry, topic_id in zookeeper.entries.items() if entry[0] == "topic"}
         lacking = (entry for entry in quorum.entries if entry[0] == "state" and entry not in zookeeper.entries)
         if not stay.has_advanced and any(entry[1] in stored.values() for entry in lacking):
-            yield _without_controller(history, "MIG-ADDED-PARTITION", stay.entry)
+            yield _without_controller(history, "MIG-ADDED-PARTITION", stay.entry, stay.end)
         for name, topic_id in stored.items():
             if quorum.entries.get(("topic", name), topic_id) != topic_id:
                 yield from _on_topic(history, "MIG-RECREATED-TOPIC", name, stay.entry)
+
+
+def _on_entry(flaw: str, tables: MetadataTables, entry: Entry, start: Event) -> Iterator[Act]:
+    """Yield a trigger on an entry's owner. The clients' operations name an ACL by its resource alone."""
+    owner = tables.owner_of(entry)
+    return (Act(start.time_us, flaw, name) for name in dict.fromkeys((owner, owner.removeprefix("acl "))))
 
 
 def _on_topic(history: History, flaw: str, name: str, start: Event) -> Iterator[Act]:
@@ -222,5 +275,5 @@ def _lost_answers(history: History) -> Iterator[Act]:
         logged = list(_logged_faults(history, "MIG-LOST-ANSWER", node, last.time_us, time_of(stay.end)))
         is_stuck = (len(logged) > 1 and not stay.has_advanced) or index_of(stay.end) in endless
         if is_stuck and _is_disturbed(history, node, last.time_us - HANDLING_US, last.time_us + HANDLING_US):
-            yield _without_controller(history, "MIG-LOST-ANSWER", last)
+            yield _without_controller(history, "MIG-LOST-ANSWER", last, None if index_of(stay.end) in endless else stay.end)
             yield from logged

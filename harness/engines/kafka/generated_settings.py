@@ -6,6 +6,7 @@ Most seeds have the model's timeouts, a tenth of Kafka's, which fit many faults 
 from collections.abc import Mapping
 from dataclasses import replace
 
+from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES
 from fencepost.harness.real.kafka.pace import Pace
 from fencepost.harness.real.kafka.servers import known
@@ -23,7 +24,10 @@ LONG_DURATION_US = 60_000_000
 #: One of this many seeds has Kafka's own timeouts, unless it has a theme. More would leave a campaign fewer faults.
 _LONG_ONE_IN = 8
 #: The words by which the name of a setting shows that it is a timeout, or belongs to one.
-_OF_TIMEOUTS = ("imeout", "heartbeat", "backoff.m", "wait.m", "lag.time", "max.poll.interval", "tickTime", "Limit")
+_OF_TIMEOUTS = (
+    *("imeout", "heartbeat", "backoff.m", "wait.m", "lag.time", "max.poll.interval"),
+    *("tickTime", "Limit", "NotificationInterval"),
+)
 #: The brokers' periodic tasks that the model lacks. They would otherwise run once in a run, or never.
 _TASK_RANGES: Ranges = {
     "log.flush.offset.checkpoint.interval.ms": (500, 8000),
@@ -47,6 +51,11 @@ def with_cluster_of_seed(spec: RunSpec) -> RunSpec:
         return chosen
     generated = [name for name, source in chosen.sources.items() if source == GENERATED]
     chosen = without_settings(chosen, [name for name in settings_of_model(chosen) if name in generated])
+    if spec.mode == "migration":
+        # Each change of these costs a new JVM, whose first run is much slower. Those of ZooKeeper mode vary them.
+        shared = VirtualSetup(chosen).shared_by_jvm.keys() & generated
+        kept = {name: text for name, text in chosen.zookeeper_properties.items() if name not in shared}
+        chosen = replace(without_settings(chosen, shared), zookeeper_properties=kept)
     if _is_long(spec):
         chosen = _with_kafkas_timeouts(chosen, generated)
     else:

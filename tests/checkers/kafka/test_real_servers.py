@@ -161,6 +161,16 @@ def test_a_start_may_fail_while_the_broker_cannot_register(zookeepers, start_s, 
     assert (bool(result.notes), not result.violations) == (is_explained, is_explained)
 
 
+@pytest.mark.parametrize(("start_s", "is_explained"), [(5, True), (40, False)])
+def test_a_broker_that_has_halted_may_hold_its_id_until_its_session_expires(start_s, is_explained):
+    history = Servers(zookeepers=[1, 2, 3])
+    history.hits("full-disk", 11)
+    history.exits(1, exit_code=1)
+    history.observe("node-started", 11, at_us=start_s * S)
+    history.exits(start_s + 1, exit_code=1)
+    assert (not history.checked_by(Exits).violations) == is_explained
+
+
 @pytest.mark.parametrize(
     ("silent", "isr", "rule"),
     [([13], [11, 12, 13], "ServerEventuallyReturns"), ([], [11, 12], "IsrEventuallyConverges")],

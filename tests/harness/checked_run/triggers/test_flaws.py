@@ -322,6 +322,28 @@ def _unrecorded_copy(has_trigger: bool) -> Failure:
     return cluster, at(_driver(cluster, "INACTIVE"), "MigrationEventuallyCompletes")
 
 
+@written("MIG-EXPIRED-SESSION")
+def _expired_session(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.fault("isolate", {"nodes": [201], "duration_us": 2_000_000})
+    claim = cluster.observe("controller-claimed", 101, {}, controller_epoch=1)
+    if not has_trigger:
+        _driver(cluster, "WAIT_FOR_CONTROLLER_QUORUM")
+    return cluster, at(claim, "MigrationEventuallyCompletes")
+
+
+@written("MIG-LATE-SETTING")
+def _late_setting(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.observe("migration-claimed", 101, {"next_offset": 0, "epoch_start_offset": 0}, controller_epoch=2)
+    written = {"/config/topics/t": 1} | ({} if has_trigger else {"/migration": 1})
+    cluster.observe("zk-committed", 201, {"zxid": 0, "znodes": written})
+    setting = {"resource_type": "topic", "resource_name": "t", "name": "a", "value": "1"}
+    value = {"records": [[0, "ConfigRecord", setting]], "end_offset": 1, "role": "controller"}
+    cluster.observe("metadata-applied", 201, value)
+    return cluster, at(cluster.commit(_COPIED), "AcknowledgedMetadataWrite", "t")
+
+
 @written("MIG-SKIPPED-RESYNC")
 def _skipped_resync(has_trigger: bool) -> Failure:
     cluster = _migration()
@@ -483,6 +505,17 @@ def test_a_second_election_of_a_coordinator_counts_only_while_it_can_load(
     loaded = cluster.observe("coordinator-loaded", 1, {"loaded_to": 5, "log_end_offset": 5}, "t-0")
     violation = Violation("GroupStateMatchesLog", "", (), loaded.time_us + delay_us, 1, "t-0")
     assert is_accepted(cluster, violation) == is_known
+
+
+@pytest.mark.parametrize("has_failed_over", [False, True])
+def test_a_lost_claim_does_not_explain_that_the_next_driver_is_stuck(has_failed_over: bool) -> None:
+    cluster = _migration()
+    _driver(cluster, "BECOME_CONTROLLER")
+    cluster.observe("zk-committed", 201, {"zxid": 1, "znodes": {"/controller": 1, "/controller_epoch": 1}})
+    if has_failed_over:
+        _driver(cluster, "INACTIVE")
+    violation = Violation("MigrationEventuallyCompletes", "", (), END_US)
+    assert is_accepted(cluster, violation) != has_failed_over
 
 
 def test_a_flaw_line_names_its_violation_and_the_release_with_the_fix() -> None:

@@ -85,6 +85,17 @@ def test_some_seeds_have_kafkas_own_timeouts_unless_the_duration_is_given() -> N
         assert with_cluster_of_seed(given).duration_us == 15_000_000
 
 
+def test_the_seeds_of_a_migration_share_a_jvm() -> None:
+    assert not any(VirtualSetup(with_cluster_of_seed(spec_in("migration", seed))).shared_by_jvm for seed in range(12))
+
+
+def test_a_seed_with_kafkas_own_timeouts_has_zookeepers_too() -> None:
+    specs = (with_cluster_of_seed(spec_in("zk", seed)) for seed in range(80))
+    drawn = {name for spec in specs if spec.duration_us == 60_000_000 for name in spec.zookeeper_properties}
+    assert drawn
+    assert not any(name.startswith("fastleader.") for name in drawn)
+
+
 @pytest.mark.parametrize(("mode", "release"), [("kraft", "4.4.0"), ("kraft", "3.9.1"), ("zk", "3.9.1")])
 @pytest.mark.parametrize("seed", [1, 2, 3, 6])
 def test_a_stored_seed_has_the_same_cluster_faults_and_operations(mode: Mode, release: str, seed: int) -> None:

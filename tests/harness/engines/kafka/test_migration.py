@@ -25,6 +25,7 @@ FLAWS = {
     "MIG-ADDED-PARTITION": ("MigrationEventuallyCompletes", *_WITHOUT_CUT),
     "MIG-LOST-CLAIM": ("MigrationEventuallyCompletes", "claim-committed", "zk-migration"),
     "MIG-ABORTED-UNFENCING": ("EventuallyUnfenced", r'("kill".*)zk-migration', r"\1dual-write"),
+    "MIG-EXPIRED-SESSION": ("MigrationEventuallyCompletes", *_WITHOUT_CUT),
 }
 
 
@@ -44,7 +45,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 def schedule_of(flaw: str) -> str:
     own = FOLDER / f"{flaw}.json"
-    return (own if own.exists() else DOCS / "findings" / "aborted-unfencing.json").read_text()
+    return (own if own.exists() else DOCS / "findings" / f"{flaw.removeprefix('MIG-').lower()}.json").read_text()
 
 
 def run(fencepost: Command, schedule: str) -> dict[str, Any]:
