@@ -174,7 +174,9 @@ _NOT_UPDATED = (
 #: ZooKeeper lacks a change, and a rollback undoes it.
 _UNDONE = ("WrittenBehind", "AcknowledgedMetadataWrite", "MetadataWritesLinearizable", "EventuallyMetadataConverges")
 _UNTIL_DUAL_WRITES = "It concerns the whole cluster until a controller begins dual writes."
-_LATE_WRITE = "A broker writes {} to ZooKeeper after the quorum's claim, and the quorum lacks it. It concerns its owner."
+_LATE_WRITE = (
+    "A broker writes {} to ZooKeeper after the quorum's claim, and the quorum lacks it. It concerns its owner."
+)
 
 _IN_A_SEED = Affected(first="3.4", seen=("3.9.1",), caveat="in virtual time only; no command", read=("3.9",))
 

@@ -275,5 +275,7 @@ def _lost_answers(history: History) -> Iterator[Act]:
         logged = list(_logged_faults(history, "MIG-LOST-ANSWER", node, last.time_us, time_of(stay.end)))
         is_stuck = (len(logged) > 1 and not stay.has_advanced) or index_of(stay.end) in endless
         if is_stuck and _is_disturbed(history, node, last.time_us - HANDLING_US, last.time_us + HANDLING_US):
-            yield _without_controller(history, "MIG-LOST-ANSWER", last, None if index_of(stay.end) in endless else stay.end)
+            yield _without_controller(
+                history, "MIG-LOST-ANSWER", last, None if index_of(stay.end) in endless else stay.end
+            )
             yield from logged

@@ -515,7 +515,7 @@ def test_a_lost_claim_does_not_explain_that_the_next_driver_is_stuck(has_failed_
     if has_failed_over:
         _driver(cluster, "INACTIVE")
     violation = Violation("MigrationEventuallyCompletes", "", (), END_US)
-    assert is_accepted(cluster, violation) != has_failed_over
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) != has_failed_over
 
 
 def test_a_flaw_line_names_its_violation_and_the_release_with_the_fix() -> None:
