@@ -218,8 +218,9 @@ class ShareClients(BaseChecker):
         """Return a later loss in a log of share states, of something that it had at a confirmation."""
         appends = self.state.timeline.earlier(done.index, ev.LogAppend, key=key)
         end = max((one.base_offset + len(one.records) for one in appends), default=0)
-        log = self.state.ledger.named.get(key)
-        for loss in log.losses() if log else ():
+        if (log := self.state.ledger.named.get(key)) is None:
+            return NO_CAUSE
+        for loss in log.losses():
             kept = min([len(loss.start.entries), *(entry.offset for entry in loss.entries)])
             if loss.start.event.index > done.index and kept < end:
                 return loss.consequence()

@@ -68,7 +68,7 @@ def with_cluster_of_seed(spec: RunSpec) -> RunSpec:
 
 
 def _with_short_waits(spec: RunSpec, is_users: bool) -> RunSpec:
-    """is_users: the user has given settings of the consumers, which a drawn one might not fit."""
+    """Shorten the longest waits. is_users: the user has set the consumers, so a drawn setting might not fit."""
     spec = replace(spec, further=FurtherSettings(servers=_SHORT_CONNECTS) | spec.further)
     if is_users or spec.profile != "campaign" or theme_in(spec) is not None:
         return spec

@@ -28,7 +28,7 @@ class Journal:
     """
 
     def __init__(self, recorder: Recorder, wall_us: Callable[[], int], migrated_from: Sequence[int] = ()) -> None:
-        """migrated_from: the ZooKeeper servers, if the run is a migration."""
+        """Begin an empty journal. migrated_from: the ZooKeeper servers, if the run is a migration."""
         self._wall_us = wall_us
         self.metadata = self.of_quorum = self.of_zookeeper = MetadataView(Header(coordinator_hash=ABSOLUTE))
         self._migrated_from = migrated_from

@@ -97,7 +97,8 @@ class MigrationEvidence:
         """Take a committed transaction, after its metadata records."""
         written: Mapping[str, bytes | None] = {change.path: change.data for change in changes}
         first, end = offset_of(changes[0].zxid), offset_of(changes[0].zxid + 1)
-        self._writes += self.is_claimed and has_records
+        if self.is_claimed and has_records:
+            self._writes += 1
         if data := written.get(_CLUSTER_ID):
             self.cluster_id = json.loads(data)["id"]
         if data := written.get(znodes.CONTROLLER_EPOCH):

@@ -53,7 +53,9 @@ class MigrationRecords:
         return effective
 
     def _decoded(self, batch: Batch) -> Iterator[list[Any]]:
-        for one in () if batch.header.attributes & CONTROL else batch.records():
+        if batch.header.attributes & CONTROL:
+            return
+        for one in batch.records():
             offset = batch.base_offset + one.offset_delta
             for _, kind, fields in self._schemas.for_history(offset, one.value or b"", _KINDS):
                 yield [offset, kind, self._comparable(kind, fields)]

@@ -58,7 +58,9 @@ class MigratingCluster(VirtualCluster):
         if self.doubts:
             return
         self._format()
-        for node in self.controllers if not self.doubts else ():
+        if self.doubts:
+            return
+        for node in self.controllers:
             self._directories[node] = LogDirectories(self.host(node), 1, 0, self._formatted)
             self._directories[node].format(keeps_voters=True)
             self._write_settings(node)
