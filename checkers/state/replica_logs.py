@@ -160,6 +160,10 @@ class ReplicaLog:
         """Whether the log holds the entry, and so everything before it."""
         return entry.offset < len(self.entries) and self.entries[entry.offset] is entry
 
+    def ends_before_removed(self, entry: LogEntry) -> bool:
+        """Whether a truncation has gone below an entry that this replica had compacted away or deleted before."""
+        return self.end <= entry.offset and self.removed.get(entry.offset) is entry
+
     def has_copy(self, entry: LogEntry) -> bool:
         """Whether the log has the same record at the entry's offset and epoch.
 

@@ -26,6 +26,7 @@ truncation can lower it, and the first fetch sets it to the leader's, which may 
   NoEpochResumedWithLoss reports that once, except in a history of an earlier release. All other offsets are compared.
 - A replica that was reassigned and is still listed by a replaced leader. Its broker has deleted the log, and starts
   with an empty one if the replica is assigned to it again.
+- Records at the end of a truncated log that the replica had already compacted away or deleted.
 - Records whose loss is already recorded. A replica may keep them only until it follows the leader that lacks them.
 
 The logs are compared when a high watermark or an ISR changes, when a leader starts, and when a log shrinks.
@@ -328,8 +329,7 @@ class Replication(BaseChecker):
         if self.is_exempt(rule, exemptions.lost_tail(theirs, event, leader if rule is WEAK else None), event, member):
             return
         offset, cause = _difference(partition, ours, theirs, end)
-        # A truncated log ends at its last batch, which is before the records that the member had compacted away.
-        while theirs.end <= offset < end and theirs.removed.get(offset) is ours.entries[offset]:
+        while offset < end and theirs.ends_before_removed(ours.entries[offset]):
             offset += 1
         if offset >= end:
             return
@@ -407,7 +407,7 @@ class Replication(BaseChecker):
     def _lacks(self, partition: PartitionLedger, node: int, event: Event) -> bool:
         """Whether a replica lacks committed records and is not exempt. An exemption is counted as not checked."""
         log = partition.replica(node)
-        if not partition.missing(log):
+        if all(map(log.ends_before_removed, partition.missing(log))):
             return False
         if not log.hosted:
             self.withdraw(CANDIDATES, NOT_OBSERVED)

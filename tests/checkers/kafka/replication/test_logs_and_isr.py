@@ -93,6 +93,16 @@ def test_a_leader_that_has_shown_a_newer_isr_but_not_its_epoch_waits_too() -> No
     assert history.rules() == {}
 
 
+@pytest.mark.parametrize(("deleted_below", "is_broken"), [(2, False), (1, True)])
+def test_a_member_may_truncate_only_what_it_had_deleted(deleted_below: int, is_broken: bool) -> None:
+    """A kill can take a follower's log start back, and with it the last epoch. It then truncates to a checkpoint."""
+    history = led()
+    history.reaches(1, 0, 2, (1, 2, 3))
+    history.expires(2, deleted_below)
+    history.truncates(2, 0, 0)
+    assert ("LeaderCandidateCompleteness" in history.rules()) == is_broken
+
+
 def test_a_member_that_truncates_below_the_high_watermark_breaks_them() -> None:
     history = led()
     history.reaches(1, 0, 2, (1, 2, 3))
