@@ -21,7 +21,7 @@ from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.results.report.writing import run_picture, stored_run
 from fencepost.harness.results.runs.server_logs import stored_lines
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.history import read_history
 
 pytestmark = pytest.mark.needs("jdk25")
@@ -401,6 +401,25 @@ def test_a_campaign_finds_shrinks_and_replays_a_failure_of_a_users_rule(fencepos
     )
     code, out, _ = fencepost("replay", shrunk["run_directory"])
     assert (code, out.split()[0], "isr_has_three" in out) == (0, "identical", True)
+
+
+@pytest.mark.conformance
+def test_a_commit_that_is_denied_for_one_topic_is_indeterminate(fencepost: Command) -> None:
+    topic = {"at": "500ms", "client": 0, "f": "create-topic", "partitions": 1, "replication_factor": 3, "configs": {}}
+    acl = {"at": "1s", "client": 0, "f": "create-acl", "key": "topic:audit", "principal": "User:client1"}
+    commit = {"client": 1, "f": "commit-offsets", "group": "billing"}
+    workload = [
+        *({**topic, "key": name} for name in ("orders", "audit")),
+        {**acl, "operation": "READ", "permission": "DENY"},
+        {**commit, "at": "2s", "offsets": [["orders", 0, 1]]},
+        {**commit, "at": "4s", "offsets": [["orders", 0, 2], ["audit", 0, 2]]},
+        {**commit, "at": "5s", "offsets": [["audit", 0, 3]]},
+    ]
+    schedule = {"duration": "6s", "faults": ["pause broker 1 at 3s for 100ms"], "workload": workload}
+    Path("denied.json").write_text(json.dumps(schedule))
+    report, events = run(fencepost, *release("4.4.0"), "--seed", "1", "--schedule", "denied.json")
+    assert [one.type for one in events if one.f == "commit-offsets" and one.error] == [INFO, FAIL]
+    assert report["verdict"] == "valid"
 
 
 def test_it_needs_no_client_library_for_python() -> None:

@@ -18,6 +18,7 @@ import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.RetriableException;
+import org.apache.kafka.common.errors.TopicAuthorizationException;
 
 /**
  * A lane's consumer, with either group protocol. It reports its rebalances. Outside of the operation `poll`, its
@@ -287,7 +288,11 @@ final class Member implements ConsumerRebalanceListener {
         } catch (KafkaException failure) {
             // The consumer retries by itself, but only after its backoff, less a fifth for jitter.
             long backoffUs = client.settings.get("consumer").get("retry.backoff.ms").asLong() * 1_000;
-            throw new Failure(failure, Lane.nowUs() - beganUs < backoffUs / 2 ? Certainty.ONE_ATTEMPT : Certainty.IN_DOUBT);
+            boolean isRetried = Lane.nowUs() - beganUs >= backoffUs / 2;
+            // The coordinator stores the offsets of the topics that are allowed.
+            boolean isPartial = failure instanceof TopicAuthorizationException denied
+                && offsets.keySet().stream().anyMatch(one -> !denied.unauthorizedTopics().contains(Operation.partitionNamed(one).topic()));
+            throw new Failure(failure, isRetried || isPartial ? Certainty.IN_DOUBT : Certainty.ONE_ATTEMPT);
         }
     }
 
