@@ -22,7 +22,7 @@ from fencepost.model.kernel.randomness import Stream
 #: With Kafka's own timeouts, a much shorter fault period would end before a slow follower leaves the ISR.
 LONG_DURATION_US = 60_000_000
 #: One of this many seeds has Kafka's own timeouts, unless it has a theme. More would leave a campaign fewer faults.
-_LONG_ONE_IN = 8
+_LONG_ONE_IN = 16
 #: The words by which the name of a setting shows that it is a timeout, or belongs to one.
 _OF_TIMEOUTS = (
     *("imeout", "heartbeat", "backoff.m", "wait.m", "lag.time", "max.poll.interval"),

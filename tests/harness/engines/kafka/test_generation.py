@@ -75,7 +75,7 @@ def test_a_seed_of_an_older_release_has_no_feature_that_it_lacks() -> None:
 
 
 def test_some_seeds_have_kafkas_own_timeouts_unless_the_duration_is_given() -> None:
-    specs = [with_cluster_of_seed(spec_in("kraft", seed, "4.4.0")) for seed in range(40)]
+    specs = [with_cluster_of_seed(spec_in("kraft", seed, "4.4.0")) for seed in range(80)]
     long = [spec for spec in specs if spec.duration_us == 60_000_000]
     assert 2 <= len(long) <= 5
     for spec in long:
