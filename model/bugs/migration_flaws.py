@@ -373,7 +373,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KRaftMigrationDriver.KRaftLeaderEvent in 3.9",
         (),
         (),
-        also=(*_STUCK, "NoServerFault"),
+        also=_STUCK,
         releases=Affected(first="3.4", seen=("3.9.1",), caveat="in virtual time only", read=("3.9",)),
         harm="the migration or the dual writes stop, and brokers on ZooKeeper get no metadata",
         symptom="the active controller logs an error in KRaftLeaderEvent, and no later state of its driver",
@@ -450,6 +450,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KRaftMigrationZkWriter.handleTopicsSnapshot in 3.9",
         ("WrittenUpToOffset", "RolledBackWhole"),
         (CreatesBeforeDeleting,),
+        also=(*_STUCK, "NoServerFault"),
         releases=Affected(first="3.5", seen=("3.9.1", "3.9.2")),
         harm="a rollback loses a re-created topic with its acknowledged records",
         symptom="/brokers/topics lacks the topic",
@@ -457,8 +458,8 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger=Trigger(
             "A driver begins its synchronisation while ZooKeeper has a topic with another id than the quorum. It "
-            "concerns that topic.",
-            (*_UNDONE, *OFFLINE_PARTITION, "NoAckedRecordLost", "TopicLastsUntilDeleted"),
+            "concerns that topic, and the whole cluster if the new topic has more partitions and the driver is stuck.",
+            (*_UNDONE, *_NOT_UPDATED, "NoAckedRecordLost", "TopicLastsUntilDeleted"),
         ),
     ),
     KnownBug(

@@ -5,6 +5,9 @@
 *NoServerFault.* It is counted as not checked from the failure of that server's disk or log directory until a minute
 after its repair, and while a fault or a migration's step shuts the server down. If the process exits within a minute,
 and its disk has not failed in between, `NoUnexplainedExit` decides.
+
+*NoServerFault.* A migration driver also logs a fault when ZooKeeper refuses it. That is not checked if another
+controller has claimed `/controller` since, or if its session has expired within a minute of a fault of it or ZooKeeper.
 """
 
 from types import MappingProxyType
@@ -31,6 +34,8 @@ _OF_DISKS = Trait.FAILS_WRITES | Trait.FAILS_LOG_DIRECTORY
 _OF_SHUTDOWNS = Trait.SHUTS_DOWN_PROCESS | Trait.RESTARTS_REPEATEDLY
 #: A server may notice a failed disk this late. Less would blame correct servers, and more would hide their own faults.
 _AFTER_US = 60_000_000
+_OF_DRIVER = "zk migration fault"
+_FENCED = ("ControllerMovedException", "another KRaft controller is making writes")
 
 
 class ServerFaults(BaseChecker):
@@ -49,7 +54,7 @@ class ServerFaults(BaseChecker):
 
     @handles()
     def _check(self, fault: ev.ServerFault) -> None:
-        if self._is_explained(fault):
+        if self._is_explained(fault) or self._is_refused_by_zookeeper(fault):
             self.skip(NO_FAULT, NOT_OBSERVED)
         elif self.is_new(fault.node, *fault.lines[1:]):
             self.compared(NO_FAULT)
@@ -58,6 +63,20 @@ class ServerFaults(BaseChecker):
                 f"explains (logs/{fault.node}.log): {' | '.join(fault.lines)}"
             )
             self.report(NO_FAULT, message, fault)
+
+    def _is_refused_by_zookeeper(self, fault: ev.ServerFault) -> bool:
+        timeline, text = self.state.timeline, " ".join(fault.lines[:2])
+        if _OF_DRIVER not in text:
+            return False
+        if any(words in text for words in _FENCED):
+            owners = [one.node for one in timeline.all(ev.MigrationClaimed) if one.time_us <= fault.at_us]
+            return bool(owners) and owners[-1] != fault.node
+        return "ZooKeeperClientExpiredException" in text and any(
+            one.error is None
+            and not {fault.node, *self.header.zookeepers}.isdisjoint(one.nodes)
+            and one.time_us <= fault.at_us <= one.time_us + one.duration_us + _AFTER_US
+            for one in timeline.all(ev.Injected)
+        )
 
     def _is_explained(self, fault: ev.ServerFault) -> bool:
         timeline, at_us = self.state.timeline, fault.at_us

@@ -15,7 +15,6 @@ from fencepost.model.procedures.migration_steps import FINALISE
 from fencepost.model.zk_controller import znodes
 
 _COMPLETION = ("MigrationEventuallyCompletes", "RollBackEventuallyCompletes")
-_EXPIRY_AT_ELECTION = ("KRaftLeaderEvent", "ZooKeeperClientExpiredException")
 _OF_LATE_RECORDS = {
     **dict.fromkeys(("ConfigRecord", "ClientQuotaRecord"), "MIG-LATE-SETTING"),
     **dict.fromkeys(("UserScramCredentialRecord", "RemoveUserScramCredentialRecord"), "MIG-LATE-SETTING"),
@@ -77,7 +76,7 @@ def _is_disturbed(history: History, node: int, from_us: int, until_us: int) -> b
     """Return whether a fault has hit a controller or a ZooKeeper server in this time."""
     return any(
         fault.error is None
-        and not {node, *history.header.zookeepers}.isdisjoint((*fault.nodes, *(fault.value.get("others", ()))))
+        and not {node, *history.header.zookeepers}.isdisjoint(fault.nodes)
         and fault.time_us <= until_us
         and from_us <= fault.time_us + fault.duration_us
         for fault in history.all(ev.Injected)
@@ -113,9 +112,6 @@ def _dropped_elections(history: History) -> Iterator[Act]:
         end, at_us = history.following(claim, ev.ControllerRenounced, ev.NodeStopped), claim.time_us
         if not has_begun and _is_disturbed(history, claim.node, at_us - HANDLING_US, at_us + HANDLING_US):
             yield Act(at_us, "MIG-EXPIRED-SESSION", WHOLE_CLUSTER, time_of(end))
-    for logged in history.all(ev.ServerFault):
-        if all(words in " ".join(logged.lines) for words in _EXPIRY_AT_ELECTION):
-            yield Act(logged.at_us, "MIG-EXPIRED-SESSION", QUORUM, node=logged.node, events=only(logged))
 
 
 @finds("MIG-LATE-SETTING", "MIG-LATE-ACL")
@@ -206,6 +202,17 @@ def _synchronisations(history: History) -> Iterator[Act]:
         for name, topic_id in stored.items():
             if quorum.entries.get(("topic", name), topic_id) != topic_id:
                 yield from _on_topic(history, "MIG-RECREATED-TOPIC", name, stay.entry)
+                # The creation of a further partition succeeds, and the driver misses that write to /migration.
+                new_id = quorum.entries["topic", name]
+                is_wider = _partitions(quorum, new_id) > _partitions(zookeeper, topic_id)
+                if is_wider and not stay.has_advanced:
+                    yield _without_controller(history, "MIG-RECREATED-TOPIC", stay.entry, stay.end)
+                    period = stay.entry.time_us, time_of(stay.end)
+                    yield from _logged_faults(history, "MIG-RECREATED-TOPIC", stay.entry.node, *period)
+
+
+def _partitions(tables: MetadataTables, topic_id: str) -> int:
+    return sum(entry[:2] == ("state", topic_id) for entry in tables.entries)
 
 
 def _on_entry(flaw: str, tables: MetadataTables, entry: Entry, start: Event) -> Iterator[Act]:

@@ -131,6 +131,26 @@ def test_a_server_may_log_a_fault_while_a_migration_shuts_it_down(node, at_s, is
     assert history.checked_by(ServerFaults).counts == ({} if is_explained else {"NoServerFault": 1})
 
 
+@pytest.mark.parametrize(
+    ("exception", "owner", "hit", "at_s", "is_explained"),
+    [
+        ("ControllerMovedException", 2, 11, 3, True),
+        ("ControllerMovedException", 1, 201, 3, False),
+        ("ZooKeeperClientExpiredException", 1, 201, 3, True),
+        ("ZooKeeperClientExpiredException", 1, 201, 70, False),
+        ("ZooKeeperClientExpiredException", 2, 11, 3, False),
+        ("NullPointerException", 2, 201, 3, False),
+    ],
+)
+def test_a_migration_driver_may_log_that_it_is_fenced_or_has_lost_its_session(exception, owner, hit, at_s, is_explained):
+    history = Servers(zookeepers=[201])
+    history.header.update(Header(virtual_time=True, observations=["server-fault", "metadata-applied", "log-append"]))
+    history.observe("migration-claimed", owner, {"next_offset": 1, "epoch_start_offset": 0}, controller_epoch=2)
+    history.hits("isolate", hit)
+    history.observe("server-fault", 1, {"at_us": at_s * S, "lines": ["Encountered zk migration fault", exception]})
+    assert history.checked_by(ServerFaults).counts == ({} if is_explained else {"NoServerFault": 1})
+
+
 def test_an_exit_is_shown_with_the_end_of_the_log():
     history = Servers()
     history.exits(1, exit_code=-6, log_tail=["one", "two"])
