@@ -142,7 +142,9 @@ def test_a_server_may_log_a_fault_while_a_migration_shuts_it_down(node, at_s, is
         ("NullPointerException", 2, 201, 3, False),
     ],
 )
-def test_a_migration_driver_may_log_that_it_is_fenced_or_has_lost_its_session(exception, owner, hit, at_s, is_explained):
+def test_a_migration_driver_may_log_that_it_is_fenced_or_has_lost_its_session(
+    exception, owner, hit, at_s, is_explained
+):
     history = Servers(zookeepers=[201])
     history.header.update(Header(virtual_time=True, observations=["server-fault", "metadata-applied", "log-append"]))
     history.observe("migration-claimed", owner, {"next_offset": 1, "epoch_start_offset": 0}, controller_epoch=2)
