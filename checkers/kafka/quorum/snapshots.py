@@ -256,7 +256,7 @@ class RaftSnapshots(BaseChecker):
                 f"{first[1].index}). Equal offsets must give equal images.",
                 event,
                 (first[1].index,),
-                details=Details(metadata_offsets=(end,)),
+                details=Details(metadata_offsets=(end,), nodes=(first[1].node,)),  # either may be the wrong one
             )
 
     @handles()

@@ -28,6 +28,7 @@ from fencepost.histories.transaction_steps import SendPositions
 from fencepost.histories.workload import Op
 from fencepost.model.client.classification import FINAL_READS
 from fencepost.model.client.operation import READ_COMMITTED
+from fencepost.model.configuration.effective import EffectiveConfig
 
 _OF_READS = ("f", "key", "topic", "partition", "group", "partitions", "isolation_level")
 #: The lanes of a client. Those of the named queues follow.
@@ -48,8 +49,8 @@ class VirtualClients:
         self._is_written = not cluster.setup.kafka.has_generated_load
         operations = [_with_settings(one, self._spec.further.topics) for one in self._spec.operations]
         self._operations = sorted(operations, key=lambda operation: operation.at_us)
-        timeouts_us = (cluster.setup.config.producer.transaction_timeout_us, *(one.timeout_us for one in operations))
-        self._processes = [ClientProcess(cluster, cluster.host(node), max(timeouts_us)) for node in cluster.client_ids]
+        longest_us = longest_transaction_us(operations, cluster.setup.config)
+        self._processes = [ClientProcess(cluster, cluster.host(node), longest_us) for node in cluster.client_ids]
         self._lanes: dict[tuple[int, int], Lane] = {}
         self._queues = sorted({operation.queue for operation in operations if operation.queue})
         self._after_heal: list[Op] = []
@@ -218,6 +219,12 @@ class VirtualClients:
     def afterwards(self) -> None:
         record_descriptions(self._cluster)
         self._cluster.observer.send_stale_requests()
+
+
+def longest_transaction_us(operations: Sequence[Op], config: EffectiveConfig) -> int:
+    """Return how long a final read waits for an open transaction. A timeout that the brokers refuse opens none."""
+    allowed = (one.timeout_us for one in operations if one.timeout_us <= config.kafka.transaction_max_timeout_us)
+    return max([config.producer.transaction_timeout_us, *allowed])
 
 
 def must_begin(operation: Op, spec: RunSpec) -> bool:

@@ -126,7 +126,7 @@ def test_two_images_in_snapshots_of_one_offset():
     created(history, 1, 10, "image")
     loaded(history, 2, 10, "another")
     (violation,) = history.violations("SnapshotEquivalence")
-    assert violation.node == 2
+    assert (violation.node, violation.details.nodes) == (2, (1,))
 
 
 def test_equal_snapshots_are_valid():

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from fencepost.harness.engines.kafka.clients import must_begin
+from fencepost.harness.engines.kafka.clients import longest_transaction_us, must_begin
 from fencepost.harness.engines.kafka.generated_settings import BUSY_LOGS, with_cluster_of_seed, with_default_settings
 from fencepost.harness.engines.kafka.generation import completed
 from fencepost.harness.engines.kafka.setup import VirtualSetup
@@ -139,3 +139,11 @@ def test_a_run_needs_its_written_operations_and_its_tests_of_recovery(
     spec = RunSpec(1).on_whole_kafka(WholeKafka("4.4.0", has_generated_load=is_generated))
     spec = spec.with_schedule([Fault("kill", at_us=1_000_000, target={"role": "broker"}, remains=True)] * remains)
     assert must_begin(Op("poll", quiet=quiet), spec) is is_needed
+
+
+@pytest.mark.parametrize("excess_us", [0, 1_000])
+def test_a_final_read_does_not_wait_for_a_timeout_that_the_brokers_refuse(excess_us: int) -> None:
+    config = config_of(RunSpec(1))
+    timeout_us = config.kafka.transaction_max_timeout_us + excess_us
+    waited_us = longest_transaction_us([Op("txn", timeout_us=timeout_us)], config)
+    assert waited_us == (config.producer.transaction_timeout_us if excess_us else timeout_us)
