@@ -86,11 +86,15 @@ def _is_flushed(history: History, topic: str) -> bool:
 def _leaders_before_registration(history: History) -> Iterator[Act]:
     for start in history.all(ev.NodeStarted):
         node, stop = start.node, history.following(start, ev.NodeStopped)
-        until = min(index_of(history.registration_after(node, start.index)), index_of(stop))
+        registered = index_of(history.registration_after(node, start.index))
         for led in history.later(start.index, ev.LeaderStart, node=node):
-            if led.index > until:
+            if led.index > index_of(stop):
                 break
             name = name_of(led)
+            # A leadership shows only with its first message or write. One that had ended by the registration is older.
+            state = history.state_at(name, registered)
+            if led.index > registered and (state is None or state.leader_epoch <= led.leader_epoch):
+                continue
             loss = history.last(led.index, ev.DiskLost, node=node, key=name)
             former = history.last(start.index, ev.LeaderStart, node=node, key=led.key)
             if loss is None:

@@ -555,3 +555,14 @@ def test_a_run_whose_checker_has_crashed_is_never_accepted() -> None:
     assert acceptance_of(result, ["GAP-AFTER-ROLL"]) is not None
     result.results.append(Result("ledger", claims=[Claim(ClaimKind.COMPLETE_RUN)], crashed=True))
     assert acceptance_of(result, ["GAP-AFTER-ROLL"]) is None
+
+
+@pytest.mark.parametrize("epoch", [0, 1])
+def test_a_leadership_that_had_ended_by_the_registration_began_before_it(epoch: int) -> None:
+    cluster = Cluster()
+    cluster.of_replica("leader-start", 1)
+    cluster.lose(1)
+    cluster.change(leader=1)
+    cluster.register(1)
+    violation = at(cluster.of_replica("leader-start", 1, epoch), "LeaderCompleteness", "t-0", 1)
+    assert is_accepted(cluster, violation) == (epoch == 0)
