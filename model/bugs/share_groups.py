@@ -182,8 +182,8 @@ BUGS = (
         stake=Stake.DELIVERY,
         also=("ShareRecordDelivered", "ShareAcknowledgementKept"),
         trigger=Trigger(
-            "A partition of __share_group_state loses its start while it exceeds a log.retention.bytes. It concerns "
-            "the partitions whose state it stores."
+            "A replica of __share_group_state loses its start while it exceeds its broker's log.retention.bytes. It "
+            "concerns the partitions whose state it stores."
         ),
     ),
 )

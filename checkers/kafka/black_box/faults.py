@@ -3,8 +3,9 @@
 *NoServerFault.* Example: a broker's metadata publisher throws, and the broker goes on with a part of that change.
 
 *NoServerFault.* It is counted as not checked from the failure of that server's disk or log directory until a minute
-after its repair, and while a fault or a migration's step shuts the server down. If the process exits within a minute,
-and its disk has not failed in between, `NoUnexplainedExit` decides.
+after its repair, and while a fault, an upgrade or a migration shuts the server down. If the process exits within a
+minute, and its disk has not failed in between, `NoUnexplainedExit` decides. A queued flush may also find its log
+closed, within a minute of that replica's deletion.
 
 *NoServerFault.* A migration driver also logs a fault when ZooKeeper refuses it. That is not checked if another
 controller has claimed `/controller` since, or if its session has expired within a minute of a fault of it or ZooKeeper.
@@ -54,7 +55,7 @@ class ServerFaults(BaseChecker):
 
     @handles()
     def _check(self, fault: ev.ServerFault) -> None:
-        if self._is_explained(fault) or self._is_refused_by_zookeeper(fault):
+        if self._is_explained(fault) or self._is_refused_by_zookeeper(fault) or self._flushes_deleted_log(fault):
             self.skip(NO_FAULT, NOT_OBSERVED)
         elif self.is_new(fault.node, *fault.lines[1:]):
             self.compared(NO_FAULT)
@@ -78,6 +79,13 @@ class ServerFaults(BaseChecker):
             for one in timeline.all(ev.Injected)
         )
 
+    def _flushes_deleted_log(self, fault: ev.ServerFault) -> bool:
+        text = " ".join(fault.lines[:2])
+        return "scheduled task 'flush-log'" in text and any(
+            one.deleted and 0 <= fault.at_us - one.time_us <= _AFTER_US and f"for {one.key} is already closed" in text
+            for one in self.state.timeline.all(ev.ReplicaStopped, node=fault.node)
+        )
+
     def _is_explained(self, fault: ev.ServerFault) -> bool:
         timeline, at_us = self.state.timeline, fault.at_us
         stop = next((one for one in timeline.all(ev.NodeStopped, node=fault.node) if one.time_us >= at_us), None)
@@ -88,7 +96,10 @@ class ServerFaults(BaseChecker):
         starts = timeline.all(ev.NodeStarted, node=fault.node)
         started_us = max((one.time_us for one in starts if one.time_us <= at_us), default=0)
         is_shut_down = stop is not None and stop.how == "shutdown"
-        if is_shut_down and is_stopped_by_step(timeline, fault.node, started_us, at_us):
+        is_upgraded = any(
+            started_us <= one.time_us <= at_us for one in timeline.all(ev.UpgradeRestart, node=fault.node)
+        )
+        if is_shut_down and (is_upgraded or is_stopped_by_step(timeline, fault.node, started_us, at_us)):
             return True
         for one in hits:
             if one.time_us > at_us:

@@ -116,7 +116,7 @@ class RaftSnapshots(BaseChecker):
         self._loaded: dict[int, dict[int, bool]] = {}
         #: end offset -> (digest, event), for the images that nodes applied and for those in snapshots
         self._images: dict[int, tuple[str, int]] = {}
-        self._snapshots: dict[int, tuple[str, Event]] = {}
+        self._snapshots: dict[int, tuple[str, ev.RaftSnapshotCreated | ev.RaftSnapshotLoaded]] = {}
         #: The end offsets of the batches of metadata records that controllers wrote, committed or not.
         self._written: list[int] = []
 

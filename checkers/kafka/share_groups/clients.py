@@ -267,6 +267,8 @@ class ShareClients(BaseChecker):
             unread = [key for key in group.partitions if key not in self._reads]
             if not is_drained or not reads or any(self._unavailable(key).reason is None for key in unread):
                 self.gap(f"share group {name} was not drained and read back, so a lost record might not show")
+            elif not any(partition.delivered for partition in group.partitions.values()):
+                self.gap(f"share group {name} received no record; see its topics and its share.auto.offset.reset")
             for read in reads:
                 if self._is_recreated(read.key):
                     self.gap(f"share group {name} read {read.key}, whose topic was created again with the same offsets")

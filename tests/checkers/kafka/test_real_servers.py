@@ -153,6 +153,31 @@ def test_a_migration_driver_may_log_that_it_is_fenced_or_has_lost_its_session(
     assert history.checked_by(ServerFaults).counts == ({} if is_explained else {"NoServerFault": 1})
 
 
+def counts_after_fault(history, at_s, *lines):
+    history.header.update(Header(virtual_time=True, observations=["server-fault", "metadata-applied", "log-append"]))
+    history.observe("server-fault", 11, {"at_us": at_s * S, "lines": list(lines)})
+    return history.checked_by(ServerFaults).counts
+
+
+@pytest.mark.parametrize(("node", "at_s", "is_explained"), [(11, 3, True), (11, 1, False), (12, 3, False)])
+def test_a_server_may_log_a_fault_while_an_upgrade_shuts_it_down(node, at_s, is_explained):
+    history = Servers()
+    history.observe("upgrade-restart", node, {"release": "4.4.0"}, at_us=2 * S)
+    history.exits(4)
+    assert counts_after_fault(history, at_s, "ERROR") == ({} if is_explained else {"NoServerFault": 1})
+
+
+@pytest.mark.parametrize(
+    "change", [{}, {"node": 12}, {"key": "orders-1"}, {"deleted": False}, {"at_s": 1}, {"at_s": 63}, {"task": "other"}]
+)
+def test_a_queued_flush_may_find_its_deleted_log_closed(change):
+    case = {"node": 11, "key": KEY, "deleted": True, "at_s": 62, "task": "flush-log"} | change
+    history, stopped = Servers(), {"topic_id": "t", "deleted": case["deleted"]}
+    history.observe("replica-stopped", case["node"], stopped, case["key"], at_us=2 * S, leader_epoch=0)
+    lines = f"ERROR Uncaught exception in scheduled task '{case['task']}'", f"The log for {KEY} is already closed"
+    assert counts_after_fault(history, case["at_s"], *lines) == ({"NoServerFault": 1} if change else {})
+
+
 def test_an_exit_is_shown_with_the_end_of_the_log():
     history = Servers()
     history.exits(1, exit_code=-6, log_tail=["one", "two"])

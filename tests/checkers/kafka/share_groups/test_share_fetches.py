@@ -167,3 +167,16 @@ def test_a_topic_that_is_created_again_leaves_a_gap() -> None:
     history.commit(("TopicRecord", {"name": "orders", "topic_id": "another"}))
     history.answers(0, 1, "accept")
     assert history.end().verdict == "unknown"
+
+
+@pytest.mark.parametrize("has_received", [True, False])
+def test_each_group_must_receive_a_record(has_received: bool) -> None:
+    history = Sharing()
+    history.answers(0, 1, "accept")
+    poll = {"consumer": "c2", "topics": ["orders"], "final": True}
+    history.ask(1, "share-poll", "h", poll, records={KEY: [[0, "r0", 1]]} if has_received else {})
+    if has_received:
+        history.ask(1, "share-acknowledge", "h", {"consumer": "c2", "offsets": {KEY: [[0, "accept"]]}})
+    for _ in range(3):
+        history.ask(1, "share-poll", "h", poll, records={})
+    assert history.end().verdict == ("valid" if has_received else "unknown")

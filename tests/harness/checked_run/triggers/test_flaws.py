@@ -204,10 +204,12 @@ def _unreplicated_decision(has_trigger: bool) -> Failure:
 
 
 @written("SHARE-STATE-RETENTION")
-def _state_beyond_retention(has_trigger: bool) -> Failure:
+def _state_beyond_retention(has_trigger: bool, limits: Sequence[tuple[str, str | None]] = (("", "100"),)) -> Failure:
     cluster, log = Cluster(), "__share_group_state-0"
     cluster.observe("share-fetched", 1, {"group": "g", "state_log": log, "ranges": [[0, 0, 1]]}, "t-0")
-    cluster.client("ok", "alter-broker-config", "default", {"name": "log.retention.bytes", "value": "100"})
+    for broker, value in limits:
+        setting = {"resource_type": "broker", "resource_name": broker, "name": "log.retention.bytes", "value": value}
+        cluster.commit(("ConfigRecord", setting))
     start = cluster.observe("log-start", 1, {"log_start_offset": 2, "file_bytes": 100 if has_trigger else 99}, log)
     return cluster, at(start, "ShareRecordDelivered", "t-0")
 
@@ -566,3 +568,13 @@ def test_a_leadership_that_had_ended_by_the_registration_began_before_it(epoch: 
     cluster.register(1)
     violation = at(cluster.of_replica("leader-start", 1, epoch), "LeaderCompleteness", "t-0", 1)
     assert is_accepted(cluster, violation) == (epoch == 0)
+
+
+@pytest.mark.parametrize(
+    ("limits", "is_known"),
+    [([("1", "9")], True), ([("2", "9")], False), ([("", "9"), ("", None)], False), ([("", "9"), ("1", "-1")], False)],
+)
+def test_only_a_brokers_present_limit_deletes_a_share_groups_state(
+    limits: list[tuple[str, str | None]], is_known: bool
+) -> None:
+    assert is_accepted(*WRITTEN["SHARE-STATE-RETENTION"](True, limits)) == is_known
