@@ -36,7 +36,10 @@ _OF_SHUTDOWNS = Trait.SHUTS_DOWN_PROCESS | Trait.RESTARTS_REPEATEDLY
 #: A server may notice a failed disk this late. Less would blame correct servers, and more would hide their own faults.
 _AFTER_US = 60_000_000
 _OF_DRIVER = "zk migration fault"
-_FENCED = ("ControllerMovedException", "another KRaft controller is making writes")
+#: What a driver logs if /migration has another version than it expects.
+FOREIGN_WRITE = "on KRaft Migration ZNode failed"
+_FENCED = ("ControllerMovedException", FOREIGN_WRITE)
+_EXPIRED = ("ZooKeeperClientExpiredException", "SessionExpiredException")
 
 
 class ServerFaults(BaseChecker):
@@ -72,7 +75,7 @@ class ServerFaults(BaseChecker):
         if any(words in text for words in _FENCED):
             owners = [one.node for one in timeline.all(ev.MigrationClaimed) if one.time_us <= fault.at_us]
             return bool(owners) and owners[-1] != fault.node
-        return "ZooKeeperClientExpiredException" in text and any(
+        return any(words in text for words in _EXPIRED) and any(
             one.error is None
             and not {fault.node, *self.header.zookeepers}.isdisjoint(one.nodes)
             and one.time_us <= fault.at_us <= one.time_us + one.duration_us + _AFTER_US

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, entries_of, takes_over
 from fencepost.checkers.state.event_index import NOW
 from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, index_of, only, time_of
@@ -280,7 +281,9 @@ def _lost_answers(history: History) -> Iterator[Act]:
         last, node = writes[-1], stay.entry.node
         # Kafka logs a fault for each later write. The model's driver tries to synchronise instead.
         logged = list(_logged_faults(history, "MIG-LOST-ANSWER", node, last.time_us, time_of(stay.end)))
-        is_stuck = (len(logged) > 1 and not stay.has_advanced) or index_of(stay.end) in endless
+        texts = (" ".join(one.lines) for one in history.all(ev.ServerFault) for act in logged if act.events == only(one))
+        is_refused = any(FOREIGN_WRITE in text for text in texts)
+        is_stuck = (is_refused and not stay.has_advanced) or index_of(stay.end) in endless
         if is_stuck and _is_disturbed(history, node, last.time_us - HANDLING_US, last.time_us + HANDLING_US):
             yield _without_controller(
                 history, "MIG-LOST-ANSWER", last, None if index_of(stay.end) in endless else stay.end

@@ -137,6 +137,7 @@ def test_a_server_may_log_a_fault_while_a_migration_shuts_it_down(node, at_s, is
         ("ControllerMovedException", 2, 11, 3, True),
         ("ControllerMovedException", 1, 201, 3, False),
         ("ZooKeeperClientExpiredException", 1, 201, 3, True),
+        ("KeeperException$SessionExpiredException", 1, 1, 3, True),
         ("ZooKeeperClientExpiredException", 1, 201, 70, False),
         ("ZooKeeperClientExpiredException", 2, 11, 3, False),
         ("NullPointerException", 2, 201, 3, False),

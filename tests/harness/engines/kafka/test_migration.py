@@ -66,12 +66,12 @@ def test_a_rollback_that_loses_a_topic_is_invalid_in_a_fresh_jvm_too(fencepost: 
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize("flaw", FLAWS)
+@pytest.mark.parametrize("flaw", [*FLAWS, "MIG-LOST-ANSWER"])
 def test_the_schedule_of_a_flaw_names_it(fencepost: Command, monkeypatch: pytest.MonkeyPatch, flaw: str) -> None:
     monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))
     report = run(fencepost, schedule_of(flaw))
     assert report["verdict"] == "invalid"
-    assert flaws_behind(report, FLAWS[flaw][0]) == {flaw}
+    assert flaws_behind(report, FLAWS.get(flaw, ["MigrationEventuallyCompletes"])[0]) == {flaw}
 
 
 @pytest.mark.parametrize(
