@@ -9,7 +9,8 @@ from fencepost.model.broker.legacy_fetcher import LegacyFetcher
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import FollowerState
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.harms import LOST_RECORDS
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
@@ -364,9 +365,15 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaController.onPartitionReassignment (B3 to B6) and Partition.maybeIncrementLeaderHW of 3.9",
         ("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"),
         (ForgetsLeavingReplicas,),
+        also=("AnsweredOnceCommitted",),
         releases=Affected(first="2.4", seen=("3.9.1",), caveat="only the commit; no command repeats it"),
         harm="a controller failover during a reassignment loses acknowledged records",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "All of a reassignment's target replicas are in the ISR, beside a departing one. It concerns that replica "
+            "until it has left the ISR.",
+            LOST_RECORDS,
+        ),
     ),
     KnownBug(
         "KAFKA-14704",

@@ -1,7 +1,7 @@
 """Known bugs of the ZooKeeper-mode controller (`fencepost.model.zk_controller`)."""
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import OFFLINE_PARTITION
+from fencepost.model.bugs.harms import LOST_RECORDS, OFFLINE_PARTITION
 from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
@@ -232,15 +232,15 @@ BUGS: tuple[KnownBug, ...] = (
         "KAFKA-14808; KafkaController.updateCurrentReassignment and onPartitionReassignment of 3.9",
         ("LeaderBoundedTime", "IsrEventuallyConverges"),
         (LeavesPartitionLeaderless,),
-        also=("EventuallyReadable", "EventuallyWriteAcked"),
+        also=("EventuallyReadable", "EventuallyWriteAcked", "LeaderCandidateCompleteness", "LeaderCompleteness"),
         releases=Affected(first="2.4", seen=("3.9.1",)),
         harm="changing a running reassignment can leave a partition without a leader",
         workaround="cancel a reassignment before you change it",
         stake=Stake.SERVICE,
         trigger=Trigger(
             "A leader that a reassignment was adding loses its role, and is dropped from the replicas. It concerns "
-            "that partition until it has a leader.",
-            OFFLINE_PARTITION,
+            "that partition until it has a leader, and that replica's deleted log if it was the only ISR member.",
+            (*OFFLINE_PARTITION, *LOST_RECORDS),
         ),
     ),
     KnownBug(

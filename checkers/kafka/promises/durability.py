@@ -86,6 +86,10 @@ class Promises(BaseChecker):
         #: kind of promise -> all such promises so far; each has a range [first, end) of ids
         self._producer_ids: dict[str, list[ev.Promise]] = {what: [] for what in _PRODUCER_IDS}
 
+    def is_due(self, event: Event) -> bool:
+        """A migration can be rolled back before the quorum has elected anyone."""
+        return isinstance(event, ev.Promise) or not self.header.controllers or event.node in self.header.controllers
+
     @handles()
     def _on_zookeeper_state(self, event: ev.ZkState) -> None:
         if event.node in self._accepted:  # a poll of a real server lacks that epoch

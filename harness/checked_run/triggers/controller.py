@@ -283,9 +283,26 @@ def _stopped_leaders(history: History) -> Iterator[Act]:
                 continue
             # The controller writes the leader and the replicas separately, in either order.
             near = [one.after for one in updates[max(place - 2, 0) : place + 2] if one.after]
-            if any(before.leader in one.adding for one in near) and before.leader not in near[-1].replicas:
+            is_dropped = before.leader not in after.replicas or before.leader not in near[-1].replicas
+            if is_dropped and any(before.leader in one.adding for one in near):
                 end = history.until(update.name, update.event.index, _has_leader)
-                yield from history.on_partition("ZK-REASSIGNMENT-CHANGED", update.key, update.event, end)
+                offline = history.on_partition("ZK-REASSIGNMENT-CHANGED", update.key, update.event, end)
+                yield from (act._replace(rules=OFFLINE_PARTITION) for act in offline)
+                if after.isr == (before.leader,):
+                    yield from history.on_candidate("ZK-REASSIGNMENT-CHANGED", update, before.leader)
+
+
+def _lacks(node: int, state: PartitionMetadata) -> bool:
+    return node not in state.isr
+
+
+@finds("ZK-REASSIGNMENT-END")
+def _departing_members(history: History) -> Iterator[Act]:
+    for update, _, after in history.changes():
+        if update.event.node in history.header.zookeepers and {*after.replicas} - {*after.removing} <= {*after.isr}:
+            for node in (node for node in after.removing if node in after.isr):
+                end = history.until(update.name, update.event.index, partial(_lacks, node))
+                yield from history.on_replica("ZK-REASSIGNMENT-END", update.name, node, update.event, end)
 
 
 # --- a new cluster --------------------------------------------------------------------------------------------------

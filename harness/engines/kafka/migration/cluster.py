@@ -112,6 +112,18 @@ class MigratingCluster(VirtualCluster):
     def restart_exited(self, outside: Sequence[int]) -> None:
         super().restart_exited([*outside, *self.retired])
 
+    def _ended(self, node_id: int, how: str, **fields: Any) -> None:
+        """The takeover needs every server. If one that exits waited for the heal, no fault would meet the takeover."""
+        super()._ended(node_id, how, **fields)
+        if fields.get("exit_code") is not None and node_id in self._files.nodes:
+            self.schedule(self.setup.config.zookeeper_session_timeout_us, self._supervise, node_id, self.starts[node_id])
+
+    def _supervise(self, node_id: int, incarnation: int) -> None:
+        nemesis = self._operator.nemesis
+        is_free = node_id not in (*nemesis.kept_down(), *nemesis.outside())
+        if is_free and self.starts[node_id] == incarnation and self.now_us < self.setup.spec.duration_us:
+            self.start_node(node_id)
+
     def is_removed(self, node_id: int) -> bool:
         return node_id in self._removed
 
@@ -156,6 +168,14 @@ class MigratingCluster(VirtualCluster):
 
     def _shows_recovery(self, events: EventIndex, removed: Container[str] = ()) -> bool:
         return self._plan.is_done and super()._shows_recovery(events, removed)
+
+    def read_final_state(self) -> None:
+        """The rules tolerate a step that needs a lost node. But the user has asked for a whole migration."""
+        super().read_final_state()
+        lost = list(self._operator.nemesis.outside())
+        if self.is_stuck and lost and not self.setup.kafka.has_generated_faults:
+            step = self._plan.describe()["next"]
+            self.gaps.append(f"the migration did not get past the step {step}, and the nodes {lost} never returned")
 
     def describe(self) -> dict[str, Any]:
         return {**super().describe(), "operator": self._plan.describe(), "retired": self.retired}

@@ -7,6 +7,8 @@ from checked_history import broken_rules, result_of
 from written_history import WrittenHistory
 
 from fencepost.checkers.kafka.promises.durability import Promises
+from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state.shared import SharedState
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.zookeeper.learner import Learner
@@ -121,3 +123,10 @@ def test_a_learner_syncs_the_history_before_it_writes_the_current_epoch(monkeypa
     execution = Execution(RunSpec(1, "zk", workload=[], faults=faults))
     execution.run_until(6_000_000)
     assert set(broken_rules(execution.header, execution.recorder.events, Promises)) == rules
+
+
+@pytest.mark.parametrize(("node", "is_due"), [(101, True), (1, False)])
+def test_only_the_quorums_controller_calls_for_a_check_in_a_migration(node: int, is_due: bool) -> None:
+    history = WrittenHistory(mode="migration", controllers=[101], brokers=[1], zookeepers=[201])
+    claim = history.observe("controller-claimed", node, {}, controller_epoch=1)
+    assert Promises(history.header, SharedState(history.header, Policy(history.header))).is_due(claim) == is_due

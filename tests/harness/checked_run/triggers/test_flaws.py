@@ -520,6 +520,16 @@ def test_a_lost_claim_does_not_explain_that_the_next_driver_is_stuck(has_failed_
     assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) != has_failed_over
 
 
+@pytest.mark.parametrize(("isr", "is_known"), [([3], True), ([3, 1], False)])
+def test_a_changed_reassignment_explains_a_loss_only_if_it_drops_the_last_member(isr: list[int], is_known: bool) -> None:
+    cluster = Cluster()
+    cluster.change(replicas=[3, 1, 2], adding_replicas=[3], isr=isr, leader=3)
+    cluster.change(replicas=[1, 2], adding_replicas=[], leader=-1)
+    cluster.change(replicas=[3, 1, 2], adding_replicas=[3])
+    violation = at(cluster.of_replica("log-opened", 3), "LeaderCandidateCompleteness", "t-0", 3)
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "zk")) == is_known
+
+
 def test_a_flaw_line_names_its_violation_and_the_release_with_the_fix() -> None:
     cluster, violation = WRITTEN["KAFKA-20321"](True)
     result = failed(

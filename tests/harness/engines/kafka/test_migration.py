@@ -79,3 +79,24 @@ def test_the_schedule_of_a_flaw_names_it(fencepost: Command, monkeypatch: pytest
 )
 def test_the_control_of_a_flaw_is_valid(fencepost: Command, flaw: str) -> None:
     assert run(fencepost, re.sub(*FLAWS[flaw][1:], schedule_of(flaw)))["verdict"] == "valid"
+
+
+def _with_faults(*faults: dict[str, Any]) -> str:
+    return json.dumps(json.loads(schedule_of("MIG-LOST-CLAIM")) | {"faults": faults})
+
+
+@pytest.mark.conformance
+def test_a_migration_that_waits_for_a_lost_broker_is_unknown(fencepost: Command) -> None:
+    report = run(fencepost, _with_faults({"kind": "kill", "at": "1500ms", "remains": True, "target": "node 2"}))
+    assert report["verdict"] == "unknown"
+    assert "did not get past the step await-dual-writes" in json.dumps(report)
+
+
+@pytest.mark.conformance
+def test_a_broker_that_exits_is_started_again_in_time_for_a_fault_at_the_takeover(fencepost: Command) -> None:
+    """It finds the session of its killed process in ZooKeeper."""
+    kill = {"kind": "kill", "at": "1500ms", "duration": "100ms", "target": "node 2"}
+    late = {"kind": "pause", "at_point": {"point": "migration.dual-write"}, "duration": "100ms", "target": "here"}
+    report = run(fencepost, _with_faults(kill, late))
+    assert report["verdict"] == "valid"
+    assert "server 2 exited" in json.dumps(report)
