@@ -281,7 +281,9 @@ def _lost_answers(history: History) -> Iterator[Act]:
         last, node = writes[-1], stay.entry.node
         # Kafka logs a fault for each later write. The model's driver tries to synchronise instead.
         logged = list(_logged_faults(history, "MIG-LOST-ANSWER", node, last.time_us, time_of(stay.end)))
-        texts = (" ".join(one.lines) for one in history.all(ev.ServerFault) for act in logged if act.events == only(one))
+        texts = (
+            " ".join(one.lines) for one in history.all(ev.ServerFault) for act in logged if act.events == only(one)
+        )
         is_refused = any(FOREIGN_WRITE in text for text in texts)
         is_stuck = (is_refused and not stay.has_advanced) or index_of(stay.end) in endless
         if is_stuck and _is_disturbed(history, node, last.time_us - HANDLING_US, last.time_us + HANDLING_US):

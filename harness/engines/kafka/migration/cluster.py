@@ -116,7 +116,9 @@ class MigratingCluster(VirtualCluster):
         """The takeover needs every server. If one that exits waited for the heal, no fault would meet the takeover."""
         super()._ended(node_id, how, **fields)
         if fields.get("exit_code") is not None and node_id in self._files.nodes:
-            self.schedule(self.setup.config.zookeeper_session_timeout_us, self._supervise, node_id, self.starts[node_id])
+            self.schedule(
+                self.setup.config.zookeeper_session_timeout_us, self._supervise, node_id, self.starts[node_id]
+            )
 
     def _supervise(self, node_id: int, incarnation: int) -> None:
         nemesis = self._operator.nemesis

@@ -521,7 +521,9 @@ def test_a_lost_claim_does_not_explain_that_the_next_driver_is_stuck(has_failed_
 
 
 @pytest.mark.parametrize(("isr", "is_known"), [([3], True), ([3, 1], False)])
-def test_a_changed_reassignment_explains_a_loss_only_if_it_drops_the_last_member(isr: list[int], is_known: bool) -> None:
+def test_a_changed_reassignment_explains_a_loss_only_if_it_drops_the_last_member(
+    isr: list[int], is_known: bool
+) -> None:
     cluster = Cluster()
     cluster.change(replicas=[3, 1, 2], adding_replicas=[3], isr=isr, leader=3)
     cluster.change(replicas=[1, 2], adding_replicas=[], leader=-1)
