@@ -142,7 +142,7 @@ class LoggedGroups(ExchangeChecker):
             states = _since([*former, *group.snapshots], request)
             # The response may be from a load that has ended since the request.
             is_known = bool(states) and states[0].index < request.index
-            problem = _heartbeat_problem(states, request, response) if states else None
+            problem = _heartbeat_problem(states, request, response, bool(former)) if states else None
             if not states or (problem and not is_known and states[0].why == "load"):
                 self.skip(TRUE_RESPONSE, NOT_OBSERVED)
                 return
@@ -163,7 +163,10 @@ def _since(snapshots: Sequence[_Snapshot], request: ev.GroupRequest) -> Sequence
     return snapshots[first:]
 
 
-def _heartbeat_problem(states: Sequence[_Snapshot], request: ev.GroupRequest, response: ev.GroupResponse) -> str | None:
+def _heartbeat_problem(
+    states: Sequence[_Snapshot], request: ev.GroupRequest, response: ev.GroupResponse, is_dropped: bool
+) -> str | None:
+    """Return what is wrong with a response. is_dropped: the group has been downgraded or deleted since the request."""
     name, epoch = response.member or request.member, request.generation
     entitled = (at for at, one in enumerate(states) if is_entitled(one, name, request.instance, epoch, request.owned))
     if (first := next(entitled, None)) is None:
@@ -171,7 +174,8 @@ def _heartbeat_problem(states: Sequence[_Snapshot], request: ev.GroupRequest, re
     members = [state.members.get(name) for state in states[first:]]
     if epoch < 0:
         has_left = any(member is None or member["epoch"] == epoch for member in members)
-        return None if has_left else "but its log does not show that leave"
+        # The leave of the last member with the consumer protocol is stored as the downgrade itself.
+        return None if has_left or (is_dropped and epoch == ev.LEAVE_EPOCH) else "but its log does not show that leave"
     for member in members:
         if member is not None and member["epoch"] == response.generation:
             is_assigned = response.assignment is None or list(response.assignment) == list(member["assigned"])

@@ -154,3 +154,14 @@ def test_only_a_request_from_before_a_downgrade_may_get_the_earlier_state(
         history.reads("consumer-heartbeat", 3)
     history.responds(member="m", generation=3)
     assert history.broken() == broken
+
+
+@pytest.mark.parametrize(("is_downgraded", "broken"), [(True, []), (False, [TRUE])])
+def test_a_downgrade_shows_a_leave(is_downgraded: bool, broken: list[str]) -> None:
+    history = Members()
+    history.stores("creation", m=member(3))
+    history.reads("consumer-heartbeat", -1)
+    if is_downgraded:
+        history.stores("downgrade", None, "Dead", m=member(3))
+    history.responds(member="m", generation=-1)
+    assert history.broken() == broken
