@@ -212,6 +212,31 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
     ),
     KnownBug(
+        "ELR-ENABLED-OFFLINE",
+        "kraft",
+        "A partition that has no leader when eligible leader replicas are enabled gets no last known leader. If the "
+        "last member of its ISR then returns from a crash, it leaves the ISR, and nobody can be elected.",
+        "PartitionChangeBuilder.maybeUpdateLastKnownLeader in 4.4.0; JIRA was not searched",
+        (),
+        (),
+        also=("IsrEventuallyConverges", "EventuallyReadable"),
+        releases=Affected(
+            first="4.2",
+            seen=("4.4.0",),
+            caveat="only in virtual time",
+            note="Earlier releases were not tried.",
+        ),
+        condition=Condition.ELIGIBLE_LEADERS,
+        harm="a partition stays offline if eligible leader replicas are enabled while its last replica is down",
+        workaround="raise eligible.leader.replicas.version only while every partition has a leader",
+        stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A partition has had no leader since the feature was enabled, and loses its ISR and its eligible leader "
+            "replicas. It concerns that partition until it has a leader.",
+            OFFLINE_PARTITION,
+        ),
+    ),
+    KnownBug(
         "ELR-RAISED-MINIMUM",
         "kraft",
         "After min.insync.replicas is raised, the controller makes a replica that leaves the ISR eligible. The leader "

@@ -352,6 +352,8 @@ class RequestedRecords(BaseChecker):
 
 
 def _asks_for(heartbeat: ev.ControllerRequest, fields: ev.RecordFields) -> bool:
-    """Whether a heartbeat asks for this unfencing or controlled shutdown."""
+    """Whether a heartbeat asks for this unfencing or controlled shutdown. Any may report on log directories."""
+    if fields["fenced"] is None and fields["in_controlled_shutdown"] is None:
+        return bool(heartbeat.broker_epoch == fields["broker_epoch"])
     wishes = heartbeat.broker_epoch, heartbeat.want_fence, heartbeat.want_shut_down
     return wishes == (fields["broker_epoch"], False, bool(fields["in_controlled_shutdown"]))

@@ -36,6 +36,7 @@ from fencepost.harness.simulation.plugins.plugin import plugins_in
 from fencepost.harness.simulation.spec.as_released import exact_release
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
+from fencepost.histories.modes import Mode
 from fencepost.histories.store import THREADS, RunWriter, store_logs
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.released import Flaw
@@ -195,12 +196,18 @@ def _explanation(causes: Causes, violation: ReportedViolation) -> Explanation:
     return replace(violation.explanation, steps=steps, is_about_servers=True, before=causes.before(violation, steps))
 
 
+def _flaw_in(flaw: str, release: str, upgrade_to: str | None, mode: Mode) -> Flaw:
+    """In an upgrade, a flaw is one of the new release unless only the old one has it."""
+    bug = all_entries()[flaw]
+    return Flaw(bug, upgrade_to if upgrade_to and bug.releases.includes(upgrade_to) else release, mode)
+
+
 def add_known_causes(violations: Sequence[ReportedViolation], result: RunResult) -> None:
     """Attach to each violation of a result what extra runs have shown: its flaws, and its like in the baseline."""
     spec, header = result.spec, result.header
     for violation in violations:
         if (flaws := result.flaws_by_subject.get(violation.subject)) is not None:
             release = header.release if header.is_real_kafka and header.release else exact_release(spec)
-            violation.flaws = [Flaw(all_entries()[flaw], release, spec.mode).to_data() for flaw in flaws]
+            violation.flaws = [_flaw_in(flaw, release, header.upgrade_to, spec.mode).to_data() for flaw in flaws]
         violation.without_change = result.rules_without_change
         violation.in_baseline = BaselineViolation.nearest(violation, result.violations_without_change)

@@ -282,3 +282,17 @@ def test_a_feature_level_needs_a_clients_request(asked: str, is_requested: bool)
     )
     messages = [one.message for one in result_of(header, history.events, RequestedRecords).violations]
     assert any("FeatureLevelRecord" in message for message in messages) != is_requested
+
+
+@pytest.mark.parametrize(("fenced", "epoch", "is_requested"), [(None, 7, True), (None, 6, False), (False, 7, False)])
+def test_a_heartbeat_that_wants_to_stay_fenced_may_change_only_log_directories(fenced, epoch, is_requested) -> None:
+    history = whole_kafka()
+    wishes = {"api": "heartbeat", "from": 1, "request": 1, "want_fence": True, "want_shut_down": False}
+    history.observe("controller-request", 101, None, wishes | {"broker_epoch": epoch})
+    change = {"broker_id": 1, "broker_epoch": 7, "fenced": fenced, "in_controlled_shutdown": None}
+    history.commit(("BrokerRegistrationChangeRecord", change))
+    header = history.header.updated(
+        Header(observations=[ev.LogAppend.F, ev.MetadataApplied.F, ev.RaftSnapshotCreated.F])
+    )
+    messages = [one.message for one in result_of(header, history.events, RequestedRecords).violations]
+    assert any("BrokerRegistrationChangeRecord" in message for message in messages) != is_requested

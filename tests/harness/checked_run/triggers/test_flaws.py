@@ -124,6 +124,18 @@ def _unregistered_leader(has_trigger: bool) -> Failure:
     return cluster, at(cluster.of_replica("leader-start", 1), "LeaderCompleteness", "t-0", 1)
 
 
+@written("ELR-ENABLED-OFFLINE")
+def _offline_when_enabled(has_trigger: bool) -> Failure:
+    cluster = Cluster(isr=(1,))
+    steps = [
+        lambda: cluster.change(leader=-1),
+        lambda: cluster.commit(("FeatureLevelRecord", {"name": "eligible.leader.replicas.version", "level": 1})),
+    ]
+    for step in steps if has_trigger else reversed(steps):
+        step()
+    return cluster, at(cluster.change(isr=[]), "IsrEventuallyConverges", "t-0")
+
+
 @written("KAFKA-20321")
 def _records_after_loss(has_trigger: bool) -> Failure:
     cluster, consumer = Cluster(), {"consumer": "c", "member": "m"}

@@ -1,9 +1,13 @@
 """The upgrade of whole Kafka, and its share groups. Each repeats in a fresh JVM."""
 
+import json
 from collections.abc import Iterator
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
+from command_line import in_process
+from documents import DOCS
 from partition_history import PartitionHistory
 from prerequisites import providing
 
@@ -15,7 +19,7 @@ from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.simulation.obstacles.virtual_obstacles import NOT_IN_UPGRADES
 from fencepost.harness.simulation.spec.spec import SHARE, RunSpec
-from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
+from fencepost.harness.simulation.spec.whole_kafka import Inspection, WholeKafka
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK
 
@@ -72,7 +76,7 @@ def test_no_generated_fault_keeps_the_operator_from_finishing(seed: int) -> None
 @pytest.mark.needs("jdk25")
 @pytest.mark.conformance
 def test_each_node_gets_the_new_release_and_then_the_levels_rise() -> None:
-    result = repeated(SHORT.on_whole_kafka(UPGRADE))
+    result = repeated(SHORT.on_whole_kafka(replace(UPGRADE, inspection=Inspection(("AppInfoParser=INFO",)))))
     assert result.verdict == "valid"
     restarted = [event.node for event in result.events if isinstance(event, ev.UpgradeRestart)]
     assert restarted == [*result.header.controllers, *result.header.brokers]
@@ -93,3 +97,25 @@ def test_share_groups_are_served_and_drained() -> None:
         "workers",
         "auditors",
     }
+
+
+@pytest.mark.needs("jdk25")
+@pytest.mark.conformance
+@pytest.mark.parametrize(
+    ("crash", "flaws"), [("14200ms for 4s", {"ELR-ENABLED-OFFLINE"}), ("17500ms for 2400ms", set())]
+)
+def test_a_partition_that_is_offline_when_eligible_replicas_are_enabled_stays_so(
+    crash: str, flaws: set[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    for release in ("3.9.1", "4.4.0"):
+        with providing("kafka"):
+            kafka_artifacts(release)
+    schedule = (DOCS / "findings" / "elr-enabled-offline.json").read_text()
+    Path("schedule.json").write_text(schedule.replace("14200ms for 4s", crash))
+    options = "--kafka-version 3.9.1 --upgrade-to 4.4.0 --seed 1 --schedule schedule.json --json"
+    _, out, _ = in_process(monkeypatch, capsys)("run", "--real-kafka", *options.split())
+    report = json.loads(out)
+    named = {flaw["id"] for violation in report["violations"] for flaw in violation["flaws"]}
+    assert (report["verdict"], named) == ("invalid" if flaws else "valid", flaws)
+    assert "assumed for 3.9.1" not in out
