@@ -15,6 +15,7 @@ from fencepost.harness.simulation.spec.timing import Phases, phases
 from fencepost.harness.simulation.spec.topics import TOPICS
 from fencepost.harness.simulation.spec_validation import in_stored_form
 from fencepost.harness.simulation.workload.generation import complete, suited_to_settings
+from fencepost.harness.simulation.workload.invalid_requests import NO_BROKER
 from fencepost.harness.simulation.workload.own_workload import with_own_operations
 from fencepost.histories.workload import Op
 from fencepost.model.kernel.randomness import Stream
@@ -43,18 +44,20 @@ def completed(spec: RunSpec) -> RunSpec:
         added = suited_to_settings(list(_further_writes(VirtualSetup(drawn), times)), drawn, config)
         added += [one | Op(queue="descriptions") for one in group_descriptions(times)]
         added += denial(times.faults_us, next(iter(TOPICS))) if principals_of(spec) else []
-        kept = (
-            spec.operations
-            if given.faults is None or spec.mode != "migration"
-            else filter(_keeps_quotas, spec.operations)
-        )
+        kept = [one for one in spec.operations if spec.mode != "migration" or _suits_migration(one, given)]
         spec = spec.with_operations(sorted([*kept, *added], key=attrgetter("at_us")))
     return replace(spec, whole_kafka=kafka)
 
 
-def _keeps_quotas(operation: Op) -> bool:
-    """In a migration, the removal of a quota would fail a run without any fault (MIG-QUOTA-REMOVAL)."""
-    return operation.f != "alter-client" or operation.value is not None
+def _suits_migration(operation: Op, given: RunSpec) -> bool:
+    """Leave out what would fail a migration without any fault.
+
+    ZooKeeper mode accepts a topic on a broker that does not exist, and the quorum then waits for that broker forever.
+    The removal of a quota (MIG-QUOTA-REMOVAL) stays only beside generated faults.
+    """
+    if any(NO_BROKER in replicas for replicas in operation.assignments or ()):
+        return False
+    return given.faults is None or operation.f != "alter-client" or operation.value is not None
 
 
 def _further_writes(setup: VirtualSetup, times: Phases) -> Iterator[Op]:

@@ -9,7 +9,7 @@ from fencepost.histories.workload import Op
 from fencepost.model.kernel.randomness import Stream
 
 #: A broker id and a replication factor that stay invalid even if faults add brokers.
-_NO_BROKER, _TOO_MANY = 99_999, 9_999
+NO_BROKER, _TOO_MANY = 99_999, 9_999
 
 
 def generate_invalid_requests(
@@ -29,7 +29,7 @@ def generate_invalid_requests(
         Op("alter-config", key=rng.choice(topics), name=min_isr, value="0"),
         *(
             Op("reassign", key=f"{rng.choice(topics)}-0", replicas=replicas)
-            for replicas in ([], [brokers[0], brokers[0]], [_NO_BROKER])
+            for replicas in ([], [brokers[0], brokers[0]], [NO_BROKER])
         ),
     )
     return [
@@ -43,8 +43,8 @@ def about_missing_nodes(broker: int) -> list[Op]:
     topic = Op("create-topic", key="impossible", configs={}, partition_count=-1, replication_factor=-1)
     return [
         topic | Op(assignments=[[broker, broker]]),
-        topic | Op(assignments=[[_NO_BROKER]]),
+        topic | Op(assignments=[[NO_BROKER]]),
         Op("create-acl", key="cluster:other", principal="User:*", operation="ALL", permission="ALLOW"),
-        Op("unregister-broker", key=str(_NO_BROKER)),
-        Op("remove-controller", key=str(_NO_BROKER), directory="none", describe_first=False),
+        Op("unregister-broker", key=str(NO_BROKER)),
+        Op("remove-controller", key=str(NO_BROKER), directory="none", describe_first=False),
     ]

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from fencepost.harness.engines.kafka import generation
 from fencepost.harness.engines.kafka.clients import longest_transaction_us, must_begin
 from fencepost.harness.engines.kafka.generated_settings import BUSY_LOGS, with_cluster_of_seed, with_default_settings
 from fencepost.harness.engines.kafka.generation import completed
@@ -19,6 +20,8 @@ from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.simulation.workload.generation import complete
+from fencepost.harness.simulation.workload.invalid_requests import about_missing_nodes
 from fencepost.histories.modes import Mode
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.faults import Fault
@@ -83,6 +86,12 @@ def test_some_seeds_have_kafkas_own_timeouts_unless_the_duration_is_given() -> N
         assert (config.kafka.broker_session_timeout_us, config.kafka.replica_lag_time_max_us) == (9_000_000, 30_000_000)
         given = spec_in("kraft", spec.seed).on_whole_kafka(WholeKafka("4.4.0", has_given_duration=True))
         assert with_cluster_of_seed(given).duration_us == 15_000_000
+
+
+def test_a_migration_gets_no_topic_on_a_broker_that_does_not_exist(monkeypatch: pytest.MonkeyPatch) -> None:
+    invalid = [one | Op(at_us=1, client=0) for one in about_missing_nodes(1)]
+    monkeypatch.setattr(generation, "complete", lambda *parts: complete(*parts).with_operations(invalid))
+    assert [one.assignments for one in completed(spec_in("migration", 1)).operations if one.assignments] == [[[1, 1]]]
 
 
 def test_the_seeds_of_a_migration_share_a_jvm() -> None:
