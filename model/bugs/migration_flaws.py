@@ -178,7 +178,8 @@ _LATE_WRITE = (
     "A broker writes {} to ZooKeeper after the quorum's claim, and the quorum lacks it. It concerns its owner."
 )
 
-_IN_A_SEED = Affected(first="3.4", seen=("3.9.1",), caveat="in virtual time only; no command", read=("3.9",))
+_IN_VIRTUAL_TIME = Affected(first="3.4", seen=("3.9.1",), caveat="in virtual time only", read=("3.9",))
+_IN_A_SEED = replace(_IN_VIRTUAL_TIME, caveat="in virtual time only; no command")
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
@@ -326,7 +327,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("DualWriteBoundedTime", "MigrationEventuallyCompletes"),
         (NeverRefreshesVersion,),
         also=("RollBackEventuallyCompletes", "NoServerFault"),
-        releases=_IN_A_SEED,
+        releases=_IN_VIRTUAL_TIME,
         harm="one lost response stops the dual writes",
         symptom="the controller logs that another KRaft controller is making writes to ZooKeeper",
         workaround="restart the active controller",
@@ -374,7 +375,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=_STUCK,
-        releases=Affected(first="3.4", seen=("3.9.1",), caveat="in virtual time only", read=("3.9",)),
+        releases=_IN_VIRTUAL_TIME,
         harm="the migration or the dual writes stop, and brokers on ZooKeeper get no metadata",
         symptom="the active controller logs an error in KRaftLeaderEvent, and no later state of its driver",
         workaround="restart the active controller",
