@@ -7,6 +7,9 @@ are those of `liveness`, which needs the final state of each server's memory.
 not the epoch that the broker uses.
 
 *EventuallyLeaderElected.* In virtual time it is checked only that some running KRaft controller leads.
+
+*ReassignmentEnds.* A controller ends a reassignment with the record that completes its ISR. So in virtual time, one
+that has been complete for 10 s after the faults is overdue, also before the recovery period is over.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -15,6 +18,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.recovery.liveness import ISR, LEADER_ELECTED, REASSIGNED, UNFENCED
@@ -27,12 +31,16 @@ from fencepost.histories.event import OK
 from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.text.durations import seconds
 
+#: A longer wait would cost many seeds more than their faults do. A shorter one would blame a fix that acts later.
+_COMPLETION_US = 10_000_000
+
 
 class Unrecovered(NamedTuple):
     """A broker, a partition or the quorum that is out of service.
 
     words: a clause such as "broker 2 was still fenced".
     shown_by: the indexes of the events that show it.
+    due_us: the time from which it is a violation, even if the recovery period goes on.
     """
 
     rule: Rule
@@ -40,6 +48,7 @@ class Unrecovered(NamedTuple):
     node: int | None = None
     key: str | None = None
     shown_by: tuple[int, ...] = ()
+    due_us: int = NEVER
 
 
 class CommittedRecovery(BaseChecker):
@@ -62,13 +71,13 @@ class CommittedRecovery(BaseChecker):
         if heal is None or end is None:
             return self.not_applicable()
         is_zookeeper = self.header.mode in WITH_ZOOKEEPER and not state.metadata.is_migrated
-        due_us = heal.time_us + heal.quiet_us
         self.compared(REGISTERED if is_zookeeper else UNFENCED)
         self.compared(ISR)
         self.compared(LEADER_ELECTED, int(not is_zookeeper))
         self.compared(REASSIGNED, int(not is_zookeeper))
         for one in unrecovered(state.metadata, state.timeline, self.header.brokers, is_zookeeper):
             words = f"All faults ended at {seconds(heal.time_us)}, but at {seconds(end.time_us)} {one.words}"
+            due_us = min(one.due_us, heal.time_us + heal.quiet_us)
             if end.time_us < due_us or not self.header.recovery_checked:
                 self.gap(f"{words}. The run does not show whether it recovers by {seconds(due_us)}")
             else:
@@ -87,7 +96,8 @@ def unrecovered(
     # Without a controller, the committed metadata stays as healthy as it was.
     if not is_zookeeper and (roles := events.all(ev.RaftState)) and not _has_leader(events, roles):
         yield Unrecovered(LEADER_ELECTED, "the quorum had no leader", shown_by=(roles[-1].index,))
-    gone = {*events.all(ev.Heal)[-1].outside, *(() if is_zookeeper else metadata.unregistered)}
+    heal = events.all(ev.Heal)[-1]
+    gone = {*heal.outside, *(() if is_zookeeper else metadata.unregistered)}
     for broker in sorted({*brokers, *metadata.brokers} - gone):
         if metadata.is_unfenced(broker):
             continue
@@ -98,7 +108,9 @@ def unrecovered(
         is_moving = not is_zookeeper and partition.leader >= 0 and (partition.adding or partition.removing)
         if is_moving and set(partition.replicas).issubset((*partition.removing, *partition.isr)):
             words = f"partition {key_of(name)} was still being reassigned to its ISR {list(partition.isr)}"
-            yield Unrecovered(REASSIGNED, words, key=key_of(name), shown_by=(metadata.states[name][-1][0],))
+            changed = metadata.states[name][-1][0]
+            since_us = max(heal.time_us, (events.last(changed + 1, ev.MetadataApplied) or heal).time_us)
+            yield Unrecovered(REASSIGNED, words, None, key_of(name), (changed,), since_us + _COMPLETION_US)
         if partition.leader >= 0 or _waits_for(gone, partition):
             continue
         # In ZooKeeper mode, a topic loses its leaders before it is removed.

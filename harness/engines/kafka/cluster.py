@@ -170,8 +170,10 @@ class VirtualCluster(MemberCluster):
         if self.evidence is None:
             return super()._shows_recovery(events, removed)
         metadata = self.evidence.metadata
-        is_out_of_service = any(unrecovered(metadata, events, self.brokers, self.is_on_zookeeper))
-        return not is_out_of_service and super()._shows_recovery(events, metadata.removed)
+        awaited = unrecovered(metadata, events, self.brokers, self.is_on_zookeeper)
+        return all(one.due_us <= self.clock.elapsed_us for one in awaited) and super()._shows_recovery(
+            events, metadata.removed
+        )
 
     def examine(self, outside: Sequence[int], wait: Callable[[Callable[[], bool]], bool]) -> None:
         examination = Examination(self, self.observer, [*outside, *self.retired])

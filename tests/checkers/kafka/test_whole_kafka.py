@@ -182,6 +182,16 @@ def test_a_broker_may_stay_fenced_only_after_a_permanent_fault(mode: str, rule: 
     assert recovery(mode, ending_with(*fencing, is_overdue=True, outside=[2])) == ([], False)
 
 
+@pytest.mark.parametrize(("after_us", "is_overdue"), [(10_000_000, True), (9_999_999, False)])
+def test_a_complete_reassignment_must_end_within_ten_seconds(after_us: int, is_overdue: bool) -> None:
+    written = last(recorded("kraft").events, ev.LogAppend, lambda one: one.key == "orders-0")
+    moving = {"topic_id": written.topic_id, "partition": 0, "leader": -2, "isr": [1, 2, 3], "adding_replicas": [3]}
+    events = ending_with("kraft", "PartitionChangeRecord", moving, is_overdue=False)
+    since_us = max(last(events, ev.MetadataApplied).time_us, last(events, ev.Heal).time_us)
+    events = replaced(events, last(events, ev.QuietEnd), time_us=since_us + after_us)
+    assert recovery("kraft", events) == (["ReassignmentEnds"] * is_overdue, not is_overdue)
+
+
 @pytest.mark.parametrize("is_overdue", [True, False])
 def test_the_quorum_needs_a_leader_in_the_end(is_overdue: bool) -> None:
     events = ending_with("kraft", "NoOpRecord", {}, is_overdue=is_overdue)
