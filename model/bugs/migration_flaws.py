@@ -387,6 +387,24 @@ BUGS: tuple[KnownBug, ...] = (
         ),
     ),
     KnownBug(
+        "MIG-SNAPSHOT-BEFORE-COPY",
+        "migration",
+        "A controller cannot start from a snapshot that ends just before the copy of the metadata. It keeps the "
+        "snapshot's state under its end offset, so it cannot keep the transaction's under the offset before that.",
+        "OffsetControlManager.endLoadSnapshot, and its replay of a BeginTransactionRecord, in 3.9",
+        (),
+        (),
+        also=(*_STUCK, "NoUnexplainedExit"),
+        releases=replace(_IN_A_SEED, first="3.6"),
+        harm="a controller exits at every start",
+        symptom="the controller logs `Unable to apply BeginTransactionRecord`",
+        stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A controller exits because it cannot replay the begin of the copy after its snapshot. It concerns that "
+            "exit, and the operator's progress until a controller begins dual writes."
+        ),
+    ),
+    KnownBug(
         "MIG-SKIPPED-RESYNC",
         "migration",
         "After a failed dual write, the driver goes on with the next change.",

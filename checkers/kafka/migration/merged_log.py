@@ -9,6 +9,7 @@ its value. A side `holds` a record if it already has all values that the record 
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any
 
 from fencepost.checkers.kafka.migration.succession import is_abandonment
@@ -105,8 +106,10 @@ class MergedMetadataLog:
                 if event.role == "controller"
                 else _with(event, end_offset=self._quorum_base + event.end_offset)
             )
-        if event.type == OK and isinstance(event, ev.MetadataRead) and event.value.get("offset", -1) >= 0:
-            return _with(event, offset=self._quorum_base + event.offset)
+        if event.type == OK and isinstance(event, ev.MetadataRead):
+            with suppress(KeyError):  # A real broker names no offset.
+                if event.offset >= 0:
+                    return _with(event, offset=self._quorum_base + event.offset)
         if event.f in _OF_SUCCESSION:
             if self._is_quorum_deciding and is_rollback(event, self._header):
                 return self._roll_back(event)

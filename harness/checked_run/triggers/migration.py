@@ -10,12 +10,14 @@ from fencepost.harness.checked_run.triggers.history import HANDLING_US, History,
 from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
 from fencepost.model.migration import driver
 from fencepost.model.procedures.migration_steps import FINALISE
 from fencepost.model.zk_controller import znodes
 
 _COMPLETION = ("MigrationEventuallyCompletes", "RollBackEventuallyCompletes")
+_BEGIN_AFTER_SNAPSHOT = ("Unable to apply BeginTransactionRecord", "Can't create a new in-memory snapshot")
 _OF_LATE_RECORDS = {
     **dict.fromkeys(("ConfigRecord", "ClientQuotaRecord"), "MIG-LATE-SETTING"),
     **dict.fromkeys(("UserScramCredentialRecord", "RemoveUserScramCredentialRecord"), "MIG-LATE-SETTING"),
@@ -91,7 +93,9 @@ def _is_disturbed(history: History, node: int, from_us: int, until_us: int) -> b
 def _lost_claims(history: History) -> Iterator[Act]:
     claims = [one for one in history.all(ev.ZkCommitted) if znodes.CONTROLLER_EPOCH in one.znodes]
     for stay in _stays(history, driver.BECOME_CONTROLLER):
-        for claim in () if stay.has_advanced else claims:
+        if stay.has_advanced:
+            continue
+        for claim in claims:
             is_own = claim.index in stay.indexes and znodes.CONTROLLER in claim.znodes
             if is_own and not any(znodes.MIGRATION in one.znodes for one in _commits_in(history, claim, stay)):
                 yield _without_controller(history, "MIG-LOST-CLAIM", claim, stay.end)
@@ -164,6 +168,14 @@ def _unfencing_after(history: History, broker: int, index: int) -> Event | None:
     return next((event for event, its in later if its.broker == broker and its.after and not its.after.fenced), None)
 
 
+@finds("MIG-SNAPSHOT-BEFORE-COPY")
+def _snapshots_before_copy(history: History) -> Iterator[Act]:
+    for stop in history.all(ev.NodeStopped):
+        if all(words in " ".join(stop.log_tail or ()) for words in _BEGIN_AFTER_SNAPSHOT):
+            yield Act(stop.time_us, "MIG-SNAPSHOT-BEFORE-COPY", QUORUM, node=stop.node, events=only(stop))
+            yield _without_controller(history, "MIG-SNAPSHOT-BEFORE-COPY", stop, None)._replace(rules=_COMPLETION)
+
+
 @finds("MIG-LEADER-GONE")
 def _fenced_members(history: History) -> Iterator[Act]:
     if (copy := _copy_in(history)) is None:
@@ -181,10 +193,11 @@ def _fenced_members(history: History) -> Iterator[Act]:
 
 @finds("MIG-UNRECORDED-COPY")
 def _unrecorded_copies(history: History) -> Iterator[Act]:
-    copy = _copy_in(history)
-    for stay in _stays(history, driver.WAIT_FOR_CONTROLLER_QUORUM) if copy else ():
+    if (copy := _copy_in(history)) is None:
+        return
+    for stay in _stays(history, driver.WAIT_FOR_CONTROLLER_QUORUM):
         is_refused = isinstance(stay.end, ev.MigrationState) and stay.end.state == driver.INACTIVE
-        if copy and is_refused and copy.index < stay.indexes.stop and not history.all(ev.MigrationWritten):
+        if is_refused and copy.index < stay.indexes.stop and not history.all(ev.MigrationWritten):
             yield _without_controller(history, "MIG-UNRECORDED-COPY", copy, None)
             return
 
@@ -225,7 +238,7 @@ def _on_entry(flaw: str, tables: MetadataTables, entry: Entry, start: Event) -> 
 def _on_topic(history: History, flaw: str, name: str, start: Event) -> Iterator[Act]:
     yield Act(start.time_us, flaw, name)
     for key in dict.fromkeys(updates[0].key for updates in history.metadata.updates.values() if updates):
-        if key.rpartition("-")[0] == name:
+        if topic_of(key) == name:
             yield Act(start.time_us, flaw, key, through=name)
 
 

@@ -358,6 +358,14 @@ def _late_setting(has_trigger: bool) -> Failure:
     return cluster, at(cluster.commit(_COPIED), "AcknowledgedMetadataWrite", "t")
 
 
+@written("MIG-SNAPSHOT-BEFORE-COPY")
+def _snapshot_before_copy(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cause = "Can't create a new in-memory snapshot" if has_trigger else "NullPointerException"
+    value = {"how": "shutdown", "exit_code": 1, "log_tail": ["Unable to apply BeginTransactionRecord", cause]}
+    return cluster, at(cluster.observe("node-stopped", 101, value), "NoUnexplainedExit", node=101)
+
+
 @written("MIG-SKIPPED-RESYNC")
 def _skipped_resync(has_trigger: bool) -> Failure:
     cluster = _migration()
