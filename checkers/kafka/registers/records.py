@@ -123,11 +123,19 @@ class RequestedRecords(BaseChecker):
 
     def _changes_of(self, event: ev.MetadataApplied, changes: Changes) -> Iterator[Change]:
         view = self.state.metadata
+        # One batch can have several decisions, and unfence a broker again.
+        fenced = {
+            fields["broker_id"]
+            for _, kind, fields in view.new_records
+            if kind == "BrokerRegistrationChangeRecord" and fields["fenced"]
+        }
         for one in changes.partitions:
             before, after = one.before, one.after
             if before and after and (before.isr, before.leader) != (after.isr, after.leader):
                 members = *before.isr, before.leader
-                lost = frozenset(member for member in members if not view.is_usable(member, one.partition))
+                lost = frozenset(
+                    member for member in members if member in fenced or not view.is_usable(member, one.partition)
+                )
                 allows_unclean = view.is_on(topic_of(one.partition), "unclean.leader.election.enable")
                 yield Change(event, one.partition, before, after, lost, allows_unclean)
 

@@ -3,7 +3,7 @@
 from contextlib import nullcontext
 
 import pytest
-from checked_history import broken_rules
+from checked_history import broken_rules, result_of
 from copy_mistakes.scenarios import fault
 from partition_history import TOPIC, PartitionHistory
 from source_edits import Edit
@@ -61,3 +61,11 @@ def test_a_preferred_election_takes_any_candidate_only_if_nobody_leads(leader_be
     history.observe("controller-response", 101, TOPIC, {"request": 1})
     broken = broken_rules(history.header, history.events, RequestedRecords)
     assert [rule for rule in broken if rule == "AcknowledgedMetadataWrite"] == rules
+
+
+@pytest.mark.parametrize(("fenced", "is_wrong"), [(1, False), (3, True)])
+def test_a_leader_may_be_replaced_if_the_same_batch_fences_and_unfences_it(fenced, is_wrong):
+    history = PartitionHistory(observations=list(ev.OBSERVATIONS))
+    history.commit(history.change((2, 3), 2), history.unfence(fenced, True), history.unfence(fenced))
+    violations = result_of(history.header, history.events, RequestedRecords).violations
+    assert any("replaced broker 1" in one.message for one in violations) == is_wrong
