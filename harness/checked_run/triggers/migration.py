@@ -247,7 +247,8 @@ def _on_topic(history: History, flaw: str, name: str, start: Event) -> Iterator[
 
 def _dual_changes(history: History) -> Iterator[tuple[_Stay, ev.MetadataApplied, MetadataTables, list[Entry]]]:
     """Yield each commit that a driver owes ZooKeeper, with the quorum's metadata after it, and the changed entries."""
-    stays = list(_stays(history, driver.KRAFT_CONTROLLER_TO_BROKER_COMM, driver.DUAL_WRITE))
+    # What is committed during the synchronisation waits in the driver's queue.
+    stays = list(_stays(history, driver.SYNC_KRAFT_TO_ZK, driver.KRAFT_CONTROLLER_TO_BROKER_COMM, driver.DUAL_WRITE))
     quorum, known_end = MetadataTables(), 0
     for commit in history.all(ev.MetadataApplied):
         if commit.role == "controller" and commit.node not in history.header.zookeepers:

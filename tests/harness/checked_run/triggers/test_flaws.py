@@ -552,6 +552,16 @@ def test_a_changed_reassignment_explains_a_loss_only_if_it_drops_the_last_member
     assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "zk")) == is_known
 
 
+@pytest.mark.parametrize(("state", "is_known"), [("SYNC_KRAFT_TO_ZK", True), ("BECOME_CONTROLLER", False)])
+def test_a_quota_removal_fails_also_if_it_waits_for_the_synchronisation(state: str, is_known: bool) -> None:
+    cluster, quota = _migration(), {"entity_type": "client", "entity_name": "c", "key": "rate"}
+    cluster.commit(_COPIED, ("ClientQuotaRecord", {**quota, "value": 1.0}))
+    _driver(cluster, state)
+    cluster.commit(("ClientQuotaRecord", {**quota, "value": None}))
+    violation = at(_dual_write(cluster), "WrittenUpToOffset", "client:c")
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) == is_known
+
+
 def test_a_flaw_line_names_its_violation_and_the_release_with_the_fix() -> None:
     cluster, violation = WRITTEN["KAFKA-20321"](True)
     result = failed(
