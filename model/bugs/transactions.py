@@ -448,7 +448,7 @@ BUGS: tuple[KnownBug, ...] = (
         harm="two coordinator failovers commit only a part of a transaction",
         stake=Stake.ATOMICITY,
         trigger=Trigger(
-            "A coordinator of a later epoch sends the marker of a decision that is above the high watermark. It "
+            "A later or restarted coordinator sends the marker of a decision that is above the high watermark. It "
             "concerns that marker."
         ),
     ),

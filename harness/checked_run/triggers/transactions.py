@@ -86,9 +86,13 @@ def _markers_of_unreplicated_decisions(history: History) -> Iterator[Act]:
     for decision in (one for one in history.all(ev.TxnStateWritten) if one.state in PREPARED):
         marks = history.later(decision.index, ev.HighWatermark, key=decision.partition)
         committed = index_of(next((one for one in marks if one.high_watermark > decision.record_offset), None))
+        # A broker that leads again before it has registered loads its log in the same epoch.
+        restarted = index_of(history.following(decision, ev.NodeStarted))
         for key in decision.partitions:
             append = next(_markers(history, decision, key), None)
-            if append and append.marker and append.marker[1] > decision.coordinator_epoch and append.index < committed:
+            if not (append and append.marker and append.index < committed):
+                continue
+            if append.marker[1] > decision.coordinator_epoch or restarted < append.index:
                 acts = history.on_partition("TXN-UNREPLICATED-DECISION", key, append)
                 acts.append(Act(append.time_us, "TXN-UNREPLICATED-DECISION", decision.key, through=key))
                 yield from (act._replace(events=only(append)) for act in acts)

@@ -620,3 +620,14 @@ def test_only_a_brokers_present_limit_deletes_a_share_groups_state(
     limits: list[tuple[str, str | None]], is_known: bool
 ) -> None:
     assert is_accepted(*WRITTEN["SHARE-STATE-RETENTION"](True, limits)) == is_known
+
+
+@pytest.mark.parametrize("has_restarted", [True, False])
+def test_an_early_marker_in_the_decisions_own_epoch_needs_a_restart(has_restarted: bool) -> None:
+    cluster, log = Cluster(), "__transaction_state-0"
+    state = {"state": "PrepareAbort", "why": "end", "partitions": ["t-0"], "partition": log, "record_offset": 3}
+    cluster.observe("txn-state-written", 1, state, "app", producer_id=7, coordinator_epoch=5)
+    cluster.observe("node-started", 1 if has_restarted else 2, {})
+    marker = {"role": "leader", "base_offset": 0, "records": ["m"], "marker": ["ABORT", 5], "producer": [7, 0, -1]}
+    append = cluster.observe("log-append", 2, marker, "t-0")
+    assert is_accepted(cluster, at(append, "DecisionIsFinal", "t-0")) == has_restarted
