@@ -404,21 +404,23 @@ def test_a_campaign_finds_shrinks_and_replays_a_failure_of_a_users_rule(fencepos
 
 
 @pytest.mark.conformance
-def test_a_commit_that_is_denied_for_one_topic_is_indeterminate(fencepost: Command) -> None:
+def test_a_denial_of_one_topic_leaves_a_commit_open_and_fails_a_fetch(fencepost: Command) -> None:
     topic = {"at": "500ms", "client": 0, "f": "create-topic", "partitions": 1, "replication_factor": 3, "configs": {}}
     acl = {"at": "1s", "client": 0, "f": "create-acl", "key": "topic:audit", "principal": "User:client1"}
     commit = {"client": 1, "f": "commit-offsets", "group": "billing"}
     workload = [
         *({**topic, "key": name} for name in ("orders", "audit")),
-        {**acl, "operation": "READ", "permission": "DENY"},
+        {**acl, "operation": "ALL", "permission": "DENY"},
         {**commit, "at": "2s", "offsets": [["orders", 0, 1]]},
         {**commit, "at": "4s", "offsets": [["orders", 0, 2], ["audit", 0, 2]]},
         {**commit, "at": "5s", "offsets": [["audit", 0, 3]]},
+        {**commit, "at": "5500ms", "f": "fetch-offsets", "partitions": ["orders-0", "audit-0"]},
     ]
     schedule = {"duration": "6s", "faults": ["pause broker 1 at 3s for 100ms"], "workload": workload}
     Path("denied.json").write_text(json.dumps(schedule))
     report, events = run(fencepost, *release("4.4.0"), "--seed", "1", "--schedule", "denied.json")
     assert [one.type for one in events if one.f == "commit-offsets" and one.error] == [INFO, FAIL]
+    assert [one.error for one in events if one.f == "fetch-offsets" and one.error] == ["TOPIC_AUTHORIZATION_FAILED"]
     assert report["verdict"] == "valid"
 
 

@@ -43,6 +43,7 @@ import org.apache.kafka.common.acl.AclBindingFilter;
 import org.apache.kafka.common.acl.AclOperation;
 import org.apache.kafka.common.acl.AclPermissionType;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.quota.ClientQuotaAlteration;
 import org.apache.kafka.common.quota.ClientQuotaEntity;
 import org.apache.kafka.common.quota.ClientQuotaFilter;
@@ -264,11 +265,20 @@ final class Administration {
             new ListConsumerGroupOffsetsOptions().requireStable(operation.flag("require_stable"))).partitionsToOffsetAndMetadata(group));
         Map<String, Long> offsets = new TreeMap<>();
         for (TopicPartition partition : operation.partitions()) {
-            // The Admin leaves out a partition with an error, and does not say which that was.
-            if (!answer.containsKey(partition)) throw new Failure("UNSTABLE_OFFSET_COMMIT", Certainty.ONE_ATTEMPT);
+            if (!answer.containsKey(partition)) throw whyLeftOut(partition);
             offsets.put(partition.toString(), answer.get(partition) == null ? -1 : answer.get(partition).offset());
         }
         return Map.of("offsets", offsets);
+    }
+
+    /** The Admin leaves out a partition with an error, and does not say which. A description needs the same ACL as a fetch. */
+    private Failure whyLeftOut(TopicPartition partition) throws InterruptedException {
+        try {
+            await(admin.describeTopics(List.of(partition.topic())).allTopicNames());
+        } catch (Failure failure) {
+            if (failure.error.equals(Errors.TOPIC_AUTHORIZATION_FAILED.name())) return failure;
+        }
+        return new Failure(Errors.UNSTABLE_OFFSET_COMMIT.name(), Certainty.ONE_ATTEMPT);
     }
 
     private Map<String, Object> describeGroup() throws Failure, InterruptedException {
