@@ -1,6 +1,7 @@
 """Finds the messages of the point `sent:rare`. `RareMessages.java` does the same for whole Kafka."""
 
 from collections.abc import Sequence
+from functools import partial
 
 from fencepost.model.cluster.purposes import Purposes
 from fencepost.model.kernel.probes import ProbeHook, Probes, Socket
@@ -21,15 +22,16 @@ class RareMessages:
 
     def probes(self, points: Sequence[str], hook: ProbeHook) -> Probes:
         """Return the probes for these points, among which is `sent:rare`."""
-        reports_all = _SENT_ANY in points
+        # The debugger pickles the cluster, which a local function would prevent.
+        return Probes((*points, _SENT_ANY), partial(self._sift, hook, _SENT_ANY in points))
 
-        def sift(point: str, node: int, peer: int | None, socket: Socket | None) -> None:
-            if point != _SENT_ANY or reports_all:
-                hook(point, node, peer, socket)
-            if point == _SENT_ANY and socket is not None and self._is_rare(node, socket):
-                hook(SENT_RARE, node, peer, socket)
-
-        return Probes((*points, _SENT_ANY), sift)
+    def _sift(
+        self, hook: ProbeHook, reports_all: bool, point: str, node: int, peer: int | None, socket: Socket | None
+    ) -> None:
+        if point != _SENT_ANY or reports_all:
+            hook(point, node, peer, socket)
+        if point == _SENT_ANY and socket is not None and self._is_rare(node, socket):
+            hook(SENT_RARE, node, peer, socket)
 
     def _is_rare(self, sender: int, socket: Socket) -> bool:
         assert socket.item is not None
