@@ -367,7 +367,7 @@ def test_what_it_cannot_do_is_refused_by_name(fencepost: Command, arguments: tup
     [
         (("run", "--bug", "KAFKA-1211"), "--bug: changes the model's code"),
         (("run", "--repaired"), "--repaired: changes the model's code"),
-        (("run", "--mode", "migration", "--kafka-version", "4.4.0"), "cannot run on ZooKeeper"),
+        (("run", "--mode", "migration", "--kafka-version", "4.4.0"), "have no ZooKeeper mode"),
         (("run", "--rate", "100000000"), "must be at most 10,000"),
         (("run", "--rate", "100", "--duration", "24h"), "at most 1,000,000 operations"),
         (("run", "--broker-property", "num.io.threads=1000000"), "give at most 1,000"),
