@@ -11,7 +11,7 @@ from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.failovers import setting_behind_loss
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_losses import FindingBasis, loss_behind, over_by
-from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK
@@ -20,7 +20,7 @@ from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 
 
-def subject_of(state: SharedState, *transactions: Transaction) -> FindingBasis:
+def subject_of(state: SharedState, *transactions: ClientTransaction) -> FindingBasis:
     """Return what a finding about these transactions rests on."""
     places = [partition for transaction in transactions for partition in transaction.partitions]
     if any(transaction.completion.offsets for transaction in transactions):

@@ -11,7 +11,7 @@ A finding's `FindingBasis` names its transactional ids and the range of events t
 function finds one kind of delayed request in a simulated run, and yields its event with a clause for the message. The
 first such event within the subject's range is the evidence.
 
-A `Transaction` is what the client saw; it asked to end it at `ending_us`, in the way that `completion.end` names.
+A `ClientTransaction` is what the client saw; it asked to end it at `ending_us`, in the way that `completion.end` names.
 `logs` has what the brokers wrote: the coordinators' `states`, and the records and markers of partitions
 (`effective()`). Only a marker has a `verdict`, and its `open_records()` are those that it ends.
 """
@@ -24,7 +24,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.transaction_logs import ABORT, COMMIT, COMPLETED, PREPARED, TransactionLogs
 from fencepost.checkers.state.transaction_losses import FindingBasis
-from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -109,7 +109,7 @@ def _as_cause(late: Event, what: str) -> Cause:
     return Cause(explanation=words, events=(late.index,), is_flaw=True)
 
 
-def _resent_requests(timeline: Timeline, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:
+def _resent_requests(timeline: Timeline, transactions: Sequence[ClientTransaction]) -> Iterator[tuple[Event, str]]:
     """Yield the invocation of each transaction that a delayed request can have hit, with a clause for the message.
 
     An earlier transaction of the same producer must have been held up by a fault for a whole request timeout. Its
@@ -135,7 +135,7 @@ def _resent_requests(timeline: Timeline, transactions: Sequence[Transaction]) ->
                 )
 
 
-def _late_ends(shared: SharedState, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:
+def _late_ends(shared: SharedState, transactions: Sequence[ClientTransaction]) -> Iterator[tuple[Event, str]]:
     """Yield the decisions that the running transaction had not asked for, but an earlier one in its epoch had."""
     # (transactional id, producer) -> the markers that its earlier transactions have asked for
     asked: dict[tuple[str, str], set[str | None]] = {}
@@ -160,7 +160,7 @@ def _was_requested(timeline: Timeline, decision: Event, verdict: str) -> bool:
     return request is not None and request.api == ("commit" if verdict == COMMIT else "abort")
 
 
-def _next_index(transactions: Sequence[Transaction], transaction: Transaction) -> float:
+def _next_index(transactions: Sequence[ClientTransaction], transaction: ClientTransaction) -> float:
     """Return the index of the invocation of the next transaction with the same id."""
     return min(
         (
@@ -173,7 +173,7 @@ def _next_index(transactions: Sequence[Transaction], transaction: Transaction) -
 
 
 def _late_appends(
-    logs: TransactionLogs, transactions: Sequence[Transaction], writers: dict[str, Transaction]
+    logs: TransactionLogs, transactions: Sequence[ClientTransaction], writers: dict[str, ClientTransaction]
 ) -> Iterator[tuple[Event, str]]:
     """Yield the markers and the records that were appended after their transaction was complete."""
     ids = {transaction.id for transaction in transactions}
@@ -212,7 +212,7 @@ def _late_appends(
             yield record.event, f"a delayed batch joined the next transaction in {record.partition.key}"
 
 
-def _late_offsets(logs: TransactionLogs, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:
+def _late_offsets(logs: TransactionLogs, transactions: Sequence[ClientTransaction]) -> Iterator[tuple[Event, str]]:
     """Yield the accepted offsets that the running transaction had not sent, but an earlier one of its producer had."""
     for accepted in logs.accepted_offsets:
         key, offsets = logs.ids.get(accepted.producer[0]), accepted.offsets

@@ -12,7 +12,7 @@ from fencepost.histories.header import OPERATORS_PROCESS, Header
 K = TypeVar("K", bound=ev.KafkaOperation, covariant=True)
 
 
-class Call(NamedTuple, Generic[K]):
+class ClientCall(NamedTuple, Generic[K]):
     """One operation. While it is open, `answer` is its invocation too.
 
     client: the node id of its client. None for the nemesis, and if the header has no clients.
@@ -43,22 +43,22 @@ class ClientCalls:
     def __init__(self, header: Header, events: EventIndex) -> None:
         self._clients, self._events = header.clients, events
 
-    def of(self, *kinds: type[K]) -> list[Call[K]]:
+    def of(self, *kinds: type[K]) -> list[ClientCall[K]]:
         """Return the operations of these kinds, in the order of their last events."""
         found = [call for kind, calls in self._by_kind.items() if issubclass(kind, kinds) for call in calls]
         return sorted(found, key=lambda call: call.answer.index)
 
     @cached_property
-    def _by_kind(self) -> dict[type, list[Call[Any]]]:
-        calls: dict[type, list[Call[Any]]] = defaultdict(list)
+    def _by_kind(self) -> dict[type, list[ClientCall[Any]]]:
+        calls: dict[type, list[ClientCall[Any]]] = defaultdict(list)
         invoked: dict[tuple[int, str], ev.KafkaOperation] = {}
         for event in self._events.all(ev.KafkaOperation):
             if event.type == INVOKE:
                 invoked[event.process, event.f] = event
             elif (asked := invoked.pop((event.process, event.f), None)) is not None:
-                calls[type(event)].append(Call(asked, event, self._client_of(event)))
+                calls[type(event)].append(ClientCall(asked, event, self._client_of(event)))
         for asked in invoked.values():
-            calls[type(asked)].append(Call(asked, asked, self._client_of(asked)))
+            calls[type(asked)].append(ClientCall(asked, asked, self._client_of(asked)))
         return calls
 
     def _client_of(self, event: ev.KafkaOperation) -> int | None:

@@ -18,7 +18,7 @@ QUORUM_STATE = "quorum-state"
 
 
 @dataclass(slots=True)
-class Batch:
+class MetadataBatch:
     """A batch of the metadata log.
 
     end: exclusive.
@@ -46,10 +46,10 @@ class VoterLog:
         self.start = 0
         self.end = 0
         self.snapshot_end = 0
-        self.batches: list[Batch] = []
+        self.batches: list[MetadataBatch] = []
         self._ends: list[int] = []
 
-    def append(self, batch: Batch) -> Batch | None:
+    def append(self, batch: MetadataBatch) -> MetadataBatch | None:
         """Append a batch. Return the batch before it, or None if it is the first.
 
         A base offset below the end truncates the log. One above the end means that a snapshot replaced the gap.
@@ -64,7 +64,7 @@ class VoterLog:
         self.end = batch.end
         return before
 
-    def truncate(self, end: int) -> list[Batch]:
+    def truncate(self, end: int) -> list[MetadataBatch]:
         """Remove and return the batches at or above `end`, including a batch that `end` splits."""
         keep = bisect_right(self._ends, end)
         dropped = self.batches[keep:]
@@ -97,7 +97,7 @@ class VoterLog:
         """The end offset of the log or of the snapshot, whichever is higher."""
         return max(self.end, self.snapshot_end)
 
-    def ending_at_or_after(self, end: int) -> Batch | None:
+    def ending_at_or_after(self, end: int) -> MetadataBatch | None:
         """Return the batch that contains offset `end - 1`, or None if the log lacks it."""
         position = bisect_left(self._ends, end)
         if position == len(self._ends):
@@ -105,11 +105,11 @@ class VoterLog:
         batch = self.batches[position]
         return batch if batch.base < end else None
 
-    def after(self, offset: int) -> list[Batch]:
+    def after(self, offset: int) -> list[MetadataBatch]:
         """The batches that end above `offset`."""
         return self.batches[bisect_right(self._ends, offset) :]
 
-    def holds(self, batch: Batch) -> bool:
+    def holds(self, batch: MetadataBatch) -> bool:
         """Whether the log, or the snapshot below it, holds this batch."""
         if batch.end <= self.start or batch.end <= self.snapshot_end:
             return True
@@ -118,7 +118,7 @@ class VoterLog:
 
 
 @dataclass(slots=True)
-class Commit:
+class ReportedCommit:
     """A leader's report that `voters` have committed all offsets below `end`.
 
     last: the last committed batch.
@@ -126,7 +126,7 @@ class Commit:
 
     end: int
     epoch: int
-    last: Batch | None
+    last: MetadataBatch | None
     event: int
     node: int
     voters: tuple[int, ...]
@@ -166,7 +166,7 @@ class QuorumLedger:
             log = self.logs[node] = VoterLog()
         return log
 
-    def holders(self, batch: Batch, voters: tuple[int, ...]) -> list[int]:
+    def holders(self, batch: MetadataBatch, voters: tuple[int, ...]) -> list[int]:
         """Return those of `voters` that have the batch, in ascending order."""
         return [voter for voter in sorted(voters) if self.log(voter).holds(batch)]
 
@@ -175,7 +175,7 @@ class QuorumLedger:
         replaced = wiped and not (isinstance(event, ev.DiskLost) and event.damaged)
         self.losses.append(VoterLoss(node, from_offset, end, wiped, event.index, replaced))
 
-    def explaining_losses(self, batch: Batch, forgotten: bool) -> list[VoterLoss]:
+    def explaining_losses(self, batch: MetadataBatch, forgotten: bool) -> list[VoterLoss]:
         """Return the disk wipes that make the loss of a committed batch expected; empty if it is not expected.
 
         forgotten: the batch is gone, and not only on too few voters. If the voter set can change, a replaced disk

@@ -100,7 +100,7 @@ class Appended(Written):
         return next((marker for marker in self.ended_by if self.partition.is_committed(marker.entry)), None)
 
 
-class State(Written):
+class LoggedState(Written):
     """A state of a transactional id.
 
     previous: the id's state before it in the coordinator's log.
@@ -110,7 +110,7 @@ class State(Written):
     event: ev.TxnStateWritten
 
     def __init__(
-        self, partition: PartitionLedger, entry: LogEntry, event: ev.TxnStateWritten, previous: "State | None"
+        self, partition: PartitionLedger, entry: LogEntry, event: ev.TxnStateWritten, previous: "LoggedState | None"
     ) -> None:
         super().__init__(partition, entry, event, (event.producer_id, event.producer_epoch))
         self.name: str = event.state
@@ -118,7 +118,7 @@ class State(Written):
         self.partitions: Sequence[str] = event.partitions
         self.previous = previous
 
-    def first_ongoing(self) -> "State":
+    def first_ongoing(self) -> "LoggedState":
         """Return the state with which the transaction began. A failed append of a decision may lie between."""
         first = state = self
         while state.previous is not None and state.previous.name in OPEN:
@@ -141,7 +141,7 @@ class TransactionLogs(EventRouter):
             self.consumes = frozenset()
         self._ledger = ledger
         self.appended: dict[LogEntry, Appended] = {}
-        self.states: dict[str, list[State]] = {}
+        self.states: dict[str, list[LoggedState]] = {}
         self.ids: dict[int, str] = {}
         self.accepted_offsets: list[ev.TxnOffsetsAccepted] = []
         #: (partition, producer id) -> its records and markers on all leaders, in the order of time
@@ -185,7 +185,7 @@ class TransactionLogs(EventRouter):
         previous = next(
             (state for state in reversed(states) if state.entry is not entry and log.holds(state.entry)), None
         )
-        state = State(partition, entry, event, previous)
+        state = LoggedState(partition, entry, event, previous)
         states.append(state)
         self.ids[state.producer_id] = event.key
         if entry.offset < (log.high_watermark or 0):
@@ -230,7 +230,7 @@ class TransactionLogs(EventRouter):
             if each.partition is partition and each.verdict is None and each.event.index < write.index
         )
 
-    def last_committed_state(self, transactional_id: str) -> State | None:
+    def last_committed_state(self, transactional_id: str) -> LoggedState | None:
         states = reversed(self.states.get(transactional_id, ()))
         return next((state for state in states if state.partition.is_committed(state.entry)), None)
 

@@ -19,7 +19,7 @@ from fencepost.checkers.state.group_losses import names
 from fencepost.checkers.state.partition_ledger import KnownLoss, PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import Written
-from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -69,7 +69,7 @@ class FindingBasis(NamedTuple):
         return places
 
 
-def over_by(state: SharedState, transaction: Transaction) -> int:
+def over_by(state: SharedState, transaction: ClientTransaction) -> int:
     """Return the index of the event by which all states and markers of a transaction were written.
 
     A coordinator lets the next transaction of an id commit only after that.
@@ -78,7 +78,7 @@ def over_by(state: SharedState, transaction: Transaction) -> int:
     return NEVER if following is None else following.completion.index
 
 
-def _commits_after(state: SharedState, transactional_id: str, event: Event) -> Iterator[Transaction]:
+def _commits_after(state: SharedState, transactional_id: str, event: Event) -> Iterator[ClientTransaction]:
     """Yield the id's transactions that began after the event, and committed some records."""
     for transaction in state.transactions.all:
         is_later = transaction.id == transactional_id and transaction.invocation.index > event.index
@@ -152,7 +152,7 @@ def _has_rewound(state: SharedState, position: Position, loss: KnownLoss) -> boo
     return True
 
 
-def _has_polled_after(state: SharedState, transaction: Transaction, partition: str, loss: KnownLoss) -> bool:
+def _has_polled_after(state: SharedState, transaction: ClientTransaction, partition: str, loss: KnownLoss) -> bool:
     """Whether a transaction has read a record that was written after the loss."""
     for poll in transaction.completion.polls:
         for offset, record in poll.get(partition, ()):
@@ -177,7 +177,7 @@ def _has_recovered(state: SharedState, transactional_id: str, loss: Event, subje
     return False
 
 
-def _has_older_open_record(state: SharedState, commit: Transaction, subject: FindingBasis) -> bool:
+def _has_older_open_record(state: SharedState, commit: ClientTransaction, subject: FindingBasis) -> bool:
     """Whether a record of the same id from before this commit still lacked its marker when the finding began."""
     for record in state.transaction_logs.appended_for(commit.id):
         is_marker = record.verdict is not None

@@ -21,14 +21,14 @@ _E = TypeVar("_E", bound=Event, covariant=True)
 _Operation = ev.TransactionalOperation | ev.Produce | ev.Poll | ev.FinalRead | ev.FinalOffsets
 
 
-class Call(NamedTuple, Generic[_E]):
+class CompletedCall(NamedTuple, Generic[_E]):
     """A completed operation."""
 
     invocation: Event
     completion: _E
 
 
-class Transaction:
+class ClientTransaction:
     """A completed `txn`.
 
     id: the transactional id.
@@ -61,7 +61,7 @@ class Transaction:
         return f"transaction of {self.id} that began at {seconds(self.invocation.time_us)}"
 
 
-class Read(NamedTuple):
+class PartitionRead(NamedTuple):
     """The records that one poll or final read returned from one partition.
 
     until_us: it had returned by then.
@@ -77,7 +77,7 @@ class Read(NamedTuple):
 class FinalReadCommitted(NamedTuple):
     """A final read at read_committed. It covers the offsets from `start` to `stable`; `end` is the high watermark."""
 
-    call: Call[Event]
+    call: CompletedCall[Event]
     offsets: Mapping[str, int]
     start: int
     stable: int
@@ -109,13 +109,13 @@ class Transactions(EventRouter):
     def __init__(self, header: Header) -> None:
         if not header.has_transactions:
             self.consumes = frozenset()
-        self.all: list[Transaction] = []
-        self.writers: dict[str, Transaction] = {}
+        self.all: list[ClientTransaction] = []
+        self.writers: dict[str, ClientTransaction] = {}
         self.plain: dict[str, Event] = {}
-        self.initialised: list[Call[ev.InitTransactions]] = []
-        self.reads: list[Read] = []
+        self.initialised: list[CompletedCall[ev.InitTransactions]] = []
+        self.reads: list[PartitionRead] = []
         self.final_reads: dict[str, FinalReadCommitted] = {}
-        self.final_offsets: dict[str, Call[ev.FinalOffsets]] = {}
+        self.final_offsets: dict[str, CompletedCall[ev.FinalOffsets]] = {}
         self.timed_out: ev.TransactionalOperation | None = None
         self._open: dict[int | None, Event] = {}
 
@@ -126,43 +126,43 @@ class Transactions(EventRouter):
             if isinstance(event, ev.Produce):
                 self.plain.update(dict.fromkeys(event.records, event))
             return
-        call = Call(self._open.pop(event.process), event)
+        call = CompletedCall(self._open.pop(event.process), event)
         if event.error == "TIMED_OUT" and isinstance(event, ev.TransactionalOperation):
             self.timed_out = event
         if isinstance(event, ev.Txn):
-            self._take_transaction(Transaction(call.invocation, event))
+            self._take_transaction(ClientTransaction(call.invocation, event))
         elif event.type != OK:
             return
         elif isinstance(event, ev.InitTransactions):
-            self.initialised.append(Call(call.invocation, event))
+            self.initialised.append(CompletedCall(call.invocation, event))
         elif isinstance(event, ev.FinalOffsets):
-            self.final_offsets[event.key] = Call(call.invocation, event)
+            self.final_offsets[event.key] = CompletedCall(call.invocation, event)
         elif isinstance(event, ev.Read):
             self._take_reads(call, event.time_us)
             if isinstance(event, ev.FinalRead) and is_read_committed(call.invocation):
                 self.final_reads[event.key] = _final_read(call, event)
 
-    def _take_transaction(self, transaction: Transaction) -> None:
+    def _take_transaction(self, transaction: ClientTransaction) -> None:
         self.all.append(transaction)
         self.writers.update((record, transaction) for _, record, _ in transaction.completion.sends)
-        self._take_reads(Call(transaction.invocation, transaction.completion), transaction.ending_us)
+        self._take_reads(CompletedCall(transaction.invocation, transaction.completion), transaction.ending_us)
 
-    def _take_reads(self, call: Call[Event], until_us: int) -> None:
+    def _take_reads(self, call: CompletedCall[Event], until_us: int) -> None:
         is_committed = is_read_committed(call.invocation)
         self.reads += [
-            Read(partition, records, is_committed, until_us, call.completion)
+            PartitionRead(partition, records, is_committed, until_us, call.completion)
             for poll in polls_of(call.completion)
             for partition, records in poll.items()
             if records
         ]
 
-    def committed_reads(self) -> Iterator[Read]:
+    def committed_reads(self) -> Iterator[PartitionRead]:
         """Yield the reads at read_committed."""
         return (read for read in self.reads if read.is_read_committed)
 
-    def visible(self) -> dict[str, Read]:
+    def visible(self) -> dict[str, PartitionRead]:
         """Return, for each record that a read at read_committed returned, the first such read."""
-        found: dict[str, Read] = {}
+        found: dict[str, PartitionRead] = {}
         for read in self.committed_reads():
             for _, record in read.records:
                 found.setdefault(record, read)
@@ -174,7 +174,7 @@ class Transactions(EventRouter):
         return [event for event in self._open.values() if event.f == "txn"]
 
 
-def _final_read(call: Call[Event], read: ev.FinalRead) -> FinalReadCommitted:
+def _final_read(call: CompletedCall[Event], read: ev.FinalRead) -> FinalReadCommitted:
     offsets = {record: offset for offset, record in read.records}
     stable = max(offsets.values(), default=-1) + 1 if read.stable_offset is None else read.stable_offset
     end = stable if read.end_offset is None else read.end_offset

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from fencepost.harness.kafka_code.choice import Build, KafkaCode
 from fencepost.harness.kafka_code.class_files import class_path_of
-from fencepost.harness.kafka_code.coverage.changes import Change, changes_of
+from fencepost.harness.kafka_code.coverage.changes import ChangedCode, changes_of
 from fencepost.harness.kafka_code.coverage.hits import Hits
 from fencepost.harness.kafka_code.jvm import Jvm, jvm_of
 from fencepost.histories.header import Header
@@ -50,13 +50,13 @@ class Measurement:
         )
 
 
-def measured_classes(changes: Iterable[Change], is_removed: bool) -> tuple[str, ...]:
+def measured_classes(changes: Iterable[ChangedCode], is_removed: bool) -> tuple[str, ...]:
     """Return the classes that need probes: in the patch, or for removed code in the baseline."""
     own = (one for one in changes if one.is_removed == is_removed)
     return tuple(dict.fromkeys(name for one in own for name in (one.place.class_name, *dict(one.elsewhere))))
 
 
-def coverage_header(code: KafkaCode, changes: Iterable[Change], own: Hits, usual: Hits | None) -> Header:
+def coverage_header(code: KafkaCode, changes: Iterable[ChangedCode], own: Hits, usual: Hits | None) -> Header:
     """Return what a run needs for VALID, and which changes have run. usual: the baseline's hits, if there is one."""
     header = Header(kafka_probes=own.to_data()) if code.reports_coverage else Header()
     if usual is not None:

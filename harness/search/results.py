@@ -21,7 +21,7 @@ from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.kafka_code.choice import KafkaCode
-from fencepost.harness.results.analysis.baseline.comparison import NO_MORE_LOSS, Comparison
+from fencepost.harness.results.analysis.baseline.comparison import NO_MORE_LOSS, BaselineComparison
 from fencepost.harness.results.analysis.baseline.measures import CLAIM_OF_LOSS
 from fencepost.harness.results.analysis.baseline.patch import PatchTotals
 from fencepost.harness.results.analysis.coverage import Coverage
@@ -250,7 +250,7 @@ class Campaign:
         self.announcements: list[str] = []
         self.common_notes: list[str] = []
         self.coverage, self.downtime = Coverage(), OutageStats()
-        self.comparison = Comparison()
+        self.comparison = BaselineComparison()
         self.patch = PatchTotals()
         self.failing = Counter[str]()
         self.runs_by_cause = Counter[tuple[str, ...]]()

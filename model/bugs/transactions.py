@@ -8,7 +8,7 @@ from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.broker.transactions.endings import FENCE, TIMEOUT
 from fencepost.model.broker.transactions.marker_channel import Completion
-from fencepost.model.broker.transactions.state import DEAD, Transaction, TransactionShard, TxnValue
+from fencepost.model.broker.transactions.state import DEAD, TransactionalIdState, TransactionShard, TxnValue
 from fencepost.model.bugs.affected import Affected, Condition, Product
 from fencepost.model.bugs.harms import TORN_TRANSACTION
 from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
@@ -44,7 +44,7 @@ class StorageErrorIsFinal(TransactionCoordinator):
 class PendingAfterFailedAppend(TransactionCoordinator):
     """The change of a request stays pending after its append has failed."""
 
-    def on_failed_append(self, transaction: Transaction) -> None:
+    def on_failed_append(self, transaction: TransactionalIdState) -> None:
         if transaction.pending == DEAD:
             super().on_failed_append(transaction)
 
@@ -52,7 +52,7 @@ class PendingAfterFailedAppend(TransactionCoordinator):
 class PendingAfterFailedExpiry(TransactionCoordinator):
     """The expiry of an id stays pending after the append of its tombstone has failed."""
 
-    def on_failed_append(self, transaction: Transaction) -> None:
+    def on_failed_append(self, transaction: TransactionalIdState) -> None:
         if transaction.pending != DEAD:
             super().on_failed_append(transaction)
 
@@ -67,7 +67,7 @@ class CannotRaiseHighestEpoch(TransactionCoordinator):
 class RaisesEpochAtEveryFence(TransactionCoordinator):
     """Every attempt to fence raises the epoch in memory, even if the attempt before could not be written."""
 
-    def has_raised_epoch(self, transaction: Transaction) -> bool:
+    def has_raised_epoch(self, transaction: TransactionalIdState) -> bool:
         return False
 
 
@@ -81,7 +81,7 @@ class CancelsMarkersById(TransactionCoordinator):
 class ChecksEpochFirst(TransactionCoordinator):
     """An EndTxn of version 2 is checked against the stored epoch while a change is pending."""
 
-    def is_busy_before_epoch_check(self, transaction: Transaction) -> bool:
+    def is_busy_before_epoch_check(self, transaction: TransactionalIdState) -> bool:
         return False
 
 

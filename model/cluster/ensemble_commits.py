@@ -25,7 +25,7 @@ class EnsembleCommits:
         #: Whether a KRaft controller holds /controller.
         self.is_claimed = False
 
-    def on_committed(self, node: Node, transaction: txns.Transaction, is_by_operator: bool) -> None:
+    def on_committed(self, node: Node, transaction: txns.ZkTransaction, is_by_operator: bool) -> None:
         """Record the transaction, unless another server has already reported it."""
         if transaction.zxid > self._metadata.last_zxid:
             self._metadata.node = node
@@ -72,7 +72,7 @@ def _checksum_after(change: txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn) -
     return checksum(change.path, change.data, change.version if isinstance(change, txns.SetDataTxn) else 0)
 
 
-def _observe_offset(node: Node, change: txns.CreateTxn | txns.SetDataTxn, transaction: txns.Transaction) -> None:
+def _observe_offset(node: Node, change: txns.CreateTxn | txns.SetDataTxn, transaction: txns.ZkTransaction) -> None:
     found = partition_of(change.path, OFFSETS)
     if found is None or int(change.data) == NO_OFFSET:
         return
@@ -87,7 +87,7 @@ def _observe_offset(node: Node, change: txns.CreateTxn | txns.SetDataTxn, transa
     node.observe("offset-commit-accepted", key=group, value=value)
 
 
-def _observe_owner(node: Node, path: str, owner: str | None, transaction: txns.Transaction) -> None:
+def _observe_owner(node: Node, path: str, owner: str | None, transaction: txns.ZkTransaction) -> None:
     found = partition_of(path, OWNERS)
     if found is not None:
         group, place = found

@@ -27,7 +27,7 @@ class _Claims:
     quorum_epoch = -1
 
 
-def witness_write(simulation: Simulation, server: int, tree: DataTree, transaction: txns.Transaction) -> None:
+def witness_write(simulation: Simulation, server: int, tree: DataTree, transaction: txns.ZkTransaction) -> None:
     """Record `stale-obeyed` if a deposed controller sent this transaction, which must be committed and applied."""
     sender = simulation.shared(SentWrites).senders.pop((transaction.session_id, transaction.cxid), None)
     if sender is None:
@@ -46,7 +46,7 @@ def witness_write(simulation: Simulation, server: int, tree: DataTree, transacti
     _record(simulation, server, value, sender.controller_epoch, int(stored.data))
 
 
-def _witness_claim(simulation: Simulation, server: int, transaction: txns.Transaction) -> None:
+def _witness_claim(simulation: Simulation, server: int, transaction: txns.ZkTransaction) -> None:
     for change in changes_of(transaction.body):
         if isinstance(change, txns.CreateTxn) and change.path == znodes.CONTROLLER:
             claims, epoch = simulation.shared(_Claims), change.data.kraft_controller_epoch

@@ -14,7 +14,7 @@ from fencepost.model.zk_client.consumer import ZkConsumer
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zookeeper.server import ZooKeeperServer
 from fencepost.model.zookeeper.storage import LOG_FILE
-from fencepost.model.zookeeper.transactions import Transaction
+from fencepost.model.zookeeper.transactions import ZkTransaction
 
 
 class ZkCluster(SimulatedCluster):
@@ -47,7 +47,7 @@ class ZkCluster(SimulatedCluster):
         for node_id in self.brokers:
             self.servers[node_id] = self.make_broker(node_id)
 
-    def _on_committed(self, server: Node, transaction: Transaction) -> None:
+    def _on_committed(self, server: Node, transaction: ZkTransaction) -> None:
         is_by_operator = any(transaction.session_id in one.shell_sessions for one in self.ensemble.values())
         self._commits.on_committed(server, transaction, is_by_operator)
         peer = self.ensemble[server.node_id].peer

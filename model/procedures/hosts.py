@@ -33,7 +33,7 @@ from fencepost.model.procedures.settings import (
     listed_ids,
     settings_of_new,
 )
-from fencepost.model.procedures.steps import Changes, Files, Procedure, Role
+from fencepost.model.procedures.steps import Changes, Files, NodeRole, Procedure
 from fencepost.model.procedures.storage_tool import StorageTool
 from fencepost.model.procedures.upgrades import UPGRADING
 from fencepost.model.raft.metadata_log import LOG_FILE
@@ -78,16 +78,16 @@ class Hosts:
 
     def adopt(self, node_id: int, changes: Changes | None = None) -> None:
         """Give a file to a server that a fault has added."""
-        role = Role.BROKER if node_id in self.cluster.brokers else Role.CONTROLLER
+        role = NodeRole.BROKER if node_id in self.cluster.brokers else NodeRole.CONTROLLER
         self._install(node_id, self._settings_of_new(role).changed(changes or {})).is_enabled = True
         self._update_roles()
 
-    def _settings_of_new(self, role: Role) -> NodeSettings:
+    def _settings_of_new(self, role: NodeRole) -> NodeSettings:
         current = {node_id: node.settings for node_id, node in self.nodes.items()}
         removed = {node_id: settings for node_id, settings in self._first.items() if node_id not in current}
         return settings_of_new(role, current | removed)
 
-    def add(self, node_ids: Sequence[int], role: Role, changes: Changes) -> None:
+    def add(self, node_ids: Sequence[int], role: NodeRole, changes: Changes) -> None:
         """Add hosts with empty disks."""
         settings = self._settings_of_new(role)
         for node_id in node_ids:

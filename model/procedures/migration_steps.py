@@ -2,7 +2,7 @@
 
 from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT, ZOOKEEPER
 from fencepost.model.procedures.settings import ALL_CONTROLLERS, MIGRATION, ROLES, VOTERS, NodeSettings
-from fencepost.model.procedures.steps import Changes, Role
+from fencepost.model.procedures.steps import Changes, NodeRole
 
 #: A broker's stage has the name of the mode in which it starts.
 START, AWAIT, FINALISE = "start-controller", "await-dual-writes", "finalise-controller"
@@ -11,7 +11,7 @@ REMOVE, REMOVE_ALL, DELETE = "remove-controller", "remove-quorum", "delete-znode
 SETTINGS_AT: dict[str, Changes] = {
     ZOOKEEPER: {ROLES: None, MIGRATION: None, VOTERS: None},
     HYBRID: {ROLES: None, MIGRATION: "true", VOTERS: ALL_CONTROLLERS},
-    KRAFT: {ROLES: Role.BROKER, MIGRATION: None, VOTERS: ALL_CONTROLLERS},
+    KRAFT: {ROLES: NodeRole.BROKER, MIGRATION: None, VOTERS: ALL_CONTROLLERS},
     FINALISE: {MIGRATION: None},
 }
 

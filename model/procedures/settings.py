@@ -10,7 +10,7 @@ from fencepost.histories.modes import Mode
 from fencepost.model.configuration.modelled import KafkaConfig, ZooKeeperConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
-from fencepost.model.procedures.steps import RELEASE, Changes, Procedure, Role
+from fencepost.model.procedures.steps import RELEASE, Changes, NodeRole, Procedure
 
 ROLES, NODE_ID, CLUSTER_ID = "process.roles", "node.id", "cluster.id"
 VOTERS, BOOTSTRAP_SERVERS = "controller.quorum.voters", "controller.quorum.bootstrap.servers"
@@ -81,19 +81,22 @@ def first_settings(procedure: Procedure, mode: Mode, shape: Shape, is_dynamic: b
     quorum = {BOOTSTRAP_SERVERS: ALL_CONTROLLERS} if is_dynamic else {VOTERS: ",".join(map(str, controllers))}
     nodes = {node: NodeSettings({SERVERS: ensemble}, is_zookeeper=True) for node in zookeepers}
     for node in controllers:
-        roles = Role.COMBINED if node in shape.broker_ids() else Role.CONTROLLER
+        roles = NodeRole.COMBINED if node in shape.broker_ids() else NodeRole.CONTROLLER
         migration = {MIGRATION: "true", **connect} if mode == "migration" else {}
         nodes[node] = NodeSettings({ROLES: roles, **quorum, **migration})
     for node in shape.broker_ids():
-        nodes.setdefault(node, NodeSettings({ROLES: Role.BROKER, **quorum} if mode == "kraft" else connect))
+        nodes.setdefault(node, NodeSettings({ROLES: NodeRole.BROKER, **quorum} if mode == "kraft" else connect))
     return {node: settings.changed(procedure.nodes.get(node, {})) for node, settings in nodes.items()}
 
 
-def settings_of_new(role: Role, nodes: Mapping[int, NodeSettings]) -> NodeSettings:
+def settings_of_new(role: NodeRole, nodes: Mapping[int, NodeSettings]) -> NodeSettings:
     """Return the file for a new node: a copy of that of the first node of its kind."""
     model = max(
         nodes.values(),
-        key=lambda node: (node.is_zookeeper == (role is Role.ZOOKEEPER), node.is_controller == ("controller" in role)),
+        key=lambda node: (
+            node.is_zookeeper == (role is NodeRole.ZOOKEEPER),
+            node.is_controller == ("controller" in role),
+        ),
     )
     return model.changed({NODE_ID: None, ROLES: role if model[ROLES] or "controller" in role else None})
 

@@ -77,7 +77,7 @@ class Group(StrEnum):
     ZOOKEEPER_LEADER = "zookeeper-leader"
 
 
-class Role(StrEnum):
+class NodeRole(StrEnum):
     """What a node is."""
 
     BROKER = "broker"
@@ -102,7 +102,7 @@ class ProcedureStep:
     action: Action
     nodes: tuple[int, ...] | Group = ()
     settings: Changes = field(default_factory=dict)
-    role: Role | None = None
+    role: NodeRole | None = None
     until: Condition | None = None
     duration_us: int = 0
     #: The first voters of a dynamic quorum, as for `kafka-storage format --initial-controllers`.

@@ -11,7 +11,7 @@ from fencepost.model.controller.result import record_as_data
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.zk_controller.metadata_records import MetadataRecords, TreeNode, offset_of
-from fencepost.model.zookeeper.transactions import Transaction, epoch_of
+from fencepost.model.zookeeper.transactions import ZkTransaction, epoch_of
 
 
 class ClusterMetadata:
@@ -38,7 +38,7 @@ class ClusterMetadata:
         """Catch up with a tree that jumped to `last_zxid`, by a snapshot or by replaying the log on disk."""
         self._report(self._records.resync(tree, last_zxid), last_zxid, offset_of(last_zxid + 1))
 
-    def apply(self, transaction: Transaction) -> None:
+    def apply(self, transaction: ZkTransaction) -> None:
         """Report the transaction that follows `last_zxid`."""
         records = self._records.apply(transaction.zxid, transaction.body)
         self._report(records, transaction.zxid, records[-1][0] + 1 if records else 0)

@@ -72,7 +72,7 @@ class Applied:
 class _Effect:
     """What a transaction does to a tree with this digest: (path, znode or None if deleted) in order, and its result."""
 
-    transaction: txns.Transaction
+    transaction: txns.ZkTransaction
     digest: int
     changes: list[tuple[str, Znode | None]]
     applied: Applied
@@ -194,7 +194,7 @@ class DataTree:
 
     # --- applying transactions ----------------------------------------------------------------------------------------
 
-    def apply(self, transaction: txns.Transaction) -> Applied:
+    def apply(self, transaction: txns.ZkTransaction) -> Applied:
         """Apply a transaction; its zxid must be above `last_zxid`."""
         zxid, session_id, _, body, _ = transaction
         assert zxid > self.last_zxid, "transactions are applied once, in the order of their zxids"

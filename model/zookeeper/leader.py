@@ -17,7 +17,7 @@ from fencepost.model.zookeeper.preparation import Preparation
 from fencepost.model.zookeeper.replica import Replica
 from fencepost.model.zookeeper.sessions import OWN_CLIENTS, SessionTracker
 from fencepost.model.zookeeper.storage import plan_synchronisation
-from fencepost.model.zookeeper.transactions import COUNTER_BITS, Transaction, transaction, zxid_of
+from fencepost.model.zookeeper.transactions import COUNTER_BITS, ZkTransaction, transaction, zxid_of
 
 # The phases of a leader (QuorumPeer.ZabState).
 DISCOVERY, SYNCHRONISATION, BROADCAST = "discovery", "synchronisation", "broadcast"
@@ -51,7 +51,7 @@ class _Outstanding:
 
     __slots__ = ("acknowledged", "syncs", "transaction")
 
-    def __init__(self, proposed: Transaction) -> None:
+    def __init__(self, proposed: ZkTransaction) -> None:
         self.transaction = proposed
         self.acknowledged: dict[int, None] = {}
         #: The syncs to respond to after this proposal commits: (handler, session id, cxid)

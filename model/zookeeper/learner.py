@@ -15,7 +15,7 @@ from fencepost.model.protocol.zookeeper import Identity, Operation
 from fencepost.model.zookeeper import zab
 from fencepost.model.zookeeper.data_tree import Snapshot
 from fencepost.model.zookeeper.replica import Replica
-from fencepost.model.zookeeper.transactions import COUNTER_BITS, Transaction
+from fencepost.model.zookeeper.transactions import COUNTER_BITS, ZkTransaction
 
 #: The number of attempts to reach the leader, and the pause between them (100 ms with a tick of 2 s).
 _CONNECT_ATTEMPTS = 5
@@ -41,8 +41,8 @@ class Learner:
         #: The leader's snapshot, while it is only in memory.
         self._snapshot: Snapshot | None = None
         #: Transactions not yet logged; transactions logged but not committed; commits that wait for UPTODATE.
-        self._unlogged: list[Transaction] = []
-        self._uncommitted: deque[Transaction] = deque()
+        self._unlogged: list[ZkTransaction] = []
+        self._uncommitted: deque[ZkTransaction] = deque()
         self._commits: list[int] = []
         self._touched: dict[int, int] = {}
 
@@ -206,7 +206,7 @@ class Learner:
         else:
             self._enter_epoch(zxid)
 
-    def _take_unlogged(self) -> tuple[Transaction, ...]:
+    def _take_unlogged(self) -> tuple[ZkTransaction, ...]:
         unlogged, self._unlogged = tuple(self._unlogged), []
         self._uncommitted += unlogged
         return unlogged
@@ -234,14 +234,14 @@ class Learner:
                 self._send(zab.Ack(zxid))
         self.peer.begin_serving(self, self._epoch)
 
-    def _on_proposal(self, transaction: Transaction) -> None:
+    def _on_proposal(self, transaction: ZkTransaction) -> None:
         if not self._serving:
             self._unlogged.append(transaction)
             return
         self._uncommitted.append(transaction)
         self._log(transaction)
 
-    def _log(self, transaction: Transaction) -> None:
+    def _log(self, transaction: ZkTransaction) -> None:
         self.peer.storage.append((transaction,), self._acknowledge, transaction.zxid)
 
     def _acknowledge(self, zxid: int) -> None:

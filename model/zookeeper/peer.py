@@ -16,7 +16,7 @@ from fencepost.model.zookeeper.leader import Leader
 from fencepost.model.zookeeper.learner import Learner
 from fencepost.model.zookeeper.replica import Replica
 from fencepost.model.zookeeper.storage import Storage
-from fencepost.model.zookeeper.transactions import Transaction
+from fencepost.model.zookeeper.transactions import ZkTransaction
 from fencepost.model.zookeeper.zab import Ack, AckEpoch, FollowerInfo, Forward, PingReply, Revalidate, Vote
 
 
@@ -29,7 +29,7 @@ class LoggedTransactions:
 
     def __init__(self) -> None:
         #: zxid -> the zxid before it, and the transaction
-        self._logged: dict[int, tuple[int, Transaction]] = {}
+        self._logged: dict[int, tuple[int, ZkTransaction]] = {}
 
     def note(self, storage: Storage) -> None:
         """Remember the log of a server that is about to vote."""
@@ -38,7 +38,7 @@ class LoggedTransactions:
             self._logged[transaction.zxid] = previous, transaction
             previous = transaction.zxid
 
-    def take(self, zxid: int) -> list[Transaction]:
+    def take(self, zxid: int) -> list[ZkTransaction]:
         """Return and forget the history that ends at `zxid`, oldest first."""
         history = []
         while zxid in self._logged:

@@ -17,7 +17,7 @@ from fencepost.model.zookeeper.transactions import (
     Body,
     CreateSessionTxn,
     CreateTxn,
-    Transaction,
+    ZkTransaction,
     epoch_of,
     zxid_of,
 )
@@ -55,7 +55,7 @@ def _create(tree: DataTree, path: str, data: Any, session_id: int) -> None:
 
 def _apply(tree: DataTree, session_id: int, body: Body) -> None:
     """Apply the next transaction of epoch 1. It is never logged, so it needs no digest."""
-    tree.apply(Transaction(max(tree.last_zxid, zxid_of(1, 0)) + 1, session_id, 0, body, ""))
+    tree.apply(ZkTransaction(max(tree.last_zxid, zxid_of(1, 0)) + 1, session_id, 0, body, ""))
 
 
 def write_to_disk(disk: Disk, snapshot: Snapshot) -> None:

@@ -9,7 +9,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.zookeeper.data_tree import DataTree
 from fencepost.model.zookeeper.service import ClientService
 from fencepost.model.zookeeper.storage import Storage
-from fencepost.model.zookeeper.transactions import CloseSessionTxn, CreateSessionTxn, Transaction
+from fencepost.model.zookeeper.transactions import CloseSessionTxn, CreateSessionTxn, ZkTransaction
 
 
 class Replica:
@@ -24,7 +24,7 @@ class Replica:
         self.tree: DataTree = self.storage.recover()
         self.service = composer(ClientService)(node, config, self.tree)
         #: Called in order with every transaction that this server knows to be committed. It may get duplicates.
-        self.on_committed: Callable[[Node, Transaction], None] | None = None
+        self.on_committed: Callable[[Node, ZkTransaction], None] | None = None
         self._random = node.simulation.streams(f"zookeeper {node.node_id}")
         self._applied = 0
         self._snapshot_after = self._next_snapshot_distance()
@@ -53,7 +53,7 @@ class Replica:
         """Rebuild the tree from disk, after a truncation or an unfinished SNAP."""
         self.tree = self.storage.recover()
 
-    def apply(self, transaction: Transaction) -> None:
+    def apply(self, transaction: ZkTransaction) -> None:
         """Apply a committed transaction, notify watches and clients, and take a snapshot if one is due."""
         applied = self.tree.apply(transaction)
         self.node.observe(
@@ -73,7 +73,7 @@ class Replica:
             self._snapshot_after = self._next_snapshot_distance()
             self.storage.save(self.tree.snapshot())
 
-    def _observe_session(self, transaction: Transaction) -> None:
+    def _observe_session(self, transaction: ZkTransaction) -> None:
         session_id, body = transaction.session_id, transaction.body
         if type(body) is CreateSessionTxn:
             value = {"session": session_id, "what": "created", "zxid": transaction.zxid, "timeout_us": body.timeout_us}

@@ -12,7 +12,7 @@ from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
 from fencepost.model.zookeeper.peer import QuorumPeer
 from fencepost.model.zookeeper.storage import Storage
-from fencepost.model.zookeeper.transactions import Transaction
+from fencepost.model.zookeeper.transactions import ZkTransaction
 
 
 class ZooKeeperServer(Node):
@@ -36,7 +36,7 @@ class ZooKeeperServer(Node):
         self.composer = composer
         self.ensemble = tuple(sorted(ensemble))
         self.peer: QuorumPeer | None = None
-        self.on_committed: Callable[[Node, Transaction], None] | None = None
+        self.on_committed: Callable[[Node, ZkTransaction], None] | None = None
         self.shell_sessions: set[int] = set()
 
     def on_start(self) -> None:

@@ -15,7 +15,7 @@ from fencepost.model.kernel.process import WorkQueue
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zookeeper.access import is_allowed, visible_acls
 from fencepost.model.zookeeper.data_tree import Applied, DataTree
-from fencepost.model.zookeeper.transactions import CloseSessionTxn, CreateSessionTxn, Transaction
+from fencepost.model.zookeeper.transactions import CloseSessionTxn, CreateSessionTxn, ZkTransaction
 from fencepost.model.zookeeper.watches import Watches
 
 _READS = (zk.GetDataOp, zk.GetChildrenOp, zk.ExistsOp, zk.GetAclOp, zk.SetWatchesOp)
@@ -231,7 +231,7 @@ class ClientService:
 
     # --- transactions -------------------------------------------------------------------------------------------------
 
-    def on_applied(self, transaction: Transaction, applied: Applied) -> None:
+    def on_applied(self, transaction: ZkTransaction, applied: Applied) -> None:
         """Fire the watches of an applied transaction. Then respond, if a client of this server requested it."""
         self._watches.trigger(applied.events)
         connection = self._sessions.get(transaction.session_id)
@@ -244,11 +244,11 @@ class ClientService:
         elif isinstance(transaction.body, CloseSessionTxn):
             self._drop(connection)
 
-    def _is_own(self, connection: ClientConnection, transaction: Transaction) -> bool:
+    def _is_own(self, connection: ClientConnection, transaction: ZkTransaction) -> bool:
         """Return whether the transaction belongs to this connection's oldest waiting request."""
         return bool(connection.waiting) and connection.waiting[0].xid == transaction.cxid
 
-    def _answer_write(self, connection: ClientConnection, transaction: Transaction, result: zk.ZkResult) -> None:
+    def _answer_write(self, connection: ClientConnection, transaction: ZkTransaction, result: zk.ZkResult) -> None:
         request = connection.waiting[0]
         if result.error == zk.SESSIONMOVED:
             self._drop(connection)

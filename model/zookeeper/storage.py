@@ -14,7 +14,7 @@ from fencepost.model.kernel.disk import Cell, LogFile
 from fencepost.model.kernel.node import Node
 from fencepost.model.zookeeper.checksums import observe_znodes
 from fencepost.model.zookeeper.data_tree import DataTree, SharedEffects, Snapshot
-from fencepost.model.zookeeper.transactions import Transaction, counter_of, epoch_of, kind_of
+from fencepost.model.zookeeper.transactions import ZkTransaction, counter_of, epoch_of, kind_of
 from fencepost.model.zookeeper.zab import DIFF, SNAP, TRUNC, SyncBegin
 
 LOG_FILE = "zookeeper-log"
@@ -32,7 +32,7 @@ class Storage:
     def __init__(self, node: Node) -> None:
         self._node = node
         disk = node.disk
-        self._log: LogFile[Transaction] = disk.log(LOG_FILE)
+        self._log: LogFile[ZkTransaction] = disk.log(LOG_FILE)
         self._snapshot: Cell[Snapshot | None] = disk.cell(SNAPSHOT_FILE, None)
         self._accepted: Cell[int] = disk.cell(ACCEPTED_EPOCH_FILE, 0)
         self._current: Cell[int] = disk.cell(CURRENT_EPOCH_FILE, 0)
@@ -138,11 +138,11 @@ class Storage:
         """Transactions up to this one are only in the snapshot."""
         return self._base.value
 
-    def transactions(self) -> list[Transaction]:
+    def transactions(self) -> list[ZkTransaction]:
         """Return the logged transactions in order. The caller must not change the list."""
         return self._log.entries
 
-    def append(self, transactions: tuple[Transaction, ...], then: Then, *args: Any) -> None:
+    def append(self, transactions: tuple[ZkTransaction, ...], then: Then, *args: Any) -> None:
         """Append transactions to the log, and call `then` when they are durable."""
         if transactions:
             node, log, entries = self._node, self._log, []
@@ -204,7 +204,7 @@ class Storage:
 
     def catch_up(self, tree: DataTree) -> None:
         """Apply all logged transactions that the tree lacks, committed or not (ZKDatabase.fastForwardDataBase)."""
-        missing: list[Transaction] = []
+        missing: list[ZkTransaction] = []
         for each in reversed(self._log.entries):
             if each.zxid <= tree.last_zxid:
                 break
@@ -304,7 +304,7 @@ def plan_synchronisation(storage: Storage, tree: DataTree, last_zxid: int, base_
     return SyncBegin(TRUNC, common_zxid, None, missing)
 
 
-def _last_at_or_below(committed: list[Transaction], zxid: int, base_zxid: int) -> int:
+def _last_at_or_below(committed: list[ZkTransaction], zxid: int, base_zxid: int) -> int:
     for each in reversed(committed):
         if each.zxid <= zxid:
             return int(each.zxid)

@@ -99,7 +99,7 @@ def kind_of(body: Body) -> str:
     return "Error" if is_failed else type(body).__name__[:-3]
 
 
-class Transaction(NamedTuple):
+class ZkTransaction(NamedTuple):
     """A logged transaction.
 
     session_id, cxid: the client's session and its number for the request.
@@ -113,7 +113,7 @@ class Transaction(NamedTuple):
     digest: str
 
 
-def transaction(zxid: int, session_id: int, cxid: int, body: Body) -> Transaction:
+def transaction(zxid: int, session_id: int, cxid: int, body: Body) -> ZkTransaction:
     """Return a transaction with its digest."""
     material = repr((zxid, session_id, cxid, type(body).__name__, body)).encode()
-    return Transaction(zxid, session_id, cxid, body, hashlib.blake2b(material, digest_size=6).hexdigest())
+    return ZkTransaction(zxid, session_id, cxid, body, hashlib.blake2b(material, digest_size=6).hexdigest())

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from fencepost.model.protocol.epochs import ReportedEpoch, ZabEpoch
 from fencepost.model.protocol.zookeeper import Identity, Operation
 from fencepost.model.zookeeper.data_tree import Snapshot
-from fencepost.model.zookeeper.transactions import Transaction
+from fencepost.model.zookeeper.transactions import ZkTransaction
 
 ELECTION_CHANNEL = "zookeeper-election"
 QUORUM_CHANNEL = "zookeeper-quorum"
@@ -78,7 +78,7 @@ class SyncBegin:
     kind: str
     zxid: int
     snapshot: Snapshot | None
-    transactions: tuple[Transaction, ...]
+    transactions: tuple[ZkTransaction, ...]
 
 
 @dataclass(slots=True)
@@ -97,7 +97,7 @@ class UpToDate:
 class Proposal:
     """A transaction to be logged and acknowledged."""
 
-    transaction: Transaction
+    transaction: ZkTransaction
 
 
 @dataclass(slots=True)

@@ -80,7 +80,7 @@ from fencepost.nemesis.sequences.kraft import FaultSequence
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class GeneratorEntry:
     """A named generator of episodes, as a row of one of this module's tables.
 
     weight: how often it is chosen, relative to the other entries of its table.
@@ -103,8 +103,8 @@ def _under_stress(episode: Generator) -> Generator:
     return mix((episode, 4), (during(remove_follower, episode, spares=True), 1), (during(lag, episode), 2))
 
 
-def _general(name: str, in_quorum: int, elsewhere: int, generate: Generator) -> Entry:
-    return Entry(name, elsewhere, generate, quorum_weight=in_quorum)
+def _general(name: str, in_quorum: int, elsewhere: int, generate: Generator) -> GeneratorEntry:
+    return GeneratorEntry(name, elsewhere, generate, quorum_weight=in_quorum)
 
 
 _BEGINNING = mix((disturb, 4), (request, 1))
@@ -116,7 +116,7 @@ CAUSAL_CHAIN = _general(
 SUCCESSIVE_LEADERS = _general("successive-leaders", 6, 2, _under_stress(repeat(depose, 2, 5)))
 
 #: The episodes that know no particular bug, with their weights in the quorum and in the other groups.
-GENERAL: tuple[Entry, ...] = (
+GENERAL: tuple[GeneratorEntry, ...] = (
     TIMED,
     CAUSAL_CHAIN,
     _general(
@@ -147,28 +147,31 @@ _INTERRUPTED_STEP = chain(interrupt_step, sometimes(interrupt_load, 1, 3))
 #: The episodes for coordinators and their clients. No hand-written sequence knows those groups, so a seed that would
 #: use sequences repeats one of these.
 AT_COORDINATORS = (
-    Entry("interrupted-step", 12, mix((_INTERRUPTED_STEP, 2), (during(stretch, _INTERRUPTED_STEP), 1))),
-    Entry("interrupted-load", 4, chain(mix((depose, 2), (hand_over, 1)), repeat(interrupt_load, 1, 2))),
-    Entry("lost-responses", 4, repeat(disconnect_in_step, 2, 5)),
-    Entry("slow-steps", 3, during(stretch, repeat(mix((pause_in_step, 2), (disconnect_in_step, 1)), 1, 3))),
-    Entry("overtaken-requests", 10, repeat(overtake_request, 4, 8)),
-    Entry("late-request", 6, chain(hold_until_step, sometimes(mix((hand_over, 1), (follow_up, 1)), 2, 3))),
-    Entry("late-responses", 6, repeat(delay_response, 3, 6)),
-    Entry("broken-steps", 4, chain(sometimes(hand_over, 1, 2), break_exchange)),
-    Entry("failing-appends", 3, cut_followers),
-    Entry("unaware-leader", 3, chain(cut_followers, cut_upstream, repeat(reconnect_clients, 1, 4))),
-    Entry("failing-write", 2, fail_write),
-    Entry("unanswered-handovers", 6, chain(hold_request, repeat(hand_over, 2, 4))),
+    GeneratorEntry("interrupted-step", 12, mix((_INTERRUPTED_STEP, 2), (during(stretch, _INTERRUPTED_STEP), 1))),
+    GeneratorEntry("interrupted-load", 4, chain(mix((depose, 2), (hand_over, 1)), repeat(interrupt_load, 1, 2))),
+    GeneratorEntry("lost-responses", 4, repeat(disconnect_in_step, 2, 5)),
+    GeneratorEntry("slow-steps", 3, during(stretch, repeat(mix((pause_in_step, 2), (disconnect_in_step, 1)), 1, 3))),
+    GeneratorEntry("overtaken-requests", 10, repeat(overtake_request, 4, 8)),
+    GeneratorEntry("late-request", 6, chain(hold_until_step, sometimes(mix((hand_over, 1), (follow_up, 1)), 2, 3))),
+    GeneratorEntry("late-responses", 6, repeat(delay_response, 3, 6)),
+    GeneratorEntry("broken-steps", 4, chain(sometimes(hand_over, 1, 2), break_exchange)),
+    GeneratorEntry("failing-appends", 3, cut_followers),
+    GeneratorEntry("unaware-leader", 3, chain(cut_followers, cut_upstream, repeat(reconnect_clients, 1, 4))),
+    GeneratorEntry("failing-write", 2, fail_write),
+    GeneratorEntry("unanswered-handovers", 6, chain(hold_request, repeat(hand_over, 2, 4))),
 )
 #: The episode that hits the quorum while the cluster starts, and one in how many general seeds has it.
-FIRST_START = Entry(
+FIRST_START = GeneratorEntry(
     "first-start", 1, mix((repeat(depose, 3, 6), 4), (repeat(mix((react, 1), (crash_at_write, 1)), 1, 3), 1))
 )
 FIRST_START_ONE_IN = {"kraft": 2, "zk": 8}
 #: The same for the quorum's first steps in a migration. They come only once, so random times seldom meet them.
-FIRST_TAKEOVER, FIRST_TAKEOVER_ONE_IN = Entry("first-takeover", 1, mix((lose_acknowledgements, 2), (contest, 1))), 2
+FIRST_TAKEOVER, FIRST_TAKEOVER_ONE_IN = (
+    GeneratorEntry("first-takeover", 1, mix((lose_acknowledgements, 2), (contest, 1))),
+    2,
+)
 #: The other general seeds of a migration have this one.
-STALLED_TAKEOVER = Entry("stalled-takeover", 1, returns.stalled_takeover)
+STALLED_TAKEOVER = GeneratorEntry("stalled-takeover", 1, returns.stalled_takeover)
 #: In this share of the general seeds, connections break as some of the nodes that were hit return.
 BROKEN_RETURNS_PERCENT = 66
 #: One in this many seeds loses a node permanently. A migration needs every node.
@@ -183,12 +186,12 @@ def _name(sequence: FaultSequence) -> str:
     return sequence.__name__.replace("_", "-")
 
 
-def _sequences(*rows: tuple[FaultSequence, int, int, int, int]) -> tuple[Entry, ...]:
+def _sequences(*rows: tuple[FaultSequence, int, int, int, int]) -> tuple[GeneratorEntry, ...]:
     """Return the entries for rows of (sequence, KRaft weight, KRaft turns, ZooKeeper weight, ZooKeeper turns)."""
     entries = []
     for sequence, kraft_weight, kraft_turns, zk_weight, zk_turns in rows:
-        entries.append(Entry(_name(sequence), kraft_weight, scripted(sequence), ("kraft",), kraft_turns))
-        entries.append(Entry(_name(sequence), zk_weight, scripted(sequence), ("zk",), zk_turns))
+        entries.append(GeneratorEntry(_name(sequence), kraft_weight, scripted(sequence), ("kraft",), kraft_turns))
+        entries.append(GeneratorEntry(_name(sequence), zk_weight, scripted(sequence), ("zk",), zk_turns))
     return tuple(entry for entry in entries if entry.weight != _NO)
 
 
@@ -239,7 +242,7 @@ SEQUENCES = _sequences(
 )
 #: The hand-written sequences of a migration. A seed with sequences has each with the probability `weight` / 6.
 MIGRATION_SEQUENCES = tuple(
-    Entry(_name(sequence), weight, scripted(sequence))
+    GeneratorEntry(_name(sequence), weight, scripted(sequence))
     for sequence, weight in (
         (migration.faults_at_states, 5),
         (migration.slow_operator, 3),
@@ -253,7 +256,7 @@ MIGRATION_SEQUENCES = tuple(
 )
 #: Any seed of a migration can have each of these, with the chance of its weight in 12.
 AT_DUAL_WRITES = tuple(
-    Entry(_name(sequence), weight, scripted(sequence))
+    GeneratorEntry(_name(sequence), weight, scripted(sequence))
     for sequence, weight in ((migration.at_writes, 3), (migration.unwritten_changes, 4))
 )
 
@@ -277,28 +280,31 @@ STRESSED_GROUPS: dict[Stressed, GroupOf] = {
     Stressed.REPLICAS: groups.replicas,
 }
 STRESSING = (
-    *(Entry(one.__name__, 1, one) for one in (bursts.churn, bursts.backlog, bursts.succession, bursts.attrition)),
-    Entry("forced-elections", 1, repeat(force_election, 1, 3)),
+    *(
+        GeneratorEntry(one.__name__, 1, one)
+        for one in (bursts.churn, bursts.backlog, bursts.succession, bursts.attrition)
+    ),
+    GeneratorEntry("forced-elections", 1, repeat(force_election, 1, 3)),
 )
 #: The episodes of a seed with late requests, and how many of each it has.
 LATE_REQUESTS = (
-    (Entry("outlived-request", 1, returns.outlived_request), 2),
-    (Entry("forgotten-commit", 1, returns.forgotten_commit), 6),
+    (GeneratorEntry("outlived-request", 1, returns.outlived_request), 2),
+    (GeneratorEntry("forgotten-commit", 1, returns.forgotten_commit), 6),
 )
 #: The further episodes of a seed with a large quorum, and of one with uneven returns, each with its group.
-IN_LARGE_QUORUM = ((Entry("overtaken-follower", 1, returns.overtaken_follower), groups.quorum),)
+IN_LARGE_QUORUM = ((GeneratorEntry("overtaken-follower", 1, returns.overtaken_follower), groups.quorum),)
 UNEVEN_RETURNS = (
-    (Entry("overtaken-follower", 1, returns.overtaken_follower), groups.replicas),
-    (Entry("slow-return", 1, returns.slow_return), groups.controller),
-    (Entry("unclean-after-clean", 1, returns.unclean_after_clean), groups.replicas),
+    (GeneratorEntry("overtaken-follower", 1, returns.overtaken_follower), groups.replicas),
+    (GeneratorEntry("slow-return", 1, returns.slow_return), groups.controller),
+    (GeneratorEntry("unclean-after-clean", 1, returns.unclean_after_clean), groups.replicas),
 )
 #: Those of a seed that hits rare messages.
 AT_ELECTIONS = (
-    Entry("broken-election", 3, chain(move_role, break_election)),
-    Entry("across-elections", 1, chain(move_role, outlive_elections)),
+    GeneratorEntry("broken-election", 3, chain(move_role, break_election)),
+    GeneratorEntry("across-elections", 1, chain(move_role, outlive_elections)),
 )
 #: The further episode of a seed with moves during an outage.
-MOVES_DURING_OUTAGE = ((Entry("moves-during-outage", 1, returns.moves_during_outage), groups.replicas),)
+MOVES_DURING_OUTAGE = ((GeneratorEntry("moves-during-outage", 1, returns.moves_during_outage), groups.replicas),)
 #: The additional groups of a run with transactions.
 TRANSACTION_GROUPS: tuple[tuple[GroupOf, int], ...] = (
     (groups.producers, 9),

@@ -265,7 +265,7 @@ def generate_at_rare_messages(rng: RandomSource, timing: FaultTiming, quiet_us: 
 
 
 def generate_episodes(
-    rng: RandomSource, timing: FaultTiming, episodes: Sequence[tuple[registry.Entry, GroupOf]]
+    rng: RandomSource, timing: FaultTiming, episodes: Sequence[tuple[registry.GeneratorEntry, GroupOf]]
 ) -> list[Fault]:
     """Return each episode in its group, once for each default duration. They begin in the first half of the faults."""
     swarm, middle_us = _swarm_of(rng, timing, ALL), (timing.begin_us + timing.end_us) // 2

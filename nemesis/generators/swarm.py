@@ -29,7 +29,7 @@ from fencepost.nemesis.generators.registry import (
     MIGRATION_GROUPS,
     SHARING_GROUPS,
     TRANSACTION_GROUPS,
-    Entry,
+    GeneratorEntry,
 )
 from fencepost.nemesis.generators.steps import OTHER
 from fencepost.nemesis.schedule.reading import references, without_dangling
@@ -76,13 +76,15 @@ class Swarm:
 
     rng: RandomSource
     timing: FaultTiming
-    entries: Sequence[tuple[Entry, int]]
+    entries: Sequence[tuple[GeneratorEntry, int]]
     groups: Sequence[tuple[GroupOf, int]]
     kinds: Mapping[str, Sequence[tuple[str, int]]]
     partition: str
 
     @classmethod
-    def of_all(cls, rng: RandomSource, timing: FaultTiming, entries: Sequence[Entry], kinds: Sequence[str]) -> "Swarm":
+    def of_all(
+        cls, rng: RandomSource, timing: FaultTiming, entries: Sequence[GeneratorEntry], kinds: Sequence[str]
+    ) -> "Swarm":
         """Return the swarm with all of the run's groups, all these kinds, and the entries that fit the mode."""
         return cls(
             rng,
@@ -144,7 +146,7 @@ class Swarm:
         longest_us = 4 * groups.quorum(self.timing, self.partition).timeouts_us[0]
         return [replace(fault, duration_us=min(fault.duration_us, longest_us)) for fault in faults], end_us
 
-    def repeated(self, entry: Entry) -> list[Fault]:
+    def repeated(self, entry: GeneratorEntry) -> list[Fault]:
         """Return one sequence again and again, each time after the cluster has recovered from the last."""
         rng, timing, faults = self.rng, self.timing, list[Fault]()
         at_us = rng.between(timing.begin_us, (timing.begin_us * 7 + timing.end_us) // 8)

@@ -21,7 +21,7 @@ from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.vocabulary import ClusterHealth
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.procedures.settings import CLUSTER_ID, MIGRATION, SERVERS, VOTERS
-from fencepost.model.procedures.steps import Action, Condition, Procedure, ProcedureStep, Role
+from fencepost.model.procedures.steps import Action, Condition, NodeRole, Procedure, ProcedureStep
 
 TOPIC = "orders"
 
@@ -49,16 +49,16 @@ ROLL_BACK = (
 CASES = {
     "two voters at once": (
         "kraft",
-        (ProcedureStep(Action.STOP, (101,)), ProcedureStep(Action.ADD, (102, 103), THREE, Role.CONTROLLER)),
+        (ProcedureStep(Action.STOP, (101,)), ProcedureStep(Action.ADD, (102, 103), THREE, NodeRole.CONTROLLER)),
         Ending(has_topic=False),
     ),
     "one voter at a time": (
         "kraft",
         (
             ProcedureStep(Action.RESTART, (1,), THREE),
-            ProcedureStep(Action.ADD, (102,), TWO, Role.CONTROLLER, Condition.STARTED),
+            ProcedureStep(Action.ADD, (102,), TWO, NodeRole.CONTROLLER, Condition.STARTED),
             ProcedureStep(Action.RESTART, (101,), TWO, until=Condition.CAUGHT_UP),
-            ProcedureStep(Action.ADD, (103,), THREE, Role.CONTROLLER, Condition.STARTED),
+            ProcedureStep(Action.ADD, (103,), THREE, NodeRole.CONTROLLER, Condition.STARTED),
             ProcedureStep(Action.RESTART, (101,), THREE),
             ProcedureStep(Action.RESTART, (102,), THREE, until=Condition.CAUGHT_UP),
         ),
@@ -66,10 +66,10 @@ CASES = {
     ),
     "another cluster id": (
         "kraft",
-        (ProcedureStep(Action.ADD, (2,), {CLUSTER_ID: "another"}, Role.BROKER),),
+        (ProcedureStep(Action.ADD, (2,), {CLUSTER_ID: "another"}, NodeRole.BROKER),),
         Ending(refused=(2,)),
     ),
-    "the same cluster id": ("kraft", (ProcedureStep(Action.ADD, (2,), role=Role.BROKER),), Ending()),
+    "the same cluster id": ("kraft", (ProcedureStep(Action.ADD, (2,), role=NodeRole.BROKER),), Ending()),
     "migration znode left": ("migration", (*MIGRATE, *ROLL_BACK, *MIGRATE), Ending(has_topic=False)),
     "migration znode deleted": (
         "migration",
@@ -78,13 +78,13 @@ CASES = {
     ),
     "three servers at once": (
         "zk",
-        (ProcedureStep(Action.ADD, (203, 204, 205), {SERVERS: "201,202,203,204,205"}, Role.ZOOKEEPER),),
+        (ProcedureStep(Action.ADD, (203, 204, 205), {SERVERS: "201,202,203,204,205"}, NodeRole.ZOOKEEPER),),
         Ending(leaders=2),
     ),
     "one server at a time": (
         "zk",
         (
-            ProcedureStep(Action.ADD, (203,), {SERVERS: "201,202,203"}, Role.ZOOKEEPER),
+            ProcedureStep(Action.ADD, (203,), {SERVERS: "201,202,203"}, NodeRole.ZOOKEEPER),
             # 203 may be elected here, and 202 cannot follow it until its own restart.
             ProcedureStep(Action.RESTART, (201,), {SERVERS: "201,202,203"}, until=Condition.READY),
             ProcedureStep(Action.RESTART, (202,), {SERVERS: "201,202,203"}, until=Condition.CAUGHT_UP),

@@ -26,7 +26,7 @@ from fencepost.histories.vocabulary import ClusterHealth, ProcedureEnded
 from fencepost.model.configuration.features import METADATA_VERSION
 from fencepost.model.configuration.releases import ELR_FEATURE
 from fencepost.model.configuration.shape import Shape
-from fencepost.model.procedures.steps import RELEASE, Action, Procedure, ProcedureStep, Role
+from fencepost.model.procedures.steps import RELEASE, Action, NodeRole, Procedure, ProcedureStep
 
 OLD, MIDDLE, NEW, TOPIC = "3.9.1", "4.0.0", "4.1.1", "orders"
 
@@ -43,7 +43,7 @@ def on(release: str, *nodes: int) -> list[ProcedureStep]:
 
 
 UPGRADE = (*on(NEW, 101, 1), ProcedureStep(Action.UPGRADE_FEATURE, feature=METADATA_VERSION, level=27))
-RETIRE = (ProcedureStep(Action.ADD, (2,), role=Role.BROKER), ProcedureStep(Action.REMOVE, (2,)))
+RETIRE = (ProcedureStep(Action.ADD, (2,), role=NodeRole.BROKER), ProcedureStep(Action.REMOVE, (2,)))
 IMPATIENT = ProcedureStep(Action.RESTART, (1,), {RELEASE: OLD, "initial.broker.registration.timeout.ms": "20000"})
 LOWER = ProcedureStep(Action.DOWNGRADE_FEATURE, feature=METADATA_VERSION, level=25)
 #: name -> the first release, the steps and their ending

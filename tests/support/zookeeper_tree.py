@@ -24,7 +24,7 @@ from fencepost.model.protocol.zookeeper import (
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 from fencepost.model.zookeeper.data_tree import Applied, DataTree
 from fencepost.model.zookeeper.preparation import Preparation
-from fencepost.model.zookeeper.transactions import Transaction, transaction, zxid_of
+from fencepost.model.zookeeper.transactions import ZkTransaction, transaction, zxid_of
 
 SESSION = 7
 
@@ -44,14 +44,14 @@ class Leader:
         session_id: int = SESSION,
         identities: tuple[Identity, ...] = (),
         session_error: str | None = None,
-    ) -> Transaction:
+    ) -> ZkTransaction:
         """Make a transaction of a write and leave it outstanding."""
         self.counter += 1
         zxid = zxid_of(1, self.counter)
         body = self.preparation.prepare(zxid, session_id, operation, identities, session_error)
         return transaction(zxid, session_id, self.counter, body)
 
-    def apply(self, outstanding: Transaction) -> ZkResult:
+    def apply(self, outstanding: ZkTransaction) -> ZkResult:
         """Apply a transaction."""
         self.applied.append(self.tree.apply(outstanding))
         self.preparation.applied(outstanding.zxid)

@@ -14,7 +14,7 @@ reassign its partitions at any time, so its skipped and repeated records are rep
 
 from collections.abc import Iterator
 
-from fencepost.checkers.anomalies.logs.operations import SUBSCRIBE, LogOperation, Record, shown
+from fencepost.checkers.anomalies.logs.operations import SUBSCRIBE, LogOperation, SeenRecord, shown
 from fencepost.checkers.anomalies.logs.view import KnownLog, LogView
 from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
@@ -79,7 +79,9 @@ def nonmonotonic_sends(view: LogView) -> Iterator[Anomaly]:
                     last_operation[key] = operation
 
 
-def _nonmonotonic_send(key: str, earlier: LogOperation, later: LogOperation, last: Record, first: Record) -> Anomaly:
+def _nonmonotonic_send(
+    key: str, earlier: LogOperation, later: LogOperation, last: SeenRecord, first: SeenRecord
+) -> Anomaly:
     return Anomaly(
         "nonmonotonic-send",
         f"{later.words()} sent {first.words()} to log {key}, which lies before {last.words()}, sent by the same "

@@ -7,7 +7,7 @@ user's options permit, and why.
 
 from collections.abc import Iterator
 
-from fencepost.checkers.anomalies.logs.operations import KEPT_VALUES, LogOperation, Record, shown
+from fencepost.checkers.anomalies.logs.operations import KEPT_VALUES, LogOperation, SeenRecord, shown
 from fencepost.checkers.anomalies.logs.view import KnownLog, LogView
 from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
@@ -33,8 +33,8 @@ def lost_writes(view: LogView) -> Iterator[Anomaly]:
 
 def _lost(view: LogView, key: str, log: KnownLog, value: object, furthest: object) -> Anomaly:
     writer, reader = view.writers[key][value], view.polled[key][furthest]
-    lost = Record(log.offsets[log.positions[value][0]], value)
-    further = Record(log.offsets[log.positions[furthest][0]], furthest)
+    lost = SeenRecord(log.offsets[log.positions[value][0]], value)
+    further = SeenRecord(log.offsets[log.positions[furthest][0]], furthest)
     certainty = "was acknowledged" if writer.type == OK else "must have committed, because its other sends were polled"
     return Anomaly(
         "lost-write",
@@ -51,7 +51,7 @@ def unseen(view: LogView) -> Iterator[Anomaly]:
     The record is due only if a consumer of its own log has passed it, or with `final_polls`. Otherwise the verdict is
     unknown. Only `ok` sends and `ok` polls count.
     """
-    missing: dict[str, dict[Record, LogOperation]] = {}
+    missing: dict[str, dict[SeenRecord, LogOperation]] = {}
     for operation in view.operations:
         if operation.type == OK:
             for key, record in _never_polled(view, operation):
@@ -89,7 +89,7 @@ def torn_transactions(view: LogView) -> Iterator[Anomaly]:
 
 
 def _torn(
-    view: LogView, operation: LogOperation, seen: tuple[str, Record], missing: list[tuple[str, Record]]
+    view: LogView, operation: LogOperation, seen: tuple[str, SeenRecord], missing: list[tuple[str, SeenRecord]]
 ) -> Anomaly:
     seen_key, seen_record = seen
     due = [(key, record) for key, record in missing if view.is_due(operation, key, record)]
@@ -116,7 +116,7 @@ def _why_not_due(view: LogView) -> str:
     return "no consumer of that log has passed the record"
 
 
-def _never_polled(view: LogView, operation: LogOperation) -> list[tuple[str, Record]]:
+def _never_polled(view: LogView, operation: LogOperation) -> list[tuple[str, SeenRecord]]:
     return [
         (key, record)
         for key, records in operation.sends.items()

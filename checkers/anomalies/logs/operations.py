@@ -39,7 +39,7 @@ FUNCTIONS = Functions(
 KEPT_VALUES = 32
 
 
-class Record(NamedTuple):
+class SeenRecord(NamedTuple):
     """A record as a client saw it. `offset` is None if the client did not get one."""
 
     offset: int | None
@@ -68,8 +68,8 @@ class LogOperation(NamedTuple):
     call: int
     ret: int | None
     f: str
-    sends: dict[str, list[Record]]
-    polls: dict[str, list[Record]]
+    sends: dict[str, list[SeenRecord]]
+    polls: dict[str, list[SeenRecord]]
     assigned: tuple[str, ...] | None = None
     rebalanced: tuple[str, ...] = ()
     rewinds: bool = False
@@ -91,7 +91,7 @@ class LogOperation(NamedTuple):
         )
 
 
-def shown(records: list[Record], total: int | None = None, limit: int = 8) -> str:
+def shown(records: list[SeenRecord], total: int | None = None, limit: int = 8) -> str:
     """Format the first few records. `total` is the full count, if `records` holds only the first ones."""
     words = ", ".join([record.words() for record in records[:limit]])
     more = (total or len(records)) - limit
@@ -173,10 +173,10 @@ def _micro_operations(call: Call) -> Any:
     return completed_value(call)
 
 
-def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, list[Record]], bool]:
+def _read(call: Call, value: Any) -> tuple[dict[str, list[SeenRecord]], dict[str, list[SeenRecord]], bool]:
     """Return the sent records, the polled records, and whether there is a poll."""
-    sends: dict[str, list[Record]] = {}
-    polls: dict[str, list[Record]] = {}
+    sends: dict[str, list[SeenRecord]] = {}
+    polls: dict[str, list[SeenRecord]] = {}
     has_poll = False
     micro_operations = [] if value is None else value
     if not isinstance(micro_operations, list | tuple):
@@ -222,15 +222,15 @@ def _rebalanced(log: Any) -> Iterator[str]:
                 yield str(hashable(key))
 
 
-def _polled(record: Any) -> Record:
+def _polled(record: Any) -> SeenRecord:
     offset, value = record
     if not isinstance(record, list | tuple) or (offset is not None and type(offset) is not int):
         raise ValueError
-    return Record(None if offset is None or offset < 0 else offset, hashable(value))
+    return SeenRecord(None if offset is None or offset < 0 else offset, hashable(value))
 
 
-def _sent(value: Any) -> Record:
+def _sent(value: Any) -> SeenRecord:
     """Parse the third part of a send: [offset, value] if it looks like that, otherwise a bare value."""
     if isinstance(value, list | tuple) and len(value) == 2 and (value[0] is None or type(value[0]) is int):
         return _polled(value)
-    return Record(None, hashable(value))
+    return SeenRecord(None, hashable(value))

@@ -14,7 +14,7 @@ from collections.abc import Container
 from operator import itemgetter
 from typing import NamedTuple
 
-from fencepost.checkers.anomalies.logs.operations import KEPT_VALUES, LogOperation, Record
+from fencepost.checkers.anomalies.logs.operations import KEPT_VALUES, LogOperation, SeenRecord
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.histories.event import FAIL, INFO, OK
 
@@ -40,7 +40,7 @@ class KnownLog:
             for value in values:
                 self.positions.setdefault(value, []).append(position)
 
-    def position(self, record: Record) -> int | None:
+    def position(self, record: SeenRecord) -> int | None:
         """Return the record's position, or None if it was never seen at an offset or is ambiguous."""
         if record.offset is not None:
             position = self._by_offset.get(record.offset)
@@ -49,17 +49,19 @@ class KnownLog:
         positions = self.positions.get(record.value, ())
         return positions[0] if len(positions) == 1 and record.value not in self.resent else None
 
-    def distance(self, earlier: Record, later: Record) -> int:
+    def distance(self, earlier: SeenRecord, later: SeenRecord) -> int:
         """Return the position of `later` minus that of `earlier`; 1, the correct distance, if either is unknown."""
         first, second = self.position(earlier), self.position(later)
         return 1 if first is None or second is None else second - first
 
-    def between(self, earlier: Record, later: Record) -> list[Record]:
+    def between(self, earlier: SeenRecord, later: SeenRecord) -> list[SeenRecord]:
         """Return the first `KEPT_VALUES` records known to lie between the two."""
         first, second = self.position(earlier), self.position(later)
         if first is None or second is None:
             return []
-        return [Record(self.offsets[at], next(iter(self.values[at]))) for at in range(first + 1, second)[:KEPT_VALUES]]
+        return [
+            SeenRecord(self.offsets[at], next(iter(self.values[at]))) for at in range(first + 1, second)[:KEPT_VALUES]
+        ]
 
 
 class Contract(NamedTuple):
@@ -114,7 +116,7 @@ class LogView:
         """Whether the operation's sends must have committed."""
         return operation.type == OK or operation.number in self._proven
 
-    def first_polled(self, operation: LogOperation) -> tuple[str, Record] | None:
+    def first_polled(self, operation: LogOperation) -> tuple[str, SeenRecord] | None:
         """Return (key, record) of the first record that only this operation sent and that an `ok` poll returned."""
         return next(
             (
@@ -146,7 +148,7 @@ class LogView:
         positions = self.logs[key].positions.get(value) if key in self.logs else None
         return positions is not None and positions[-1] <= self.furthest(key)[0]
 
-    def is_due(self, operation: LogOperation, key: str, record: Record) -> bool:
+    def is_due(self, operation: LogOperation, key: str, record: SeenRecord) -> bool:
         """Whether a poll had to return a record that an operation has committed.
 
         That is so if a consumer of its log has passed it, or if the user has stated that the last polls read
@@ -158,7 +160,7 @@ class LogView:
                 return True
         return self.is_passed(key, record.value) or self._is_overtaken(operation, key, record)
 
-    def _is_overtaken(self, operation: LogOperation, key: str, record: Record) -> bool:
+    def _is_overtaken(self, operation: LogOperation, key: str, record: SeenRecord) -> bool:
         """Whether an acknowledged record has no offset, and a poll returned one that its process sent later.
 
         The sends of other processes prove nothing: with acks=0, they may reach the log first.

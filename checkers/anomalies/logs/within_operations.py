@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from fencepost.checkers.anomalies.logs.cycles import INTERLEAVED
-from fencepost.checkers.anomalies.logs.operations import LogOperation, Record, shown
+from fencepost.checkers.anomalies.logs.operations import LogOperation, SeenRecord, shown
 from fencepost.checkers.anomalies.logs.view import LogView
 from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.linearizability.counterexample import plain_value
@@ -67,7 +67,7 @@ def internal_nonmonotonic_sends(view: LogView) -> Iterator[Anomaly]:
             yield _backwards("int-nonmonotonic-send", "sent", operation, key, earlier, later)
 
 
-def _polled_pairs(view: LogView) -> Iterator[tuple[LogOperation, str, Record, Record]]:
+def _polled_pairs(view: LogView) -> Iterator[tuple[LogOperation, str, SeenRecord, SeenRecord]]:
     for operation in view.operations:
         for key, records in operation.polls.items():
             if key in view.logs and key not in operation.rebalanced:
@@ -75,7 +75,7 @@ def _polled_pairs(view: LogView) -> Iterator[tuple[LogOperation, str, Record, Re
                     yield operation, key, earlier, later
 
 
-def _sent_pairs(view: LogView) -> Iterator[tuple[LogOperation, str, Record, Record]]:
+def _sent_pairs(view: LogView) -> Iterator[tuple[LogOperation, str, SeenRecord, SeenRecord]]:
     for operation in view.operations:
         for key, records in operation.sends.items():
             if key in view.logs:
@@ -89,8 +89,8 @@ def _skip(
     view: LogView,
     operation: LogOperation,
     key: str,
-    earlier: Record,
-    later: Record,
+    earlier: SeenRecord,
+    later: SeenRecord,
     allowed: str | None,
 ) -> Anomaly:
     skipped = view.logs[key].between(earlier, later)
@@ -108,7 +108,9 @@ def _skip(
     )
 
 
-def _backwards(kind: str, did: str, operation: LogOperation, key: str, earlier: Record, later: Record) -> Anomaly:
+def _backwards(
+    kind: str, did: str, operation: LogOperation, key: str, earlier: SeenRecord, later: SeenRecord
+) -> Anomaly:
     return Anomaly(
         kind,
         f"{operation.words()} {did} {earlier.words()} of log {key} and then {later.words()}, which is not later "

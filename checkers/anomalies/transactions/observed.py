@@ -16,7 +16,7 @@ from fencepost.checkers.core.budget import Spend, paced
 from fencepost.histories.event import OK
 
 
-class Read(NamedTuple):
+class CommittedRead(NamedTuple):
     """A read of a committed transaction. `reader` and `source` are indexes into `Observations.possible`."""
 
     reader: int
@@ -41,7 +41,7 @@ class Observed:
         self._spend = spend
         self._parents: dict[bool, list[list[int]]] = {}
         self._orders: dict[bool, list[int]] = {}
-        self.reads: list[list[Read]] = [[] for _ in self.transactions]
+        self.reads: list[list[CommittedRead]] = [[] for _ in self.transactions]
         self.observed: list[dict[int, int]] = [{} for _ in self.transactions]
         for node, key, value, source in paced(history.reads, spend):
             reads = self.reads[node]
@@ -50,7 +50,7 @@ class Observed:
             elif source is not None and source != INITIAL and source != node:
                 self.observed[node].setdefault(source, len(reads))
             if source is not None and source != node:
-                reads.append(tuple.__new__(Read, (node, key, value, source)))  # twice as fast as Read(...)
+                reads.append(tuple.__new__(CommittedRead, (node, key, value, source)))  # twice as fast as Read(...)
         self.previous: list[int | None] = []
         last: dict[Any, int] = {}
         for node, transaction in enumerate(self.transactions):

@@ -20,12 +20,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from fencepost.checkers.anomalies.transactions.observations import INITIAL
-from fencepost.checkers.anomalies.transactions.observed import Observed, Read
+from fencepost.checkers.anomalies.transactions.observed import CommittedRead, Observed
 from fencepost.checkers.core.budget import Spend, paced
 from fencepost.histories.event import OK
 
 #: A transaction that wrote the key of the read, is visible to it, and is not its source.
-Visible = tuple[int, Read]
+Visible = tuple[int, CommittedRead]
 
 #: Transactions whose visibility is computed together, one bit each. Vector clocks would need an entry for every
 #: process, and Jepsen starts a new process after every timeout; without sessions they do not apply at all.
@@ -70,7 +70,7 @@ def directly_visible(seen: Observed, *, atomic: bool, sessions: bool, spend: Spe
 class _Query(NamedTuple):
     """A query for the visible writers of a read's key, among positions `first` to `last` of the order."""
 
-    read: Read
+    read: CommittedRead
     first: int
     last: int
 

@@ -19,7 +19,7 @@ from typing import Any
 from fencepost.checkers.anomalies.report import CONTRADICTION, Anomaly
 from fencepost.checkers.anomalies.transactions.consistency import CAUSALITY, FRACTURED, NONMONOTONIC, PROCESS
 from fencepost.checkers.anomalies.transactions.graph import PROCESS as PROCESS_EDGE
-from fencepost.checkers.anomalies.transactions.observed import Observed, Read
+from fencepost.checkers.anomalies.transactions.observed import CommittedRead, Observed
 from fencepost.checkers.anomalies.transactions.search import Effort, shortest_path
 from fencepost.checkers.anomalies.transactions.shortening import order_between
 from fencepost.checkers.anomalies.transactions.transaction import shown
@@ -46,7 +46,7 @@ class VisibilityExplanation:
         self._steps: list[dict[str, Any]] = []
         self._keys: set[Any] = set()
 
-    def missed(self, writer: int, read: Read) -> Anomaly:
+    def missed(self, writer: int, read: CommittedRead) -> Anomaly:
         """Explain a read that misses the write of a visible transaction."""
         self._visible(writer, read.reader)
         written = self._seen.written[writer][read.key]
@@ -78,7 +78,7 @@ class VisibilityExplanation:
         self._lines[-1] = self._lines[-1][:-1] + CONTRADICTION
         return self._anomaly()
 
-    def _overwritten(self, writer: int, read: Read) -> None:
+    def _overwritten(self, writer: int, read: CommittedRead) -> None:
         self._visible(writer, read.reader)
         written = self._seen.written[writer][read.key]
         name, source = self._name(writer), self._name(read.source)

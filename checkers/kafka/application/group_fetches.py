@@ -11,7 +11,7 @@ from fencepost.checkers.kafka.application.groups import fetch_position
 from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.requests import Group
-from fencepost.checkers.kafka.guarantees.traffic import Partition, Read
+from fencepost.checkers.kafka.guarantees.traffic import Partition, PolledRecords
 from fencepost.histories.vocabulary import AppAssignment, AppCommit, AppRequest
 
 
@@ -30,7 +30,7 @@ class GroupFetches:
         for commit in reader.commit_attempts:
             self._commits[commit.key].append(commit)
         self.reads = self._possible_reads(group)
-        self.sent: dict[int, list[Read]] = {}
+        self.sent: dict[int, list[PolledRecords]] = {}
         for read in self.reads:
             for offset in read.offsets:
                 self.sent.setdefault(offset, []).append(read)
@@ -66,7 +66,7 @@ class GroupFetches:
         )
 
     @cached_property
-    def _jumps(self) -> list[tuple[Read, range]]:
+    def _jumps(self) -> list[tuple[PolledRecords, range]]:
         """The fetches that neither continue another nor begin at a committed offset, with the skipped offsets."""
         last = {read.connection: read for read in self.reads}
         commits = [commit for listed in self._partition.commits.values() for commit in listed]
@@ -89,7 +89,7 @@ class GroupFetches:
             isinstance(event, AppAssignment) and self._partition.key in event.partitions for event in group.membership
         )
 
-    def _possible_reads(self, group: Group) -> list[Read]:
+    def _possible_reads(self, group: Group) -> list[PolledRecords]:
         own = [*group.membership, *self._commits[group.name]]
         instances = {request.instance for request in own}
         foreign = {
@@ -113,7 +113,7 @@ def _marks(request: AppRequest) -> list[tuple[int, int | str | None]]:
     return [(request.instance, request.client_id), (request.instance, request.connection)]
 
 
-def start_at_end(reader: ApplicationReader, partition: Partition, group: str, reads: Sequence[Read]) -> int:
+def start_at_end(reader: ApplicationReader, partition: Partition, group: str, reads: Sequence[PolledRecords]) -> int:
     """Return where a fed partition ended before the feed and a group's first start, if it began there; otherwise 0.
 
     reads: the group's fetches.

@@ -24,7 +24,7 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.requests import Group
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party
-from fencepost.checkers.kafka.guarantees.traffic import Batch, Commit, Partition, Read, Stored
+from fencepost.checkers.kafka.guarantees.traffic import AppendedRecords, GroupCommit, Partition, PolledRecords, Stored
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import topic_of
 
@@ -90,7 +90,7 @@ class GroupLag:
     @property
     def arrival_us(self) -> int:
         """When the oldest record that the group has yet to consume became readable."""
-        return 0 if self.oldest is None else _arrival_us(Batch(0, (), self.oldest[1].send))
+        return 0 if self.oldest is None else _arrival_us(AppendedRecords(0, (), self.oldest[1].send))
 
 
 def lag_of(reader: ApplicationReader, group: Group, now_us: int, faults_end_us: int) -> GroupLag:
@@ -257,12 +257,12 @@ def _add_partition(group_lag: GroupLag, partition: Partition, now_us: int, fault
     group_lag.is_looping |= _is_looping([read for read in reads if read.answer.time_us >= faults_end_us], position)
 
 
-def fetch_position(reads: Sequence[Read]) -> int:
+def fetch_position(reads: Sequence[PolledRecords]) -> int:
     """Return the offset that the consumers of a partition will fetch next; 0 before their first fetch."""
     return max([reads[-1].from_offset, *(offset + 1 for offset in reads[-1].offsets[-1:])]) if reads else 0
 
 
-def _has_jumped(reads: Sequence[Read], waiting: Sequence[Batch]) -> bool:
+def _has_jumped(reads: Sequence[PolledRecords], waiting: Sequence[AppendedRecords]) -> bool:
     """Whether the consumers have jumped over one of these batches without ever fetching it."""
     fetched_to = waiting[0].offset
     for read in sorted(reads, key=lambda read: read.from_offset):
@@ -272,7 +272,7 @@ def _has_jumped(reads: Sequence[Read], waiting: Sequence[Batch]) -> bool:
     return False
 
 
-def _advances(batches: Sequence[Batch], start: int, steps: list[tuple[int, int]]) -> Iterator[Advance]:
+def _advances(batches: Sequence[AppendedRecords], start: int, steps: list[tuple[int, int]]) -> Iterator[Advance]:
     """Yield each (offset, time) that went beyond all earlier ones while records were left, as an `Advance`."""
     reached = start
     for offset, time_us in steps:
@@ -285,12 +285,12 @@ def _advances(batches: Sequence[Batch], start: int, steps: list[tuple[int, int]]
         reached = offset
 
 
-def _index_of(offset: int, batches: Sequence[Batch]) -> int:
+def _index_of(offset: int, batches: Sequence[AppendedRecords]) -> int:
     """Return the index of the first batch that has a record at or above this offset."""
     return bisect_right(batches, offset, key=lambda batch: batch.offset + len(batch.records))
 
 
-def _committed(commits: list[Commit], reads: list[Read], end_offset: int) -> int:
+def _committed(commits: list[GroupCommit], reads: list[PolledRecords], end_offset: int) -> int:
     """Return a group's position in a partition.
 
     A late commit of a lower offset undoes no work, unless a consumer really goes back to that offset.
@@ -301,12 +301,12 @@ def _committed(commits: list[Commit], reads: list[Read], end_offset: int) -> int
     return last.offset if has_gone_back else highest
 
 
-def _arrival_us(batch: Batch) -> int:
+def _arrival_us(batch: AppendedRecords) -> int:
     assert batch.send is not None
     return (batch.send.promise or batch.send.sent).time_us
 
 
-def _is_looping(reads: list[Read], position: int) -> bool:
+def _is_looping(reads: list[PolledRecords], position: int) -> bool:
     """Whether one connection has fetched the record at this position again and again. A new consumer has another."""
     times = Counter(read.connection for read in reads if position in read.offsets)
     return any(number > _MOST_REREADS for number in times.values())

@@ -9,7 +9,7 @@ from functools import cached_property
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application.process_ends import ProcessEnd
 from fencepost.checkers.kafka.application.queries import ApplicationReader
-from fencepost.checkers.kafka.guarantees.traffic import Commit, Read, Stored
+from fencepost.checkers.kafka.guarantees.traffic import GroupCommit, PolledRecords, Stored
 from fencepost.histories import vocabulary as ev
 
 
@@ -38,7 +38,7 @@ class InputSteps:
         return InputSteps(self._reader, other, self._instances)
 
     @cached_property
-    def passing_commit(self) -> Commit | None:
+    def passing_commit(self) -> GroupCommit | None:
         """The first stored offset beyond the record."""
         return next((commit for commit in self.commits if commit.offset > self.record.offset), None)
 
@@ -68,7 +68,7 @@ class InputSteps:
         return end and (request, end)
 
     @cached_property
-    def jump(self) -> Read | None:
+    def jump(self) -> PolledRecords | None:
         """The fetch with which a consumer went on beyond the record, although no commit had sent it there.
 
         A process that has the record fetches ahead while it works, which is no jump.
@@ -93,7 +93,7 @@ class InputSteps:
                 position = max(position, read.offsets[-1] + 1 if read.offsets else read.from_offset)
         return None
 
-    def _has_record(self, read: Read) -> bool:
+    def _has_record(self, read: PolledRecords) -> bool:
         """Whether the process of this fetch has received the record."""
         life = self._reader.ends.lifetime(read.instance, read.answer.index)
         return any(delivery.instance == read.instance and delivery.answer.index in life for delivery in self.deliveries)

@@ -15,7 +15,7 @@ from fencepost.checkers.kafka.application.effects import Severity
 from fencepost.checkers.kafka.application.identities import group_changes, shared_transactional_ids
 from fencepost.checkers.kafka.application.pipelines import order
 from fencepost.checkers.kafka.application.pipelines.account import Account
-from fencepost.checkers.kafka.application.pipelines.baseline import Comparison
+from fencepost.checkers.kafka.application.pipelines.baseline import OutputComparison
 from fencepost.checkers.kafka.application.pipelines.dead_letters import is_repeated_dead_letter, missing_dead_letter
 from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage, findings_in
 from fencepost.checkers.kafka.application.pipelines.found import FoundSides, found_accounts
@@ -93,7 +93,7 @@ class OutputCheck:
             compared = len(sides.inputs.keys() - sides.doubtful - sides.exempt)
             self._checker.notes += [note for note in sides.notes if note not in self._checker.notes]
         else:
-            comparison = Comparison(account)
+            comparison = OutputComparison(account)
             # An outcome names the input, so it says more than the same difference from the baseline.
             known = {(finding.rule, topic) for finding in findings for topic in finding.topics}
             findings += [

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.application.groups import GroupLag
 from fencepost.checkers.kafka.application.process_ends import ProcessEnd
 from fencepost.checkers.kafka.application.queries import ApplicationReader
-from fencepost.checkers.kafka.guarantees.traffic import Partition, Read, Stored
+from fencepost.checkers.kafka.guarantees.traffic import Partition, PolledRecords, Stored
 
 
 def unread_outside_groups(reader: ApplicationReader, group_lags: Sequence[GroupLag]) -> Iterator[Stored]:
@@ -46,7 +46,7 @@ def last_work_us(reader: ApplicationReader, now_us: int) -> int:
     return max((time_us for time_us in times_us if time_us <= now_us), default=0)
 
 
-def _first_deliveries(partition: Partition) -> Iterator[Read]:
+def _first_deliveries(partition: Partition) -> Iterator[PolledRecords]:
     highest: dict[int | None, int] = {}
     for read in partition.reads:
         if read.offsets and read.offsets[-1] > highest.get(read.instance, -1):
@@ -87,7 +87,7 @@ def failed_attempts(reader: ApplicationReader, group_lags: Sequence[GroupLag]) -
 
 def _attempts_at(reader: ApplicationReader, partition: Partition, instance: int) -> FailedAttempts | None:
     ends, clean = reader.ends, set(map(tuple, reader.app_header.clean_exits))
-    by_process: dict[ProcessEnd | None, list[Read]] = {}
+    by_process: dict[ProcessEnd | None, list[PolledRecords]] = {}
     for read in partition.reads:
         if read.instance == instance:
             by_process.setdefault(ends.after(instance, read.answer.index), []).append(read)

@@ -21,11 +21,11 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.checkers.kafka.application.share_outcomes import SharedPartition
 from fencepost.checkers.kafka.guarantees.traffic import (
-    Batch,
-    Commit,
+    AppendedRecords,
+    GroupCommit,
     Log,
     Partition,
-    Read,
+    PolledRecords,
     Reader,
     Send,
     Sequenced,
@@ -259,7 +259,7 @@ class RequestReader(Reader):
                 if isinstance(event, ev.AppFetch):
                     _, _, end_offset = event.batches[-1]
                 offsets = range(event.offset, end_offset)
-                read = Read(
+                read = PolledRecords(
                     asked=event,
                     answer=event,
                     offsets=offsets,
@@ -294,7 +294,7 @@ class RequestReader(Reader):
         shared.take(event)
         commits = self._partition(event.key).commits.setdefault(event.group, [])
         if not commits or commits[-1].offset != shared.start_offset:
-            commits.append(Commit(shared.start_offset, event))
+            commits.append(GroupCommit(shared.start_offset, event))
         if event.group in self.groups:
             self.groups[event.group].has_tried_to_commit = True
         if isinstance(event, ev.ShareAcquired):
@@ -365,7 +365,7 @@ class RequestReader(Reader):
         for key, offset in commit.offsets.items():
             known = self._partition(key).commits.get(commit.key)
             if offset >= 0 and not (known and known[-1].offset == offset):
-                self._partition(key).commits.setdefault(commit.key, []).append(Commit(offset, done))
+                self._partition(key).commits.setdefault(commit.key, []).append(GroupCommit(offset, done))
 
     @handles()
     def _on_end(self, event: ev.AppEndTransaction) -> None:
@@ -417,7 +417,7 @@ class RequestReader(Reader):
                 and isinstance(send.sent, ev.AppProduce)
             ):
                 send.records = send.records or [""] * send.sent.count_
-                batches.append(Batch(offset, send.records, send))
+                batches.append(AppendedRecords(offset, send.records, send))
         self.aborted[event.key] = [
             (offset, self._sends[name])
             for name, offset, state in event.batches

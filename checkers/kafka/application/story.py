@@ -14,7 +14,7 @@ from fencepost.checkers.kafka.application.pipelines.sides import stored_in, stor
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.stopping import ONLY_AT_THE_STOP
 from fencepost.checkers.kafka.guarantees.damage import Damage
-from fencepost.checkers.kafka.guarantees.traffic import Partition, Read, Send, Stored
+from fencepost.checkers.kafka.guarantees.traffic import Partition, PolledRecords, Send, Stored
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -307,7 +307,9 @@ class _Teller:
                 text = "the broker dropped it at the limit of deliveries"
                 yield _step(shared.endings[offset].event, Act.OTHER, text, has_failed=True)
 
-    def _calls(self, deliveries: Sequence[Read], commits: Sequence[tuple[int, ev.AppCommit]]) -> Iterator[StoryStep]:
+    def _calls(
+        self, deliveries: Sequence[PolledRecords], commits: Sequence[tuple[int, ev.AppCommit]]
+    ) -> Iterator[StoryStep]:
         """Yield the calls to dependencies that were made while this record was being processed.
 
         commits: (distance, commit) pairs. The distance is positive if the committed offset is beyond the record.

@@ -13,8 +13,8 @@ from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.checkers.kafka.client_library.closing import closes_of
 from fencepost.checkers.kafka.client_library.conditions import AFTERMATH_US
 from fencepost.checkers.kafka.client_library.facts import SESSION_TIMEOUT_MS
-from fencepost.checkers.kafka.client_library.reports import Comparison, Instance, Reports
-from fencepost.checkers.kafka.client_library.rules import KEPT, Role
+from fencepost.checkers.kafka.client_library.reports import Instance, LibraryComparison, Reports
+from fencepost.checkers.kafka.client_library.rules import KEPT, DriverRole
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
 from fencepost.histories.event import INVOKE
 from fencepost.histories.text.durations import seconds
@@ -25,11 +25,11 @@ _LONG_US = 1000 * SESSION_TIMEOUT_MS - 2_000_000
 _STOPS = ("kill", "shutdown", "pause")
 
 
-def compare_assignments(reports: Reports, result: Comparison) -> None:
+def compare_assignments(reports: Reports, result: LibraryComparison) -> None:
     """Report the first time that each consumer loses its partitions without a cause."""
     if reports.facts.has_own_timeouts:
         return
-    for instance in reports.of_role(Role.CONSUMER):
+    for instance in reports.of_role(DriverRole.CONSUMER):
         lines = [line for line in instance.reading if isinstance(line, DriverRebalance) and line.partitions]
         result.compared[KEPT] += len(lines)
         losses = (line for line in lines if line.is_lost and line.time_us <= reports.facts.checked_us)

@@ -29,7 +29,7 @@ from fencepost.checkers.kafka.client_library.giving_up import abort_of, compare_
 from fencepost.checkers.kafka.client_library.known_bugs import bug_of_stall, bug_of_write
 from fencepost.checkers.kafka.client_library.producer import compare_producer
 from fencepost.checkers.kafka.client_library.progress import Period, RemainingWork, Wait, periods
-from fencepost.checkers.kafka.client_library.reports import Comparison, Reports
+from fencepost.checkers.kafka.client_library.reports import LibraryComparison, Reports
 from fencepost.checkers.kafka.client_library.rules import (
     DUPLICATE_SEND,
     FAILS_OVER,
@@ -39,7 +39,7 @@ from fencepost.checkers.kafka.client_library.rules import (
     RETRIES,
     RETURNED,
     SEND_ORDER,
-    Role,
+    DriverRole,
 )
 from fencepost.checkers.kafka.client_library.transactions import compare_transactions
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party
@@ -85,7 +85,7 @@ class ClientLibrary(BaseChecker):
 
     def finish(self) -> Result:
         self._reports.wire.app_header.leave_open(self.claims)
-        roles = [role for role in Role if self._facts.instances(role)]
+        roles = [role for role in DriverRole if self._facts.instances(role)]
         if self._end is None:
             self.gap("the run has no final logs")
         elif (damage := next(self._damage_by_the_cluster(), None)) is not None:
@@ -106,7 +106,7 @@ class ClientLibrary(BaseChecker):
                 self._demand_guarantees(role)
         return super().finish()
 
-    def _demand_guarantees(self, role: Role) -> None:
+    def _demand_guarantees(self, role: DriverRole) -> None:
         """Make the verdict UNKNOWN if a guarantee of this client applies and was never tested."""
         if self._facts.must_close and not has_closed_under_fault(self._reports, role):
             self.gap(f"the {role} was not closed after the fault had begun", GapKind.FAULT_MISSED)
@@ -143,7 +143,7 @@ class ClientLibrary(BaseChecker):
                 elif party is Party.CLUSTER or (rule is LOST_SEND and party is not Party.PROTOCOL):
                     yield damage
 
-    def _has_kept_the_protocol(self, role: Role) -> bool:
+    def _has_kept_the_protocol(self, role: DriverRole) -> bool:
         """Return whether the test driver's output can be trusted, and make the verdict UNKNOWN for its own failures.
 
         What a driver has printed before a crash can still be compared.
@@ -171,16 +171,16 @@ class ClientLibrary(BaseChecker):
             return False
         return is_sound
 
-    def _check_role(self, role: Role, end: Event) -> None:
+    def _check_role(self, role: DriverRole, end: Event) -> None:
         reports = self._reports
-        if role is Role.PIPELINE:
+        if role is DriverRole.PIPELINE:
             comparison = compare_transactions(reports, end)
         else:
-            comparison = (compare_producer if role is Role.PRODUCER else compare_consumers)(reports)
+            comparison = (compare_producer if role is DriverRole.PRODUCER else compare_consumers)(reports)
         self._leave_out_wrong_settings(role, comparison)
         compare_endurance(reports, role, comparison)
         compare_closes(reports, role, comparison)
-        if role is Role.CONSUMER:
+        if role is DriverRole.CONSUMER:
             compare_assignments(reports, comparison)
         for gap in comparison.gaps:
             self.gap(gap)
@@ -214,15 +214,17 @@ class ClientLibrary(BaseChecker):
             damage = damage._replace(what=f"{damage.what}. No fault was injected, so check the driver too")
         self._report(rule, damage, bug)
 
-    def _leave_out_wrong_settings(self, role: Role, comparison: Comparison) -> None:
+    def _leave_out_wrong_settings(self, role: DriverRole, comparison: LibraryComparison) -> None:
         """Make the verdict UNKNOWN, not INVALID, for the findings that the test driver's own settings explain."""
         partitions = [self._reports.partition(key) for topic in (PRODUCED, OUTPUT) for key in partitions_of(topic)]
         sends = [send for partition in partitions if partition.topic == PRODUCED for send in partition.sends]
         reads = (read.answer for partition in partitions if partition.topic == OUTPUT for read in partition.reads)
         is_plain = bool(sends) and not any(send.is_idempotent for send in sends)
-        if role is Role.PRODUCER and self._applies(DUPLICATE_SEND) and is_plain:
+        if role is DriverRole.PRODUCER and self._applies(DUPLICATE_SEND) and is_plain:
             rules, why = [DUPLICATE_SEND, SEND_ORDER], "the producer did not use idempotence"
-        elif role is Role.CONSUMER and any(isinstance(read, AppFetch) and not read.read_committed for read in reads):
+        elif role is DriverRole.CONSUMER and any(
+            isinstance(read, AppFetch) and not read.read_committed for read in reads
+        ):
             rules, why = [RETURNED], "the consumer did not fetch with read_committed"
         else:
             return
@@ -231,7 +233,7 @@ class ClientLibrary(BaseChecker):
         for rule in rules:
             del comparison.compared[rule]
 
-    def _check_progress(self, role: Role) -> None:
+    def _check_progress(self, role: DriverRole) -> None:
         """Check that a client made progress in the last period without faults, and in the last with one broker down.
 
         In a period, every partition has a leader and enough replicas. A `RemainingWork` has what the role had not done

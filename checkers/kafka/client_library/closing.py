@@ -9,8 +9,8 @@ driver printed `alive` count, so a busy machine does not break the rule.
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.checkers.kafka.client_library.facts import TRANSACTION_TIMEOUT_MS
-from fencepost.checkers.kafka.client_library.reports import Call, Comparison, Instance, Reports
-from fencepost.checkers.kafka.client_library.rules import CLOSES, Role
+from fencepost.checkers.kafka.client_library.reports import Instance, LibraryCall, LibraryComparison, Reports
+from fencepost.checkers.kafka.client_library.rules import CLOSES, DriverRole
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
 from fencepost.histories.text.durations import SECOND_US, rough_duration, seconds
 from fencepost.histories.vocabulary import DriverCall, DriverReturn, DriverSend
@@ -20,19 +20,19 @@ _MARGIN_US = 3 * SECOND_US
 UNTIMED_CONSUMER_US = 30 * SECOND_US
 
 
-def closes_of(instance: Instance) -> list[tuple[DriverCall, Call]]:
+def closes_of(instance: Instance) -> list[tuple[DriverCall, LibraryCall]]:
     """Return each call that closes a client, as (the event of its start, the call)."""
     return [(call.begin, call) for call in instance.calls if isinstance(call.begin, DriverCall) and call.begin.is_close]
 
 
-def has_closed_under_fault(reports: Reports, role: Role) -> bool:
+def has_closed_under_fault(reports: Reports, role: DriverRole) -> bool:
     """Return whether a close began after a fault had. A client that the fault blocks can be closed only afterwards."""
     faults = [fault.event for fault in reports.wire.faults.values()]
     begins = [begin for instance in reports.of_role(role) for begin, _ in closes_of(instance)]
     return any(fault.index < begin.index for fault in faults for begin in begins)
 
 
-def compare_closes(reports: Reports, role: Role, result: Comparison) -> None:
+def compare_closes(reports: Reports, role: DriverRole, result: LibraryComparison) -> None:
     """Report the first call of `close` in each instance that took too long."""
     for instance in reports.of_role(role):
         for begin, call in closes_of(instance):
@@ -49,7 +49,9 @@ def compare_closes(reports: Reports, role: Role, result: Comparison) -> None:
             if is_late:
                 given = f"a timeout of {rough_duration(limit_us)}"
                 if begin.timeout_ms is None:
-                    given = "nothing to send" if role is Role.PRODUCER else "no timeout, while the cluster was down"
+                    given = (
+                        "nothing to send" if role is DriverRole.PRODUCER else "no timeout, while the cluster was down"
+                    )
                 how = "took" if isinstance(call.end, DriverReturn) else "had not returned after"
                 what = (
                     f"At {seconds(begin.time_us)} the {role} called {begin.method} with {given}. "
@@ -65,7 +67,7 @@ def _limit_us(reports: Reports, instance: Instance, close: DriverCall) -> int | 
         return 1000 * close.timeout_ms
     if reports.facts.has_own_timeouts:
         return None
-    if instance.role is Role.CONSUMER:
+    if instance.role is DriverRole.CONSUMER:
         # Once the cluster serves again, a close that hangs is a lack of progress.
         before = [serves for time_us, serves in reports.facts.serving if time_us <= close.time_us]
         during = [
@@ -73,7 +75,7 @@ def _limit_us(reports: Reports, instance: Instance, close: DriverCall) -> int | 
         ]
         return None if any([*before[-1:], *during]) else UNTIMED_CONSUMER_US
     sends = (call for call in instance.calls if isinstance(call.begin, DriverSend) and call.begin.index < close.index)
-    is_idle = instance.role is Role.PRODUCER and all(send.end and send.end.index < close.index for send in sends)
+    is_idle = instance.role is DriverRole.PRODUCER and all(send.end and send.end.index < close.index for send in sends)
     return 1000 * TRANSACTION_TIMEOUT_MS if is_idle else None
 
 

@@ -8,7 +8,7 @@ from itertools import pairwise
 
 from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.checkers.kafka.client_library.reports import Reports
-from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.client_library.rules import DriverRole
 from fencepost.histories.vocabulary import Injected
 
 SHORT_US = 2_500_000
@@ -19,7 +19,7 @@ _OF_SERVERS = ("kill", "shutdown")
 _OTHERS = ("reset", "close-idle", "evict-fetch-sessions", "stale-metadata", "reassign-partition", "elect-leader")
 
 
-def short_condition(reports: Reports, role: Role, time_us: int) -> list[Injected]:
+def short_condition(reports: Reports, role: DriverRole, time_us: int) -> list[Injected]:
     """Return the recent faults that concern a client, if all are retriable and shorter than its timeouts; else none."""
     wire, since_us = reports.wire, time_us - AFTERMATH_US
     others = [

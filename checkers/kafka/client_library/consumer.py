@@ -25,8 +25,8 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.groups import fetch_position
 from fencepost.checkers.kafka.client_library import rules
 from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, OUTPUT, PRODUCED, partitions_of
-from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Instance, Reports
-from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.client_library.reports import Identity, Instance, LibraryComparison, Reports
+from fencepost.checkers.kafka.client_library.rules import DriverRole
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds
@@ -74,7 +74,7 @@ class _Partition:
         #: A consumer may not have got the records below it.
         self._start_offset = max([0 if self._partition.log is None else self._partition.log.start_offset, *starts])
         self._offsets = [offset for offset in self._records if offset >= self._start_offset]
-        self._commits = self._partition.commits.get(GROUPS[Role.CONSUMER], [])
+        self._commits = self._partition.commits.get(GROUPS[DriverRole.CONSUMER], [])
         prepared = (
             commit.offset for commit in self._commits if commit.event.index < reports.wire.app_header.first_event
         )
@@ -232,10 +232,10 @@ def _place(last: DriverRecord | None) -> str:
     return "first" if last is None else f"after offset {last.offset}"
 
 
-def compare_consumers(reports: Reports) -> Comparison:
+def compare_consumers(reports: Reports) -> LibraryComparison:
     """Check the records that the consumers have returned, and their commits."""
-    result = Comparison()
-    instances = reports.of_role(Role.CONSUMER)
+    result = LibraryComparison()
+    instances = reports.of_role(DriverRole.CONSUMER)
     for key in _KEYS:
         if reports.partition(key).sends and reports.partition(key).log is None:
             result.gaps.append(f"{key} has no leader at the end, so its records were not checked")

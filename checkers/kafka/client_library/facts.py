@@ -8,16 +8,16 @@ from dataclasses import dataclass, fields
 from typing import Self
 
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.client_library.rules import FAILS_OVER, GUARANTEES, RETRIES, ROLE_NEEDS, Role
+from fencepost.checkers.kafka.client_library.rules import FAILS_OVER, GUARANTEES, RETRIES, ROLE_NEEDS, DriverRole
 from fencepost.histories.header import Header
 
 #: Fencepost writes `fed` and `input`. The producer writes `produced`, and the pipeline copies `input` to `output`.
 #: The consumer reads all but `input`.
 PRODUCED, FED, INPUT, OUTPUT = TOPICS = "produced", "fed", "input", "output"
 PARTITIONS = 3
-GROUPS = {Role.CONSUMER: "consumers", Role.PIPELINE: "pipeline"}
+GROUPS = {DriverRole.CONSUMER: "consumers", DriverRole.PIPELINE: "pipeline"}
 #: The topic on which each role works, also if it runs alone.
-WORK_TOPICS = {Role.PRODUCER: PRODUCED, Role.CONSUMER: FED, Role.PIPELINE: INPUT}
+WORK_TOPICS = {DriverRole.PRODUCER: PRODUCED, DriverRole.CONSUMER: FED, DriverRole.PIPELINE: INPUT}
 #: The shortest and the longest timeout in a driver's job. Both are a producer's.
 REQUEST_TIMEOUT_MS, TRANSACTION_TIMEOUT_MS = 3000, 10_000
 #: A consumer's session.timeout.ms, which is the least that brokers allow, and its max.poll.interval.ms.
@@ -33,7 +33,7 @@ def partitions_of(topic: str) -> list[str]:
 class ClientFacts:
     """What the header says about the library under test and its run.
 
-    roles: the `Role` of each instance of the driver.
+    roles: the `DriverRole` of each instance of the driver.
     unsupported: the features that the library lacks.
     serving: [time in microseconds, is serving] for each change. The cluster is serving while every partition has a
         leader and enough replicas.
@@ -80,7 +80,7 @@ class ClientFacts:
         given = header.client or {}
         return cls(**{item.name: given[item.name] for item in fields(cls) if item.name in given})
 
-    def instances(self, role: Role) -> list[int]:
+    def instances(self, role: DriverRole) -> list[int]:
         return [instance for instance, instance_role in enumerate(self.roles) if instance_role == role]
 
     def documents(self, error: str) -> bool:

@@ -17,8 +17,8 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.checkers.kafka.client_library.conditions import AFTERMATH_US, SHORT_US, condition_name, short_condition
 from fencepost.checkers.kafka.client_library.facts import GROUPS, REQUEST_TIMEOUT_MS, TRANSACTION_TIMEOUT_MS
-from fencepost.checkers.kafka.client_library.reports import Comparison, Instance, Reports
-from fencepost.checkers.kafka.client_library.rules import RETRIES, SURVIVES, Feature, Role
+from fencepost.checkers.kafka.client_library.reports import Instance, LibraryComparison, Reports
+from fencepost.checkers.kafka.client_library.rules import RETRIES, SURVIVES, DriverRole, Feature
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import DriverError, DriverSendResult, DriverStart
@@ -58,7 +58,7 @@ def error_kind(library_message: str | None) -> str:
     return re.sub(r"\d[\d.,]*", "", library_message or "")
 
 
-def compare_endurance(reports: Reports, role: Role, result: Comparison) -> None:
+def compare_endurance(reports: Reports, role: DriverRole, result: LibraryComparison) -> None:
     """Report a client's crashes, its library's programming errors, and the errors that it should have retried."""
     for number in reports.facts.instances(role):
         instance = reports.instances[number]
@@ -71,7 +71,7 @@ def compare_endurance(reports: Reports, role: Role, result: Comparison) -> None:
             _compare_retries(reports, number, result)
 
 
-def _internal_error(reports: Reports, instance: Instance, result: Comparison) -> Damage | None:
+def _internal_error(reports: Reports, instance: Instance, result: LibraryComparison) -> Damage | None:
     """Return a finding for a programming error inside the library.
 
     Without faults and before any request, a wrong setting or the driver is the likelier cause, so that is a gap.
@@ -85,7 +85,7 @@ def _internal_error(reports: Reports, instance: Instance, result: Comparison) ->
     return None
 
 
-def _compare_retries(reports: Reports, number: int, result: Comparison) -> None:
+def _compare_retries(reports: Reports, number: int, result: LibraryComparison) -> None:
     instance, single = reports.instances[number], reports.facts.retriable_error
     rule, faults = RETRIES[instance.role], [fault.event for fault in reports.wire.faults.values()]
     if not faults:
@@ -110,7 +110,7 @@ def _compare_retries(reports: Reports, number: int, result: Comparison) -> None:
         return
 
 
-def _compare_fatal_errors(reports: Reports, number: int, result: Comparison) -> None:
+def _compare_fatal_errors(reports: Reports, number: int, result: LibraryComparison) -> None:
     """Check the fatal errors of a client that may give up early, because it has default settings or short deadlines."""
     instance, wire = reports.instances[number], reports.wire
     for surrender in _surrenders(reports, instance, 0):
@@ -144,7 +144,7 @@ def _surrenders(reports: Reports, instance: Instance, since: int) -> Iterator[_S
     If the library cannot pass group metadata to a transaction, the pipeline's driver itself gives up after a rebalance.
     Its fatal error then counts only if another error came before it.
     """
-    may_be_own = instance.role is Role.PIPELINE and Feature.GROUP_METADATA in reports.facts.unsupported
+    may_be_own = instance.role is DriverRole.PIPELINE and Feature.GROUP_METADATA in reports.facts.unsupported
     start, has_cause, has_failed_send = None, False, False
     for line in sorted([*instance.errors, *(event for event in instance.reading if isinstance(event, DriverStart))]):
         if isinstance(line, DriverStart):
@@ -162,7 +162,7 @@ def _surrenders(reports: Reports, instance: Instance, since: int) -> Iterator[_S
             has_cause = True
 
 
-def _has_reason(reports: Reports, role: Role, surrender: _Surrender) -> bool:
+def _has_reason(reports: Reports, role: DriverRole, surrender: _Surrender) -> bool:
     """Whether a client may give up despite short faults: after a timeout or a rebalance, or to avoid a duplicate."""
     start, error = surrender
     if isinstance(error, DriverSendResult):

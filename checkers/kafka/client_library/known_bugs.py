@@ -12,7 +12,7 @@ from fencepost.checkers.kafka.application.known_bugs import Suspect, bug_behind
 from fencepost.checkers.kafka.client_library.facts import GROUPS, PRODUCED
 from fencepost.checkers.kafka.client_library.progress import RemainingWork
 from fencepost.checkers.kafka.client_library.reports import Reports
-from fencepost.checkers.kafka.client_library.rules import DUPLICATE_SEND, LOST_SEND, Role
+from fencepost.checkers.kafka.client_library.rules import DUPLICATE_SEND, LOST_SEND, DriverRole
 from fencepost.checkers.kafka.guarantees.damage import Damage
 from fencepost.histories.partition_names import topic_of
 
@@ -34,9 +34,9 @@ def bug_of_stall(reports: Reports, remaining: RemainingWork, damage: Damage) -> 
     not returned (it has an `instance`), or work that is left in a partition (`key`).
     """
     has_open_call = any(wait.instance for wait in remaining.waits)
-    if remaining.role is Role.CONSUMER and has_open_call:
+    if remaining.role is DriverRole.CONSUMER and has_open_call:
         return None  # the known bugs of consumers let their calls return
-    is_writing = remaining.role is Role.PRODUCER or has_open_call
+    is_writing = remaining.role is DriverRole.PRODUCER or has_open_call
     rule = application.PRODUCER_PROGRESS if is_writing else application.CONSUMER_PROGRESS
     stalled = damage._replace(stalled=[wait.key for wait in remaining.waits if wait.key])
     # The subject is the role's consumer group. The producer has none, so its subject is its topic.

@@ -18,12 +18,12 @@ from dataclasses import replace
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.client_library import rules
 from fencepost.checkers.kafka.client_library.facts import PRODUCED, partitions_of
-from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Reports
+from fencepost.checkers.kafka.client_library.reports import Identity, LibraryComparison, Reports
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
 from fencepost.checkers.kafka.guarantees.duplicates import find_duplicates
 from fencepost.checkers.kafka.guarantees.losses import find_losses
 from fencepost.checkers.kafka.guarantees.order import find_reordered
-from fencepost.checkers.kafka.guarantees.traffic import Batch, Log, Partition, Send
+from fencepost.checkers.kafka.guarantees.traffic import AppendedRecords, Log, Partition, Send
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import DriverSend, DriverSendResult
@@ -42,15 +42,15 @@ def as_the_caller_sees(reports: Reports, key: str, sends: dict[Identity, Send]) 
     batches = []
     for stored, identity in reports.committed(key):
         send = sends.get(identity)
-        batches.append(Batch(stored.offset, ["of another send"] if send is None else send.records, send))
+        batches.append(AppendedRecords(stored.offset, ["of another send"] if send is None else send.records, send))
     log = replace(log, batches=batches)
     # Losses are looked for in `finals`, the logs that must have every record whose send has succeeded.
     return Partition(key, sends=list(sends.values()), log=log, finals=[log])
 
 
-def compare_producer(reports: Reports) -> Comparison:
+def compare_producer(reports: Reports) -> LibraryComparison:
     """Check that each successful send is in the log, at its offset, once and in order."""
-    result = Comparison()
+    result = LibraryComparison()
     logs = [(partition, partition.log) for partition in _partitions(reports) if partition.log is not None]
     findings: list[tuple[Rule, Damage | None]] = []
     for partition, log in logs:

@@ -18,8 +18,8 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.application.recovery_timeout import end_of, limit_us
 from fencepost.checkers.kafka.application.requests import Window
 from fencepost.checkers.kafka.client_library.facts import FED, GROUPS, INPUT, OUTPUT, PRODUCED, partitions_of
-from fencepost.checkers.kafka.client_library.reports import Call, Instance, Reports
-from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.client_library.reports import Instance, LibraryCall, Reports
+from fencepost.checkers.kafka.client_library.rules import DriverRole
 from fencepost.checkers.kafka.guarantees.traffic import Send
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -106,7 +106,7 @@ class RemainingWork:
     stall: the oldest wait, if it has reached the limit.
     """
 
-    def __init__(self, reports: Reports, role: Role, period: Period) -> None:
+    def __init__(self, reports: Reports, role: DriverRole, period: Period) -> None:
         self._reports = reports
         self.role = role
         self.period = period
@@ -118,8 +118,8 @@ class RemainingWork:
         # pipeline replaces such clients, and so must go on.
         facts, has_told = reports.facts, any(instance.errors for instance in self.instances)
         may_be_useless = facts.has_final_error or facts.documented_error or (facts.has_unlisted_error and has_told)
-        if role is Role.PIPELINE or not may_be_useless:
-            self.waits += self._writes() if role is Role.PRODUCER else self._reads()
+        if role is DriverRole.PIPELINE or not may_be_useless:
+            self.waits += self._writes() if role is DriverRole.PRODUCER else self._reads()
         self.stall = next((wait for wait in self.waits if period.end_us - wait.since_us >= self.limit_us), None)
 
     @property
@@ -138,7 +138,7 @@ class RemainingWork:
                 return "the driver had stopped calling its library"
         return wait.gap
 
-    def _is_open(self, call: Call) -> bool:
+    def _is_open(self, call: LibraryCall) -> bool:
         return call.begin.time_us <= self.period.end_us and (call.end is None or call.end.time_us > self.period.end_us)
 
     def _open_calls(self) -> Iterator[Wait]:
@@ -183,14 +183,14 @@ class RemainingWork:
 
     def _reads(self) -> Iterator[Wait]:
         """Yield the partitions whose first record of the period the consumers have not returned, or not committed."""
-        fed = partitions_of(FED if self.role is Role.CONSUMER else INPUT)
-        produced = partitions_of(PRODUCED) if self.role is Role.CONSUMER else []
+        fed = partitions_of(FED if self.role is DriverRole.CONSUMER else INPUT)
+        produced = partitions_of(PRODUCED) if self.role is DriverRole.CONSUMER else []
         for key in fed + produced:
             if (goal := self._first_write(key)) is None:
                 self.lacks_input |= key in fed
                 continue
             steps = {}
-            if self.role is Role.CONSUMER:
+            if self.role is DriverRole.CONSUMER:
                 steps[_RETURN] = self._reports.advances[key]
             # Only where records keep coming is a driver sure to commit again.
             if key in fed:
@@ -199,7 +199,7 @@ class RemainingWork:
             yield from filter(
                 None, (self._behind(goal, key, action, action_steps) for action, action_steps in steps.items())
             )
-        if self.role is Role.CONSUMER:
+        if self.role is DriverRole.CONSUMER:
             yield from filter(None, map(self._behind_transactions, partitions_of(OUTPUT)))
 
     def _behind_transactions(self, key: str) -> Wait | None:

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.client_library.facts import PARTITIONS, PRODUCED, ClientFacts
-from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.client_library.rules import DriverRole
 from fencepost.checkers.kafka.guarantees.damage import Damage
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send, Stored
 from fencepost.checkers.state.shared import SharedState
@@ -47,9 +47,9 @@ from fencepost.histories.vocabulary import (
 )
 
 _OWN_LINES = {
-    Role.PRODUCER: (DriverSend, DriverSendResult),
-    Role.CONSUMER: (DriverRecord, DriverCommit),
-    Role.PIPELINE: (DriverBegin, DriverEnd),
+    DriverRole.PRODUCER: (DriverSend, DriverSendResult),
+    DriverRole.CONSUMER: (DriverRecord, DriverCommit),
+    DriverRole.PIPELINE: (DriverBegin, DriverEnd),
 }
 
 #: The hashes of a record's key and value.
@@ -57,7 +57,7 @@ Identity = tuple[str | None, str | None]
 
 
 @dataclass(slots=True)
-class Comparison:
+class LibraryComparison:
     """The result of checking a library's producer, consumer or transactional pipeline.
 
     compared: for each rule, how many reports could have broken it.
@@ -76,7 +76,7 @@ class Comparison:
 
 
 @dataclass(slots=True, eq=False)
-class Call:
+class LibraryCall:
     """A call of the library or a send.
 
     end: its result, or the end of its process.
@@ -86,7 +86,7 @@ class Call:
     end: Event | None = None
 
 
-class Transaction(NamedTuple):
+class DriverTransaction(NamedTuple):
     begin: DriverBegin
     end: DriverEnd | None = None
 
@@ -106,8 +106,8 @@ class Instance:
     crash: its first unexpected exit, and the names of the library calls that had not returned then.
     """
 
-    role: Role
-    calls: list[Call] = field(default_factory=list)
+    role: DriverRole
+    calls: list[LibraryCall] = field(default_factory=list)
     reading: list[DriverLine | AppRequest] = field(default_factory=list)
     joins: list[AppJoin] = field(default_factory=list)
     alive_us: list[int] = field(default_factory=list)
@@ -119,7 +119,7 @@ class Instance:
     #: A pipeline has announced its exit with a fatal error.
     may_exit: bool = False
     #: By (True, the record's key) for a send, and by (False, the method) for another call.
-    open_calls: dict[tuple[bool, str], list[Call]] = field(default_factory=lambda: defaultdict(list))
+    open_calls: dict[tuple[bool, str], list[LibraryCall]] = field(default_factory=lambda: defaultdict(list))
 
     def end_process(self, event: Event) -> None:
         for calls in self.open_calls.values():
@@ -143,12 +143,12 @@ class Reports:
     def __init__(self, header: Header, state: SharedState) -> None:
         self.wire = ApplicationReader(header, state)
         self.facts = ClientFacts.of(header)
-        self.instances = [Instance(Role(role)) for role in self.facts.roles]
-        self.sends: dict[str, Call] = {}
-        self.transactions: dict[str, Transaction] = {}
+        self.instances = [Instance(DriverRole(role)) for role in self.facts.roles]
+        self.sends: dict[str, LibraryCall] = {}
+        self.transactions: dict[str, DriverTransaction] = {}
         self.advances: dict[str, list[tuple[int, int]]] = defaultdict(list)
 
-    def of_role(self, role: Role) -> list[Instance]:
+    def of_role(self, role: DriverRole) -> list[Instance]:
         return [instance for instance in self.instances if instance.role is role]
 
     def partition(self, key: str) -> Partition:
@@ -221,7 +221,7 @@ class Reports:
             case DriverError(is_internal=True):
                 instance.internal_error = instance.internal_error or line
             case DriverError():
-                instance.may_exit |= line.is_fatal and instance.role is Role.PIPELINE
+                instance.may_exit |= line.is_fatal and instance.role is DriverRole.PIPELINE
             case DriverCall() | DriverSend():
                 return self._begin_call(line, instance)
             case DriverReturn() | DriverSendResult():
@@ -237,7 +237,7 @@ class Reports:
         return None
 
     def _begin_call(self, line: DriverCall | DriverSend, instance: Instance) -> str | None:
-        call = Call(line)
+        call = LibraryCall(line)
         if isinstance(line, DriverSend):
             if not 0 <= line.partition < PARTITIONS:
                 return f"it sent a record to partition {line.partition}, which {PRODUCED} does not have"
@@ -264,9 +264,9 @@ class Reports:
     def _on_transaction(self, line: DriverBegin | DriverEnd) -> str | None:
         known = self.transactions.get(line.transaction)
         if isinstance(line, DriverBegin) and known is None:
-            self.transactions[line.transaction] = Transaction(line)
+            self.transactions[line.transaction] = DriverTransaction(line)
         elif isinstance(line, DriverEnd) and known is not None and known.end is None:
-            self.transactions[line.transaction] = Transaction(known.begin, line)
+            self.transactions[line.transaction] = DriverTransaction(known.begin, line)
         else:
             return f"it did not begin the transaction {line.transaction} once and then end it once"
         return None

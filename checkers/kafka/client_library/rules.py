@@ -6,7 +6,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.rule import Layer, Rule
 
 
-class Role(StrEnum):
+class DriverRole(StrEnum):
     """The client that one instance of a test driver runs: a producer, a consumer or a transactional pipeline."""
 
     PRODUCER = "producer"
@@ -47,16 +47,16 @@ class Guarantee(NamedTuple):
     usage: what the driver must list for it. Only some runs then test it.
     """
 
-    role: Role
+    role: DriverRole
     title: str
     needs: tuple[Feature, ...] = ()
     usage: Usage | None = None
 
 
 ROLE_NEEDS = {
-    Role.PRODUCER: (Feature.PRODUCER,),
-    Role.CONSUMER: (Feature.CONSUMER,),
-    Role.PIPELINE: (Feature.PRODUCER, Feature.CONSUMER, Feature.TRANSACTIONS),
+    DriverRole.PRODUCER: (Feature.PRODUCER,),
+    DriverRole.CONSUMER: (Feature.CONSUMER,),
+    DriverRole.PIPELINE: (Feature.PRODUCER, Feature.CONSUMER, Feature.TRANSACTIONS),
 }
 
 
@@ -80,9 +80,9 @@ INVISIBLE = _rule("AbortedInvisible", "No record of a transaction whose abort ha
 ONCE = _rule("CopiedOnce", "A pipeline commits one output for each input whose offset it commits.", "KIP-447")
 
 _GOES_ON = {
-    Role.PRODUCER: "a producer answers every send, and writes to every partition",
-    Role.CONSUMER: "a consumer's calls return, and its group reads and commits every partition",
-    Role.PIPELINE: "a pipeline's calls return, and it commits transactions for every partition",
+    DriverRole.PRODUCER: "a producer answers every send, and writes to every partition",
+    DriverRole.CONSUMER: "a consumer's calls return, and its group reads and commits every partition",
+    DriverRole.PIPELINE: "a pipeline's calls return, and it commits transactions for every partition",
 }
 RECOVERS = {role: _rule(f"{role.title()}Recovers", f"After the faults, {text}.") for role, text in _GOES_ON.items()}
 FAILS_OVER = {
@@ -93,19 +93,19 @@ RETRIES = {
         f"{role.title()}Retries",
         f"A retriable error or a short failure of a broker does not {harm}, unless the library documents that.",
     )
-    for role, harm in zip(Role, ("fail a send", "end a consumer", "end a pipeline"), strict=True)
+    for role, harm in zip(DriverRole, ("fail a send", "end a consumer", "end a pipeline"), strict=True)
 }
 SURVIVES = {
     role: _rule(
         f"{role.title()}Survives",
         f"A {role} neither aborts its process, nor meets a programming error inside its library.",
     )
-    for role in Role
+    for role in DriverRole
 }
-CLOSES = {role: _rule(f"{role.title()}Closes", f"Closing a {role} ends within its timeout.") for role in Role}
+CLOSES = {role: _rule(f"{role.title()}Closes", f"Closing a {role} ends within its timeout.") for role in DriverRole}
 
 
-def _progress(role: Role) -> dict[Rule, Guarantee]:
+def _progress(role: DriverRole) -> dict[Rule, Guarantee]:
     return {
         RECOVERS[role]: Guarantee(role, "goes on after the faults"),
         FAILS_OVER[role]: Guarantee(role, "goes on while a broker is down"),
@@ -116,19 +116,19 @@ def _progress(role: Role) -> dict[Rule, Guarantee]:
 
 
 GUARANTEES: dict[Rule, Guarantee] = {
-    LOST_SEND: Guarantee(Role.PRODUCER, "a successful send is in the log"),
-    SEND_OFFSET: Guarantee(Role.PRODUCER, "at the reported offset", (Feature.SEND_OFFSETS,)),
-    DUPLICATE_SEND: Guarantee(Role.PRODUCER, "once", (Feature.IDEMPOTENCE,)),
-    SEND_ORDER: Guarantee(Role.PRODUCER, "in order", (Feature.IDEMPOTENCE, Feature.ORDERING)),
-    **_progress(Role.PRODUCER),
-    RETURNED: Guarantee(Role.CONSUMER, "returns only committed records"),
-    SKIPPED: Guarantee(Role.CONSUMER, "skips none"),
-    REPEATED: Guarantee(Role.CONSUMER, "goes back only to a commit"),
-    COMMIT: Guarantee(Role.CONSUMER, "a successful commit was accepted", (Feature.COMMIT_RESULTS,)),
-    KEPT: Guarantee(Role.CONSUMER, "keeps its assignment", usage=Usage.ON_LOST),
-    **_progress(Role.CONSUMER),
-    VISIBLE: Guarantee(Role.PIPELINE, "a commit makes all visible"),
-    INVISIBLE: Guarantee(Role.PIPELINE, "an abort makes nothing visible"),
-    ONCE: Guarantee(Role.PIPELINE, "each input is copied once"),
-    **_progress(Role.PIPELINE),
+    LOST_SEND: Guarantee(DriverRole.PRODUCER, "a successful send is in the log"),
+    SEND_OFFSET: Guarantee(DriverRole.PRODUCER, "at the reported offset", (Feature.SEND_OFFSETS,)),
+    DUPLICATE_SEND: Guarantee(DriverRole.PRODUCER, "once", (Feature.IDEMPOTENCE,)),
+    SEND_ORDER: Guarantee(DriverRole.PRODUCER, "in order", (Feature.IDEMPOTENCE, Feature.ORDERING)),
+    **_progress(DriverRole.PRODUCER),
+    RETURNED: Guarantee(DriverRole.CONSUMER, "returns only committed records"),
+    SKIPPED: Guarantee(DriverRole.CONSUMER, "skips none"),
+    REPEATED: Guarantee(DriverRole.CONSUMER, "goes back only to a commit"),
+    COMMIT: Guarantee(DriverRole.CONSUMER, "a successful commit was accepted", (Feature.COMMIT_RESULTS,)),
+    KEPT: Guarantee(DriverRole.CONSUMER, "keeps its assignment", usage=Usage.ON_LOST),
+    **_progress(DriverRole.CONSUMER),
+    VISIBLE: Guarantee(DriverRole.PIPELINE, "a commit makes all visible"),
+    INVISIBLE: Guarantee(DriverRole.PIPELINE, "an abort makes nothing visible"),
+    ONCE: Guarantee(DriverRole.PIPELINE, "each input is copied once"),
+    **_progress(DriverRole.PIPELINE),
 }

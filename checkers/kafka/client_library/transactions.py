@@ -20,7 +20,7 @@ from fencepost.checkers.kafka.application.pipelines.sides import Sides
 from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.client_library import rules
 from fencepost.checkers.kafka.client_library.facts import INPUT, OUTPUT, partitions_of
-from fencepost.checkers.kafka.client_library.reports import Comparison, Identity, Reports, Transaction
+from fencepost.checkers.kafka.client_library.reports import DriverTransaction, Identity, LibraryComparison, Reports
 from fencepost.checkers.kafka.guarantees.damage import NO_BLAME, Damage
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.histories.event import Event
@@ -35,12 +35,12 @@ class _Contradiction(NamedTuple):
     wrong: list[Identity]
 
 
-def compare_transactions(reports: Reports, end: Event) -> Comparison:
+def compare_transactions(reports: Reports, end: Event) -> LibraryComparison:
     """Check commits, aborts, and that each input is copied once.
 
     end: the last event of the history.
     """
-    result, wire = Comparison(), reports.wire
+    result, wire = LibraryComparison(), reports.wire
     sides = Sides(wire, Pipeline([INPUT], [OUTPUT]))
     # The input goes on to the end, so the gap about records that are left does not count.
     result.gaps += sides.gaps
@@ -71,7 +71,7 @@ def compare_transactions(reports: Reports, end: Event) -> Comparison:
     return result
 
 
-def _contradicted(transactions: list[Transaction], visible: set[Identity]) -> Iterator[_Contradiction]:
+def _contradicted(transactions: list[DriverTransaction], visible: set[Identity]) -> Iterator[_Contradiction]:
     """Yield each transaction whose reported end is false, with its records that are wrongly missing or visible."""
     for begin, end in transactions:
         assert end is not None

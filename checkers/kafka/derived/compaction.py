@@ -18,7 +18,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.derived.log_transactions import LogTransactions, Transaction
+from fencepost.checkers.kafka.derived.log_transactions import LogTransactions, TransactionInLog
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.settings import CLEANUP_POLICY
 from fencepost.checkers.state.shared import SharedState
@@ -130,7 +130,7 @@ class Compactions(BaseChecker):
         return None
 
 
-def _has_records_left(transaction: Transaction, log: ReplicaLog) -> bool:
+def _has_records_left(transaction: TransactionInLog, log: ReplicaLog) -> bool:
     return any(_is_kept(offset, log) for offset in transaction.offsets)
 
 

@@ -63,7 +63,7 @@ NO_OFFSET = 1 << 63
 
 
 @dataclass(slots=True)
-class Transaction:
+class TransactionInLog:
     """One transaction in one log.
 
     offsets: those of its records.
@@ -90,10 +90,10 @@ class Replay:
 
     def __init__(self) -> None:
         self.last: LogEntry | None = None
-        self.open: dict[int, Transaction] = {}
-        self.ended: list[Transaction] = []
+        self.open: dict[int, TransactionInLog] = {}
+        self.ended: list[TransactionInLog] = []
 
-    def unstable(self, high_watermark: int) -> list[Transaction]:
+    def unstable(self, high_watermark: int) -> list[TransactionInLog]:
         """Return the transactions that have no marker below the high watermark."""
         return [*self.open.values(), *(each for each in self.ended if each.marker_offset >= high_watermark)]
 
@@ -139,7 +139,7 @@ class LogTransactions:
             if batch is not None and self._batches.containing(key, log.entries[entry.offset + batch.size - 1]) != batch:
                 continue
             if batch is not None and batch.marker is None:
-                transaction = replay.open.setdefault(batch.producer_id, Transaction(batch.producer_id))
+                transaction = replay.open.setdefault(batch.producer_id, TransactionInLog(batch.producer_id))
                 transaction.offsets += range(entry.offset, entry.offset + batch.size)
             elif batch is not None and batch.marker is not None and batch.producer_id in replay.open:
                 transaction = replay.open.pop(batch.producer_id)

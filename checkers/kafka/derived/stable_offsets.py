@@ -24,7 +24,7 @@ from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.derived.log_transactions import NO_OFFSET, LogTransactions, Replay, Transaction
+from fencepost.checkers.kafka.derived.log_transactions import NO_OFFSET, LogTransactions, Replay, TransactionInLog
 from fencepost.checkers.state.partition_ledger import RemoteCopy
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
@@ -120,7 +120,7 @@ class StableOffsets(BaseChecker):
         log: ReplicaLog,
         what: str,
         reported: Sequence[Sequence[int]],
-        expected: list[Transaction],
+        expected: list[TransactionInLog],
         end_offset: int = NO_OFFSET,
         copy: RemoteCopy | None = None,
     ) -> None:
@@ -129,7 +129,7 @@ class StableOffsets(BaseChecker):
         copy: the remote segment that was read, if any. Its index has the transactions that end in it.
         """
 
-        def first_kept(transaction: Transaction) -> int:
+        def first_kept(transaction: TransactionInLog) -> int:
             # The cleaner removes an ABORT marker with its entry in the index, once the records before it are deleted.
             if transaction.marker_offset in log.absent and transaction.offsets[-1] < log.start:
                 return NO_OFFSET
@@ -160,7 +160,7 @@ class StableOffsets(BaseChecker):
         )
 
 
-def _fits(transaction: Transaction, producer_id: int, first_offset: int, first_kept: int) -> bool:
+def _fits(transaction: TransactionInLog, producer_id: int, first_offset: int, first_kept: int) -> bool:
     """Return whether a replica may know the transaction under this producer and first offset."""
     highest = min(first_kept, transaction.offsets[-1])
     return producer_id == transaction.producer_id and transaction.offsets[0] <= first_offset <= highest

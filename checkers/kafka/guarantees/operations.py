@@ -14,7 +14,7 @@ from fencepost.checkers.core.claims import ClaimKind, Count
 from fencepost.checkers.core.observations import acknowledged_records, is_read_committed, polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.final_reads import why_records_unread
-from fencepost.checkers.kafka.guarantees.traffic import Batch, Log, Partition, Read, Reader, Send
+from fencepost.checkers.kafka.guarantees.traffic import AppendedRecords, Log, Partition, PolledRecords, Reader, Send
 from fencepost.checkers.kafka.record_rules import ACKED
 from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
 from fencepost.checkers.policy.causes import (
@@ -59,7 +59,7 @@ class OperationReader(Reader):
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self.sends: dict[str, list[Send]] = {}
-        self.reads: dict[str, list[Read]] = {}
+        self.reads: dict[str, list[PolledRecords]] = {}
         self.acknowledged: list[tuple[str, Send]] = []
         self.finals: list[tuple[Event, ev.FinalRead]] = []
         configured = header.producer_properties.get("acks", "all")
@@ -128,7 +128,7 @@ class OperationReader(Reader):
             for key, pairs in poll.items():
                 if pairs:
                     offsets, records = zip(*pairs, strict=True)
-                    self.reads.setdefault(key, []).append(Read(invocation, event, offsets, records, may_skip))
+                    self.reads.setdefault(key, []).append(PolledRecords(invocation, event, offsets, records, may_skip))
 
     def unsent(self, key: str) -> set[str]:
         """Return the records that were read from a partition, although no client sent them there."""
@@ -183,7 +183,9 @@ class OperationReader(Reader):
         return NO_CAUSE if writer is None else cause_for(self.header, self.state, subject_of(self.state, writer))
 
 
-def batches_of(pairs: Iterable[tuple[int, str]], sends: Mapping[str, Send], is_read_committed: bool) -> list[Batch]:
+def batches_of(
+    pairs: Iterable[tuple[int, str]], sends: Mapping[str, Send], is_read_committed: bool
+) -> list[AppendedRecords]:
     """Relate the records of a log to their sends. Those of transactions count only if the aborted ones are left out."""
 
     def counted_send(record: str) -> Send | None:
@@ -191,7 +193,7 @@ def batches_of(pairs: Iterable[tuple[int, str]], sends: Mapping[str, Send], is_r
         may_be_aborted = send is not None and send.is_transactional and not is_read_committed
         return None if may_be_aborted else send
 
-    return [Batch(offset, (record,), counted_send(record)) for offset, record in pairs]
+    return [AppendedRecords(offset, (record,), counted_send(record)) for offset, record in pairs]
 
 
 def final_log(invocation: Event, read: ev.FinalRead, sends: Mapping[str, Send]) -> Log:

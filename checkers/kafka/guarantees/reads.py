@@ -24,7 +24,7 @@ from typing import NamedTuple
 from fencepost.checkers.anomalies.logs import analyse
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party
-from fencepost.checkers.kafka.guarantees.traffic import Partition, Read, Reader, Send
+from fencepost.checkers.kafka.guarantees.traffic import Partition, PolledRecords, Reader, Send
 from fencepost.checkers.kafka.record_rules import POLL_ORDER, POLL_SKIP
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.pairing import Call
@@ -176,7 +176,7 @@ def find_poll_anomalies(partition: Partition) -> Iterator[tuple[Rule, Damage]]:
             )
 
 
-def _call(key: str, number: int, read: Read) -> Call:
+def _call(key: str, number: int, read: PolledRecords) -> Call:
     value = [["poll", {key: [list(pair) for pair in zip(read.offsets, read.records, strict=True)]}]]
     return Call(
         call=read.asked.time_us,

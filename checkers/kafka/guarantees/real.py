@@ -17,7 +17,7 @@ from itertools import pairwise
 from fencepost.checkers.core.claims import Count
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.guarantees.operations import Absence, OperationReader, final_log
-from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Read, Send
+from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, PolledRecords, Send
 from fencepost.checkers.kafka.log_starts import LogStarts, has_expired
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, Cause
 from fencepost.checkers.state.failovers import setting_behind_loss
@@ -96,8 +96,8 @@ class RealReader(OperationReader):
         )
 
     def _without_predecessors(
-        self, partition: Partition, life: Life, sends: list[Send], reads: list[Read], finals: _Finals
-    ) -> tuple[list[Send], list[Read], _Finals]:
+        self, partition: Partition, life: Life, sends: list[Send], reads: list[PolledRecords], finals: _Finals
+    ) -> tuple[list[Send], list[PolledRecords], _Finals]:
         """Leave out the sends and reads of a re-created topic that can have reached one of its predecessors."""
         predecessor = [one for one in self.state.lives.of(partition.topic) if one.end < life.begin][-1]
         gone = {send.records[0] for send in sends if _within(send, Life(end=predecessor.end)).is_acknowledged}

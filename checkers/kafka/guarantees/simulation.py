@@ -18,7 +18,7 @@ from fencepost.checkers.core.claims import Count
 from fencepost.checkers.core.observations import NEVER, is_read_committed
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.guarantees.operations import Absence, OperationReader, batches_of, final_log
-from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Read, Send
+from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, PolledRecords, Send
 from fencepost.checkers.policy.causes import (
     DELETED_TOPIC,
     LOST_WITH_LOG,
@@ -282,7 +282,7 @@ class SimulationReader(OperationReader):
 
     # --- reads --------------------------------------------------------------------------------------------------------
 
-    def _place_reads(self, key: str, reads: list[Read], partitions: dict[str, Partition]) -> None:
+    def _place_reads(self, key: str, reads: list[PolledRecords], partitions: dict[str, Partition]) -> None:
         """Add each read to the partition that it came from. A recreated topic has several with the same key.
 
         Records whose loss is already known are left out. The read is split in two there, because the hole would
@@ -299,7 +299,7 @@ class SimulationReader(OperationReader):
                     partitions[ledger.name].reads.extend(self._around_compacted(ledger.name, placed, known))
         self.lost_reads += sum(ledger is None for ledger in places.values())
 
-    def _around_compacted(self, name: str, read: Read, known: set[tuple[str, int]]) -> Iterator[Read]:
+    def _around_compacted(self, name: str, read: PolledRecords, known: set[tuple[str, int]]) -> Iterator[PolledRecords]:
         """Split a read where it skips `known` records, all of which were compacted away before its end.
 
         CompactionKeepsLatest checks the compaction itself.

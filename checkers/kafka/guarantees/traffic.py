@@ -76,7 +76,7 @@ class Send:
         return tuple(event.index for event in (self.sent, self.answer, self.promise) if event is not None)
 
 
-class Batch(NamedTuple):
+class AppendedRecords(NamedTuple):
     """Records at consecutive offsets of a log.
 
     send: the one that has these records; None if it is not checked.
@@ -117,7 +117,7 @@ class Log:
     deleted: those there that DeleteRecords has removed.
     """
 
-    batches: Sequence[Batch]
+    batches: Sequence[AppendedRecords]
     event: Event
     source: str = "The final read"
     began: int = NEVER
@@ -141,7 +141,7 @@ class Log:
     def records(self) -> Iterator[str]:
         return chain.from_iterable(batch.records for batch in self.batches)
 
-    def batch_at(self, offset: int) -> Batch | None:
+    def batch_at(self, offset: int) -> AppendedRecords | None:
         """Return the batch that has a record at this offset."""
         place = bisect_right(self.batches, offset, key=attrgetter("offset"))
         batch = self.batches[place - 1] if place else None
@@ -152,7 +152,7 @@ class Log:
         return None if batch is None else batch.records[offset - batch.offset]
 
 
-class Read(NamedTuple):
+class PolledRecords(NamedTuple):
     """What one poll or final read returned from one partition.
 
     may_skip: it leaves out aborted records.
@@ -169,7 +169,7 @@ class Read(NamedTuple):
     connection: int | None = None
 
 
-class Commit(NamedTuple):
+class GroupCommit(NamedTuple):
     """An offset that a group has committed.
 
     event: its acknowledgement, or that of its transaction.
@@ -195,8 +195,8 @@ class Partition:
     key: str
     topic_id: Hashable = None
     sends: list[Send] = field(default_factory=list)
-    reads: list[Read] = field(default_factory=list)
-    commits: dict[str, list[Commit]] = field(default_factory=dict)
+    reads: list[PolledRecords] = field(default_factory=list)
+    commits: dict[str, list[GroupCommit]] = field(default_factory=dict)
     log: Log | None = None
     finals: list[Log] = field(default_factory=list)
     leaders: list[ev.LeaderStart | ev.LeaderSeen] = field(default_factory=list)

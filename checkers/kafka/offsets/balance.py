@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import Claim, Count
 from fencepost.checkers.kafka.final_reads import why_offset_unread
-from fencepost.checkers.kafka.offsets.commits import Commit, Fetch
+from fencepost.checkers.kafka.offsets.commits import AcceptedCommit, Fetch
 from fencepost.checkers.kafka.recovery.remaining_faults import blocked_by_transaction
 from fencepost.checkers.kafka.recovery.services import FETCHED
 from fencepost.checkers.policy.causes import AFTER_FINAL_READ, DELETED_TOPIC, Reason
@@ -51,7 +51,7 @@ class CommitBalance:
         #: (the index of a commit's `ok`, partition) -> the tombstone behind which a final read has found it
         self._tombstones: dict[tuple[int, str], ev.Tombstone] = {}
         #: The commits that any fetch has returned, perhaps before their acknowledgement.
-        self._fetched: list[Commit] = []
+        self._fetched: list[AcceptedCommit] = []
         #: The groups whose final read has timed out.
         self._timed_out: set[str] = set()
 
@@ -75,7 +75,7 @@ class CommitBalance:
         if isinstance(invocation, ev.FinalOffsets):
             self._compared[group, partition] = max(invocation.index, self._compared.get((group, partition), 0))
 
-    def returned(self, fetch: Fetch, found: Commit) -> None:
+    def returned(self, fetch: Fetch, found: AcceptedCommit) -> None:
         """Note which commit a fetch has returned.
 
         After a final read, earlier commits that a tombstone has deleted are marked as such.

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.state.partition_ledger import KnownLoss, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
-from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import ZOOKEEPER
@@ -16,7 +16,7 @@ NONE_COMMITTED = -1
 
 
 @dataclass(slots=True, eq=False)
-class Commit:
+class AcceptedCommit:
     """An accepted commit of one partition's offset.
 
     position: (coordinator epoch, offset of its record), or (zxid, 0) in ZooKeeper.
@@ -31,7 +31,7 @@ class Commit:
     entry: LogEntry | None = None
     was_replicated: bool = True
     ok: int | None = None
-    transaction: Transaction | None = None
+    transaction: ClientTransaction | None = None
 
     @property
     def loss(self) -> KnownLoss | None:
@@ -49,7 +49,7 @@ class Commit:
             return f"with zxid {self.position[0]:#x}"
         return f"in coordinator epoch {self.position[0]}, with its record at offset {self.position[1]},"
 
-    def __lt__(self, other: "Commit") -> bool:
+    def __lt__(self, other: "AcceptedCommit") -> bool:
         return self.position < other.position
 
 
@@ -65,7 +65,7 @@ class Fetch(NamedTuple):
     answer: ev.OffsetFetch
     partition: str
     offset: int
-    commits: Sequence[Commit]
+    commits: Sequence[AcceptedCommit]
     server: str
     source: str
     compacted: Collection[LogEntry] = ()

@@ -31,7 +31,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.balance import CommitBalance
-from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED, Commit, Fetch
+from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED, AcceptedCommit, Fetch
 from fencepost.checkers.kafka.offsets.kafka_store import KafkaStore
 from fencepost.checkers.kafka.offsets.zookeeper_store import ZooKeeperStore
 from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
@@ -40,7 +40,7 @@ from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.removals import last_removal
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
@@ -91,7 +91,7 @@ class CommittedOffsets(BaseChecker):
 
     def _check_fetch(self, fetch: Fetch) -> None:
         self._balance.compared(fetch.answer.key, fetch.partition, fetch.invocation)
-        later: list[Commit] = []
+        later: list[AcceptedCommit] = []
         for commit in reversed(fetch.commits):
             if commit.offset == fetch.offset:
                 self.compared(READABLE)
@@ -103,7 +103,7 @@ class CommittedOffsets(BaseChecker):
             later.append(commit)
         self._check_not_invented(fetch)
 
-    def _is_required(self, commit: Commit, later: list[Commit], fetch: Fetch) -> bool:
+    def _is_required(self, commit: AcceptedCommit, later: list[AcceptedCommit], fetch: Fetch) -> bool:
         """Whether the fetch must return this commit, if it returns none of the later ones."""
         if commit.ok is None or commit.ok >= fetch.invocation.index:
             return False  # Nobody had been promised it when the fetch began.
@@ -123,7 +123,7 @@ class CommittedOffsets(BaseChecker):
                 return False
         return True
 
-    def _is_unexposed(self, commit: Commit, replacements: list[Commit], fetch: Fetch) -> bool:
+    def _is_unexposed(self, commit: AcceptedCommit, replacements: list[AcceptedCommit], fetch: Fetch) -> bool:
         """Whether the high watermark had not passed a commit, or the oldest of its replacements that the log has."""
         kept = (other for other in reversed(replacements) if other.entry not in fetch.compacted)
         # A transaction that has not committed replaces nothing.
@@ -135,12 +135,12 @@ class CommittedOffsets(BaseChecker):
                     return True
         return False
 
-    def _entries_of(self, commit: Commit) -> list[LogEntry]:
+    def _entries_of(self, commit: AcceptedCommit) -> list[LogEntry]:
         """Return a commit's record, and its replicated COMMIT markers."""
         markers = (marker.entry for marker in self._kafka.markers_of(commit) if marker.replicated)
         return [] if commit.entry is None else [commit.entry, *markers]
 
-    def _report_lost(self, commit: Commit, later: list[Commit], fetch: Fetch) -> None:
+    def _report_lost(self, commit: AcceptedCommit, later: list[AcceptedCommit], fetch: Fetch) -> None:
         assert commit.ok is not None
         # An old history has no tombstones, so only the request shows that the topic's offsets were deleted.
         is_old = ev.OffsetDeleted.F not in (self.header.observations or ())
@@ -162,14 +162,14 @@ class CommittedOffsets(BaseChecker):
         )
         self._balance.lost(commit.ok, reason)
 
-    def _removal_of(self, commit: Commit, before: int) -> int | None:
+    def _removal_of(self, commit: AcceptedCommit, before: int) -> int | None:
         """Return the index of the event that removed the last copy of a commit's record, if it is lost."""
         if commit.loss is None or commit.entry is None:
             return None
         removal = last_removal(self.state.timeline, commit.accepted.partition, commit.entry.record, commit.entry.offset)
         return removal.index if removal is not None and removal.index < before else None
 
-    def _cause_in_transactions(self, commits: list[Commit], fetch: Fetch) -> Cause:
+    def _cause_in_transactions(self, commits: list[AcceptedCommit], fetch: Fetch) -> Cause:
         """Return the loss or the flaw that has undone the transactions of these commits, if any."""
         subject = subject_of(self.state, *(commit.transaction for commit in commits if commit.transaction))
         return cause_for(self.header, self.state, subject._replace(shown_by=fetch.answer.index))
@@ -237,7 +237,7 @@ class CommittedOffsets(BaseChecker):
     def _on_transaction(self, event: ev.Txn) -> None:
         if not event.offsets:
             return
-        transaction = Transaction(self._invoked.pop(event.process), event)
+        transaction = ClientTransaction(self._invoked.pop(event.process), event)
         self._balance.transaction_committed(transaction.invocation, event)
         for partition in self._kafka.acknowledge_transaction(transaction):
             reason = self.report(

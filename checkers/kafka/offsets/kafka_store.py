@@ -10,12 +10,12 @@ from bisect import insort
 from collections.abc import Iterator, Mapping
 
 from fencepost.checkers.core.observations import NEVER
-from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED, Commit, Fetch, entry_at
+from fencepost.checkers.kafka.offsets.commits import NONE_COMMITTED, AcceptedCommit, Fetch, entry_at
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import COMMIT, Appended
-from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.vocabulary import KAFKA
 
@@ -26,11 +26,11 @@ class KafkaStore:
     def __init__(self, state: SharedState) -> None:
         self._state = state
         #: By group and partition.
-        self._commits: dict[tuple[str, str], list[Commit]] = {}
+        self._commits: dict[tuple[str, str], list[AcceptedCommit]] = {}
         #: (group, record offset) -> the offsets and the commits of each request with a record at that offset
-        self._records: dict[tuple[str, int], list[tuple[Mapping[str, int], list[Commit]]]] = {}
+        self._records: dict[tuple[str, int], list[tuple[Mapping[str, int], list[AcceptedCommit]]]] = {}
         #: __consumer_offsets-k -> the commits whose records have not been below a leader's high watermark
-        self._unreplicated: dict[str, list[Commit]] = {}
+        self._unreplicated: dict[str, list[AcceptedCommit]] = {}
         self._partition_of: dict[str, str] = {}
         #: (__consumer_offsets-k, coordinator epoch) -> the end offset of what the coordinator loaded
         self._loaded: dict[tuple[str, int], int] = {}
@@ -44,11 +44,11 @@ class KafkaStore:
         key = event.partition
         self._partition_of[group] = key
         log = self._state.ledger.named.get(key)
-        together: list[Commit] = []
+        together: list[AcceptedCommit] = []
         for partition, record_offset in (event.record_offsets or {}).items():
             entry = entry_at(log, event.node, record_offset)
             is_replicated = log is None or entry is None or log.is_committed(entry)
-            commit = Commit((epoch, record_offset), event.offsets[partition], event, log, entry, is_replicated)
+            commit = AcceptedCommit((epoch, record_offset), event.offsets[partition], event, log, entry, is_replicated)
             insort(self._commits.setdefault((group, partition), []), commit)
             together.append(commit)
             self._records.setdefault((group, record_offset), []).append((event.offsets, together))
@@ -58,9 +58,9 @@ class KafkaStore:
         """Take a deletion or an expiry. One that the log has refused, or that is of the group itself, has no effect."""
         if event.error is None and event.of is not None:
             position = event.coordinator_epoch, event.record_offset
-            insort(self._commits.setdefault((event.key, event.of), []), Commit(position, NONE_COMMITTED, event))
+            insort(self._commits.setdefault((event.key, event.of), []), AcceptedCommit(position, NONE_COMMITTED, event))
 
-    def acknowledge(self, offsets: Mapping[str, int] | None, answer: ev.CommitOffsets) -> list[Commit]:
+    def acknowledge(self, offsets: Mapping[str, int] | None, answer: ev.CommitOffsets) -> list[AcceptedCommit]:
         """Mark as acknowledged the commits of the request that a client's `ok` answers.
 
         The request is identified by its offsets, and by its record's offset in __consumer_offsets. If several requests
@@ -75,7 +75,7 @@ class KafkaStore:
                 commit.ok = answer.index
         return [commits[0] for commits in matches]
 
-    def acknowledge_transaction(self, transaction: Transaction) -> list[str]:
+    def acknowledge_transaction(self, transaction: ClientTransaction) -> list[str]:
         """Mark as acknowledged the offsets of a committed transaction. Return the partitions that have no such commit.
 
         If a request was repeated, its first replicated record is marked, because a fetch may return any later one.
@@ -96,7 +96,7 @@ class KafkaStore:
                 missing.append(partition)
         return missing
 
-    def all_commits(self) -> Iterator[Commit]:
+    def all_commits(self) -> Iterator[AcceptedCommit]:
         """Yield every accepted commit of every partition."""
         return (commit for commits in self._commits.values() for commit in commits)
 
@@ -115,12 +115,12 @@ class KafkaStore:
                 invocation, answer, partition, offset, known, server="coordinator", source=source, compacted=compacted
             )
 
-    def markers_of(self, commit: Commit) -> list[Appended]:
+    def markers_of(self, commit: AcceptedCommit) -> list[Appended]:
         """Return the COMMIT markers that have ended a transaction's record. A marker can be truncated and rewritten."""
         record = commit.entry and self._state.transaction_logs.appended.get(commit.entry)
         return [marker for marker in record.ended_by if marker.verdict == COMMIT] if record else []
 
-    def exposed_by(self, commit: Commit, fetch: Fetch) -> int | None:
+    def exposed_by(self, commit: AcceptedCommit, fetch: Fetch) -> int | None:
         """Return the offset that the coordinator's high watermark must pass before a fetch must show a commit.
 
         That is NEVER while its log lacks a transaction's marker, and None if it has no reason to wait.

@@ -9,7 +9,7 @@ store is checked separately.
 from bisect import insort
 from collections.abc import Iterator
 
-from fencepost.checkers.kafka.offsets.commits import Commit, Fetch
+from fencepost.checkers.kafka.offsets.commits import AcceptedCommit, Fetch
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.vocabulary import ZOOKEEPER
 
@@ -19,12 +19,12 @@ class ZooKeeperStore:
 
     def __init__(self) -> None:
         #: By group and partition.
-        self._commits: dict[tuple[str, str], list[Commit]] = {}
+        self._commits: dict[tuple[str, str], list[AcceptedCommit]] = {}
 
     def accept(self, event: ev.OffsetCommitAccepted) -> None:
         """Take a write that the ensemble has committed."""
         for partition, offset in event.offsets.items():
-            insort(self._commits.setdefault((event.key, partition), []), Commit((event.zxid, 0), offset, event))
+            insort(self._commits.setdefault((event.key, partition), []), AcceptedCommit((event.zxid, 0), offset, event))
 
     def acknowledge(self, answer: ev.CommitOffsets) -> None:
         """Mark the commits whose zxids a client has got."""

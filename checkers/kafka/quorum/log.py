@@ -1,7 +1,8 @@
 """Checks the log of the metadata quorum: committed batches stay at their offsets on a majority of the voters.
 
-The checker rebuilds each voter's log from its appends, truncations and disk losses. A `Batch` covers the offsets from
-`base` to before `end`. A `Commit` is one report of a leader's high watermark: its `end`, and the `last` batch below it.
+The checker rebuilds each voter's log from its appends, truncations and disk losses. A `MetadataBatch` covers the
+offsets from `base` to before `end`. A `ReportedCommit` is one report of a leader's high watermark: its `end`, and the
+`last` batch below it.
 
 Examples of violations:
 
@@ -40,7 +41,7 @@ from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause
 from fencepost.checkers.state import exemptions
-from fencepost.checkers.state.quorum_log import Batch, Commit, QuorumLedger, VoterLog
+from fencepost.checkers.state.quorum_log import MetadataBatch, QuorumLedger, ReportedCommit, VoterLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -140,7 +141,7 @@ Identity = tuple[int, int]
 class _Committed(NamedTuple):
     """A committed batch, and the first voter whose high watermark passed it."""
 
-    batch: Batch
+    batch: MetadataBatch
     voter: int
 
 
@@ -194,7 +195,7 @@ class RaftLogRules(BaseChecker):
         self._ledger = QuorumLedger(state.voters)
         self._backups: dict[int, VoterLog] = {}
         #: identity -> (content, batch before it or None if not known)
-        self._known: dict[Identity, tuple[Batch, Identity | None]] = {}
+        self._known: dict[Identity, tuple[MetadataBatch, Identity | None]] = {}
         #: By base offset.
         self._committed: dict[int, _Committed] = {}
         #: voter -> the offset up to which its log has been compared with the committed batches
@@ -202,9 +203,9 @@ class RaftLogRules(BaseChecker):
         #: voter -> its last high watermark since it started
         self._high_watermarks: dict[int, ev.RaftHighWatermark] = {}
         #: leader epoch -> the first and the last high watermark of its leader
-        self._reports: dict[int, tuple[Commit, Commit]] = {}
+        self._reports: dict[int, tuple[ReportedCommit, ReportedCommit]] = {}
         #: The highest high watermark of any leader, and the newest epoch whose leader has reported one.
-        self._furthest: Commit | None = None
+        self._furthest: ReportedCommit | None = None
         self._newest_report = -1
         #: leader epoch -> (leader, its log end offset at the election, event index)
         self._elected: dict[int, tuple[int, int, int]] = {}
@@ -260,13 +261,13 @@ class RaftLogRules(BaseChecker):
         log = self._ledger.log(event.node)
         self.compared(LOG_MATCHING, len(event.entries))
         for base, epoch, digest, records in event.entries:
-            batch = Batch(base, base + records, epoch, digest, event.index)
+            batch = MetadataBatch(base, base + records, epoch, digest, event.index)
             if base < log.end:
                 self._truncate(event, base)
             before = log.append(batch)
             self._match(event, batch, before)
 
-    def _match(self, event: Event, batch: Batch, before: Batch | None) -> None:
+    def _match(self, event: Event, batch: MetadataBatch, before: MetadataBatch | None) -> None:
         """Check LogMatching by induction: a batch has the same content and the same predecessor in every log."""
         identity = (batch.base, batch.epoch)
         before_identity = None if before is None else (before.base, before.epoch)
@@ -297,7 +298,7 @@ class RaftLogRules(BaseChecker):
                 f"{other_before[1]}",
             )
 
-    def _log_violation(self, event: Event, batch: Batch, others: tuple[int, ...], what: str) -> None:
+    def _log_violation(self, event: Event, batch: MetadataBatch, others: tuple[int, ...], what: str) -> None:
         self.report(
             LOG_MATCHING,
             f"At {seconds(event.time_us)} voter {event.node} wrote a metadata batch at offset {batch.base} of epoch "
@@ -314,14 +315,14 @@ class RaftLogRules(BaseChecker):
         self._compared[event.node] = min(self._compared.get(event.node, 0), log.end)
         self._note_loss(event, dropped, wiped=False)
 
-    def _note_loss(self, event: ev.Observation, dropped: list[Batch], wiped: bool) -> bool:
+    def _note_loss(self, event: ev.Observation, dropped: list[MetadataBatch], wiped: bool) -> bool:
         """Record the committed batches that a voter has dropped. Return whether there are any."""
         lost = [batch for batch in dropped if self._is_committed(batch)]
         if lost:
             self._ledger.note_loss(event.node, lost[0].base, lost[-1].end, wiped, event)
         return bool(lost)
 
-    def _is_committed(self, batch: Batch) -> bool:
+    def _is_committed(self, batch: MetadataBatch) -> bool:
         known = self._committed.get(batch.base)
         return known is not None and (known.batch.epoch, known.batch.digest) == (batch.epoch, batch.digest)
 
@@ -372,7 +373,7 @@ class RaftLogRules(BaseChecker):
         if wiped and had_last and self._furthest is not None and self.header.mode in KEPT.modes:
             self._check_copy_left(event, self._furthest)
 
-    def _check_copy_left(self, event: ev.DiskLost, furthest: Commit) -> None:
+    def _check_copy_left(self, event: ev.DiskLost, furthest: ReportedCommit) -> None:
         """Check that a wiped disk was not the last with the committed batches. A dynamic quorum elects nobody then."""
         batch = furthest.last
         assert batch is not None
@@ -393,7 +394,7 @@ class RaftLogRules(BaseChecker):
         elif isinstance(event, ev.DiskRestored) and event.source in self._backups and METADATA_LOG in event.files:
             self._ledger.logs[event.node] = deepcopy(self._backups[event.source])
 
-    def _check_still_held(self, event: Event, from_offset: int, furthest: Commit) -> None:
+    def _check_still_held(self, event: Event, from_offset: int, furthest: ReportedCommit) -> None:
         """Check that a majority still has the last committed batch after one voter lost it in a power loss."""
         batch = furthest.last
         if batch is None:
@@ -434,7 +435,7 @@ class RaftLogRules(BaseChecker):
         epoch = event.leader_epoch
         log = self._ledger.log(node)
         last = log.ending_at_or_after(end)
-        commit = Commit(end, epoch, last, event.index, node, self._voters_of_commit(node, end, last))
+        commit = ReportedCommit(end, epoch, last, event.index, node, self._voters_of_commit(node, end, last))
         reports = self._reports.get(epoch)
         if reports is None or epoch < self._newest_report:
             self._check_order_of_epochs(event, commit)
@@ -455,7 +456,7 @@ class RaftLogRules(BaseChecker):
         if self._furthest is None or end > self._furthest.end:
             self._furthest = commit
 
-    def _voters_of_commit(self, node: int, end: int, last: Batch | None) -> tuple[int, ...]:
+    def _voters_of_commit(self, node: int, end: int, last: MetadataBatch | None) -> tuple[int, ...]:
         """A real leader shows its high watermark only in a response, and may have appended a new voter set by then."""
         voters = self.state.voters
         newest = voters.of(node)
@@ -463,7 +464,7 @@ class RaftLogRules(BaseChecker):
             return newest
         return newest if len(self._ledger.holders(last, newest)) > len(newest) // 2 else voters.earlier[node]
 
-    def _check_own_epoch(self, event: ev.RaftHighWatermark, last: Batch) -> None:
+    def _check_own_epoch(self, event: ev.RaftHighWatermark, last: MetadataBatch) -> None:
         self.compared(OWN_EPOCH)
         if last.epoch != event.leader_epoch:
             self.report(
@@ -475,7 +476,7 @@ class RaftLogRules(BaseChecker):
                 (last.event,),
             )
 
-    def _check_order_of_epochs(self, event: Event, commit: Commit) -> None:
+    def _check_order_of_epochs(self, event: Event, commit: ReportedCommit) -> None:
         for epoch, (first, last) in self._reports.items():
             if epoch < commit.epoch and last.end > commit.end:
                 earlier, later = last, commit
@@ -492,7 +493,7 @@ class RaftLogRules(BaseChecker):
                 (earlier.event, later.event),
             )
 
-    def _check_majority(self, event: ev.RaftHighWatermark, commit: Commit, last: Batch) -> None:
+    def _check_majority(self, event: ev.RaftHighWatermark, commit: ReportedCommit, last: MetadataBatch) -> None:
         holders = self._ledger.holders(last, commit.voters)
         # An older history shows only how far the leader itself has synced.
         has_disks = self.header.is_witnessed or self.header.is_tapped
@@ -527,7 +528,7 @@ class RaftLogRules(BaseChecker):
     def _require_majority(
         self,
         event: Event,
-        batch: Batch,
+        batch: MetadataBatch,
         holders: list[int],
         voters: tuple[int, ...],
         others: tuple[int, ...],
@@ -583,7 +584,7 @@ class RaftLogRules(BaseChecker):
         if earlier is not None and earlier.last is not None and not log.holds(earlier.last):
             self._report_incomplete(event, event.node, epoch, log.end, earlier, earlier.last)
 
-    def _check_later_leaders(self, event: Event, commit: Commit) -> None:
+    def _check_later_leaders(self, event: Event, commit: ReportedCommit) -> None:
         """Check leaders that are already elected, because a deposed leader may still commit with earlier fetches."""
         if commit.last is None or commit.epoch >= self._newest_elected:
             return
@@ -594,7 +595,14 @@ class RaftLogRules(BaseChecker):
                 self._report_incomplete(event, node, epoch, end, commit, commit.last, index)
 
     def _report_incomplete(
-        self, event: Event, node: int, epoch: int, end: int, earlier: Commit, batch: Batch, elected: int | None = None
+        self,
+        event: Event,
+        node: int,
+        epoch: int,
+        end: int,
+        earlier: ReportedCommit,
+        batch: MetadataBatch,
+        elected: int | None = None,
     ) -> None:
         message = (
             f"Found at {seconds(event.time_us)}: voter {node} became leader of epoch {epoch} with a metadata "
@@ -609,7 +617,13 @@ class RaftLogRules(BaseChecker):
     # --- causes -----------------------------------------------------------------------------------------------------
 
     def _report_loss(
-        self, rule: Rule, message: str, event: Event, batch: Batch, others: tuple[int, ...], node: int | None = None
+        self,
+        rule: Rule,
+        message: str,
+        event: Event,
+        batch: MetadataBatch,
+        others: tuple[int, ...],
+        node: int | None = None,
     ) -> None:
         """Report the loss of a committed batch. Its cause is the wiped disks, if they have left too few copies."""
         losses = self._ledger.explaining_losses(batch, forgotten=rule not in (MAJORITY, KEPT))

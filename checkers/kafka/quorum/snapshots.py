@@ -28,7 +28,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state.quorum_log import Batch, VoterLog
+from fencepost.checkers.state.quorum_log import MetadataBatch, VoterLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -130,7 +130,7 @@ class RaftSnapshots(BaseChecker):
     def _on_append(self, event: ev.RaftAppend) -> None:
         log = self._logs[event.node]
         for base, epoch, digest, records in event.entries:
-            log.append(Batch(base, base + records, epoch, digest, event.index))
+            log.append(MetadataBatch(base, base + records, epoch, digest, event.index))
 
     @handles()
     def _on_truncate(self, event: ev.RaftTruncate) -> None:

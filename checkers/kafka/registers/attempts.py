@@ -9,7 +9,7 @@ from functools import cached_property
 from itertools import takewhile
 from typing import NamedTuple, TypeVar
 
-from fencepost.checkers.kafka.registers.committed import Entry, Kind, Version
+from fencepost.checkers.kafka.registers.committed import Kind, RegisterKey, Version
 from fencepost.checkers.kafka.registers.effects import ChangeRequest, SettingRequest, resource_of
 from fencepost.checkers.kafka.registers.refusals import ServerAttempts
 from fencepost.checkers.state.event_index import NOW
@@ -99,7 +99,7 @@ class RequestPaths:
     def _received(self) -> ServerAttempts:
         return ServerAttempts(self._timeline)
 
-    def may_have_created(self, request: Request, entry: Entry, version: Version) -> bool:
+    def may_have_created(self, request: Request, entry: RegisterKey, version: Version) -> bool:
         """Whether what the servers have read and answered allows that an attempt of the request made this version.
 
         Their refusals count even if the client has timed out. Ask only when the history has ended.

@@ -25,7 +25,7 @@ class Kind(StrEnum):
     REGISTRATION = "registered broker"
 
 
-class Entry(NamedTuple):
+class RegisterKey(NamedTuple):
     """The key of a register.
 
     resource: `type:name` for a setting or an ACL, the topic id for an assignment, and otherwise "".
@@ -102,20 +102,20 @@ class Registers:
         self.topic_names: dict[str, str] = {}
         self._tables: dict[tuple[Kind, str], dict[str, list[Version]]] = {}
 
-    def __iter__(self) -> Iterator[Entry]:
-        return (Entry(*table, name) for table, names in self._tables.items() for name in names)
+    def __iter__(self) -> Iterator[RegisterKey]:
+        return (RegisterKey(*table, name) for table, names in self._tables.items() for name in names)
 
-    def versions(self, entry: Entry) -> list[Version]:
+    def versions(self, entry: RegisterKey) -> list[Version]:
         """Return an entry's register."""
         return self._tables.get((entry.kind, entry.resource), {}).get(entry.name) or [Version()]
 
-    def entries(self, kind: Kind, resource: str) -> list[Entry]:
+    def entries(self, kind: Kind, resource: str) -> list[RegisterKey]:
         """Return the entries that a resource has or has had."""
-        return [Entry(kind, resource, name) for name in self._tables.get((kind, resource), ())]
+        return [RegisterKey(kind, resource, name) for name in self._tables.get((kind, resource), ())]
 
     def ids_of(self, topic: str) -> list[str]:
         """Return the ids that topics of this name have had, the oldest first."""
-        return [version.value for version in self.versions(Entry(Kind.TOPIC, "", topic)) if version.value]
+        return [version.value for version in self.versions(RegisterKey(Kind.TOPIC, "", topic)) if version.value]
 
     def table_at(self, kind: Kind, resource: str, offset: int) -> dict[str, Any]:
         """Return a resource's entries by their names, after the record at this offset."""
@@ -127,7 +127,7 @@ class Registers:
 
     def apply(
         self, event: Event, offset: int, record: str, fields: ev.RecordFields, on_zookeeper: bool = False
-    ) -> list[tuple[Entry, Version]]:
+    ) -> list[tuple[RegisterKey, Version]]:
         """Apply a committed record, and return the versions that it creates."""
         created = []
         for entry, value in self._values(record, fields, on_zookeeper).items():
@@ -141,48 +141,50 @@ class Registers:
                 created.append((entry, versions[-1]))
         return created
 
-    def topic_of(self, entry: Entry) -> str | None:
+    def topic_of(self, entry: RegisterKey) -> str | None:
         """Return the name of the topic that an entry belongs to, if any."""
         if entry.kind == Kind.SETTING and entry.resource.startswith("topic:"):
             return entry.resource.removeprefix("topic:")
         return entry.name if entry.kind == Kind.TOPIC else self.topic_names.get(entry.resource)
 
-    def _is_of_new_topic(self, entry: Entry) -> bool:
+    def _is_of_new_topic(self, entry: RegisterKey) -> bool:
         if entry.kind != Kind.SETTING or (topic := self.topic_of(entry)) is None:
             return False
-        return (Kind.ASSIGNMENT, self.versions(Entry(Kind.TOPIC, "", topic))[-1].value) not in self._tables
+        return (Kind.ASSIGNMENT, self.versions(RegisterKey(Kind.TOPIC, "", topic))[-1].value) not in self._tables
 
-    def _values(self, record: str, fields: ev.RecordFields, on_zookeeper: bool) -> dict[Entry, Any]:
+    def _values(self, record: str, fields: ev.RecordFields, on_zookeeper: bool) -> dict[RegisterKey, Any]:
         match record:
             case "TopicRecord":
                 self.topic_names[fields["topic_id"]] = fields["name"]
-                return {Entry(Kind.TOPIC, "", fields["name"]): fields["topic_id"]}
+                return {RegisterKey(Kind.TOPIC, "", fields["name"]): fields["topic_id"]}
             case "RemoveTopicRecord":
                 name = self.topic_names.get(fields["topic_id"], "")
                 # In ZooKeeper the settings have a znode of their own, and so records of their own.
                 settings = [] if on_zookeeper else self.entries(Kind.SETTING, f"topic:{name}")
-                return dict.fromkeys([Entry(Kind.TOPIC, "", name), *settings])
+                return dict.fromkeys([RegisterKey(Kind.TOPIC, "", name), *settings])
             case "PartitionRecord" | "PartitionChangeRecord":
                 given = {name: tuple(fields[name]) for name in Assignment._fields if fields.get(name) is not None}
-                entry = Entry(Kind.ASSIGNMENT, fields["topic_id"], str(fields["partition"]))
+                entry = RegisterKey(Kind.ASSIGNMENT, fields["topic_id"], str(fields["partition"]))
                 return {entry: (self.versions(entry)[-1].value or Assignment())._replace(**given)} if given else {}
             case "ConfigRecord":
                 resource = f"{fields['resource_type']}:{fields['resource_name']}"
-                return {Entry(Kind.SETTING, resource, fields["name"]): as_text(fields["value"])}
+                return {RegisterKey(Kind.SETTING, resource, fields["name"]): as_text(fields["value"])}
             case "ClientQuotaRecord":
                 resource = f"{fields['entity_type']}:{fields['entity_name']}"
-                return {Entry(Kind.SETTING, resource, fields["key"]): as_text(fields["value"])}
+                return {RegisterKey(Kind.SETTING, resource, fields["key"]): as_text(fields["value"])}
             case "UserScramCredentialRecord" | "RemoveUserScramCredentialRecord":
-                return {Entry(Kind.SETTING, f"user:{fields['name']}", fields["mechanism"]): fields.get("salt")}
+                return {RegisterKey(Kind.SETTING, f"user:{fields['name']}", fields["mechanism"]): fields.get("salt")}
             case "AccessControlEntryRecord" | "RemoveAccessControlEntryRecord":
                 acl = f"{fields['principal']} {fields['operation']} {fields['permission']}"
-                entry = Entry(Kind.ACL, f"{fields['resource_type']}:{fields['resource_name']}", acl)
+                entry = RegisterKey(Kind.ACL, f"{fields['resource_type']}:{fields['resource_name']}", acl)
                 return {entry: fields["permission"] if record == "AccessControlEntryRecord" else None}
             case "RegisterBrokerRecord" | "UnregisterBrokerRecord":
-                entry = Entry(Kind.REGISTRATION, "", str(fields["broker_id"]))
+                entry = RegisterKey(Kind.REGISTRATION, "", str(fields["broker_id"]))
                 return {entry: "registered" if record == "RegisterBrokerRecord" else None}
             case "VotersRecord":
-                voters = {Entry(Kind.VOTER, "", str(node)): str(directory) for node, directory, _ in fields["voters"]}
+                voters = {
+                    RegisterKey(Kind.VOTER, "", str(node)): str(directory) for node, directory, _ in fields["voters"]
+                }
                 return {**dict.fromkeys(self.entries(Kind.VOTER, "")), **voters}
         return {}
 

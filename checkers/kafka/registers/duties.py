@@ -1,6 +1,6 @@
 """The changes of entries that the cluster makes without a request. Any other change needs one."""
 
-from fencepost.checkers.kafka.registers.committed import Assignment, Entry, Kind, Registers, Version
+from fencepost.checkers.kafka.registers.committed import Assignment, Kind, RegisterKey, Registers, Version
 from fencepost.checkers.kafka.registers.defaults import configured_counts, is_internal_setting, replication_factors
 from fencepost.checkers.state.internal_topics import INTERNAL_TOPICS
 from fencepost.checkers.state.shared import SharedState
@@ -17,7 +17,7 @@ class Duties:
         #: (topic id, setting) for each setting that was removed from ZooKeeper after its topic
         self._cleaned: set[tuple[str, str]] = set()
 
-    def of(self, entry: Entry, version: Version, on_zookeeper: bool) -> str | None:
+    def of(self, entry: RegisterKey, version: Version, on_zookeeper: bool) -> str | None:
         """Return the duty that explains a new version, or None if it needs a request."""
         topic = self._registers.topic_of(entry) or ""
         is_removal = version.value is None
@@ -40,7 +40,7 @@ class Duties:
                 return "initial voters"
         return None
 
-    def _is_of_creation(self, topic: str, entry: Entry, version: Version, on_zookeeper: bool) -> bool:
+    def _is_of_creation(self, topic: str, entry: RegisterKey, version: Version, on_zookeeper: bool) -> bool:
         if entry.kind == Kind.ASSIGNMENT and version.before is None:
             counts = configured_counts(self._state.timeline, f"{INTERNAL_TOPICS[topic]}.num.partitions")
             factors = replication_factors(self._state.timeline, topic)
@@ -56,7 +56,7 @@ class Duties:
         first = self._registers.versions(entry)[1]
         return version.is_of_new_topic or (on_zookeeper and first.is_of_new_topic and first.value == version.value)
 
-    def _is_for_eligible_leaders(self, entry: Entry, version: Version) -> bool:
+    def _is_for_eligible_leaders(self, entry: RegisterKey, version: Version) -> bool:
         """Whether the batch that enables them adds the cluster's minimum, or removes that of one broker."""
         if entry.name != "min.insync.replicas" or not entry.resource.startswith("broker:"):
             return False

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.registers.committed import Entry, Kind, Registers, Version, as_text
+from fencepost.checkers.kafka.registers.committed import Kind, RegisterKey, Registers, Version, as_text
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import split_partition
 
@@ -24,7 +24,7 @@ class Effect(NamedTuple):
     is_deferred: the controller may carry it out after the response.
     """
 
-    entry: Entry
+    entry: RegisterKey
     value: str | None
     creates: Callable[[Version], bool]
     accepts: Callable[[Version], bool] | None
@@ -69,17 +69,19 @@ class Effects:
             case ev.AclChange():
                 yield _of_acl(request, success)
             case ev.AddController():
-                yield _write(Entry(Kind.VOTER, "", str(request.key)), str(request.directory))._replace(accepts=None)
+                yield _write(RegisterKey(Kind.VOTER, "", str(request.key)), str(request.directory))._replace(
+                    accepts=None
+                )
             case ev.RemoveController():
-                yield _write(Entry(Kind.VOTER, "", str(request.key)), None)._replace(accepts=None)
+                yield _write(RegisterKey(Kind.VOTER, "", str(request.key)), None)._replace(accepts=None)
             case ev.UnregisterBroker():
-                yield _write(Entry(Kind.REGISTRATION, "", str(request.key)), None)
+                yield _write(RegisterKey(Kind.REGISTRATION, "", str(request.key)), None)
             case ev.AlterConfig() if success and not self._registers.ids_of(request.key):
-                yield _write(Entry(Kind.TOPIC, "", request.key), "present")
+                yield _write(RegisterKey(Kind.TOPIC, "", request.key), "present")
             case _:
-                yield _write(Entry(Kind.SETTING, resource_of(request), request.name), as_text(request.value_))
+                yield _write(RegisterKey(Kind.SETTING, resource_of(request), request.name), as_text(request.value_))
 
-    def lacks_older_partitions(self, entry: Entry, version: Version) -> bool:
+    def lacks_older_partitions(self, entry: RegisterKey, version: Version) -> bool:
         """Whether this is a partition's first state in ZooKeeper, and no partition below it ever has one.
 
         If a request added the partition, nothing shows which replication factor it must have.
@@ -94,13 +96,15 @@ class Effects:
 
     def _of_creation(self, request: ev.CreateTopic, topic_id: str | None) -> Iterator[Effect]:
         yield Effect(
-            Entry(Kind.TOPIC, "", request.key),
+            RegisterKey(Kind.TOPIC, "", request.key),
             topic_id or "any id",
             lambda version: version.before is None and topic_id in (None, version.value),
             None,
         )
         resource = resource_of(request)
-        given = {Entry(Kind.SETTING, resource, name): as_text(text) for name, text in (request.configs or {}).items()}
+        given = {
+            RegisterKey(Kind.SETTING, resource, name): as_text(text) for name, text in (request.configs or {}).items()
+        }
         for entry, value in {**dict.fromkeys(self._registers.entries(Kind.SETTING, resource)), **given}.items():
             yield _write(entry, value)._replace(creates=partial(self._is_initial_setting, value))
 
@@ -113,7 +117,7 @@ class Effects:
     ) -> Iterator[Effect]:
         """Yield the creation of each partition below `count`. If that is -1, the broker's default decides."""
         topic_id = success.topic_id if isinstance(success, ev.TopicChange) else None
-        versions = self._registers.versions(Entry(Kind.TOPIC, "", request.key))
+        versions = self._registers.versions(RegisterKey(Kind.TOPIC, "", request.key))
         # In ZooKeeper mode, the controller gives a partition its first state some time after the request's write. The
         # broker waits until its cache has leaders, but these may belong to another topic of that name.
         has_waited = success is not None and sum(one.index < success.index for one in versions[1:]) == 1
@@ -126,13 +130,13 @@ class Effects:
             is_deferred = not has_waited and any(map(self._is_on_zookeeper, (life, *firsts)))
             most = max(counts, default=max(1, known))
             for index in range(most if topic_id else min(most, max(1, known) if count < 0 else known)):
-                entry = Entry(Kind.ASSIGNMENT, life.value, str(index))
+                entry = RegisterKey(Kind.ASSIGNMENT, life.value, str(index))
                 fits = partial(self._is_placed_as_asked, request, entry)
                 accepts = _is_present if index < min(counts, default=1) else _is_anything
                 yield Effect(entry, "a new partition", fits, accepts, is_deferred)
 
     def _is_placed_as_asked(
-        self, request: ev.CreateTopic | ev.CreatePartitions, entry: Entry, version: Version
+        self, request: ev.CreateTopic | ev.CreatePartitions, entry: RegisterKey, version: Version
     ) -> bool:
         if version.before is not None:
             return False
@@ -144,7 +148,7 @@ class Effects:
         factors = self._default_factors(request.key) if request.replication_factor < 0 else [request.replication_factor]
         return not factors or len(version.value.replicas) in factors
 
-    def _factors_of_older(self, entry: Entry, start: int) -> Iterator[int]:
+    def _factors_of_older(self, entry: RegisterKey, start: int) -> Iterator[int]:
         """Yield the replication factors that the partitions below this one have had from the event `start` on.
 
         An added partition gets the factor of an existing one, with or without the replicas that a reassignment adds.
@@ -156,7 +160,7 @@ class Effects:
                     break
 
     def _of_deletion(self, topic: str, topic_id: str | None) -> Effect:
-        entry = Entry(Kind.TOPIC, "", topic)
+        entry = RegisterKey(Kind.TOPIC, "", topic)
         if topic_id is None:
             return _write(entry, None)
         versions = self._registers.versions(entry)
@@ -171,7 +175,7 @@ class Effects:
     def _of_reassignment(self, request: ev.Reassign, topic_id: str | None) -> Iterator[Effect]:
         topic, index = split_partition(request.key)
         for one in [topic_id] if topic_id else self._registers.ids_of(topic):
-            entry = Entry(Kind.ASSIGNMENT, one, index)
+            entry = RegisterKey(Kind.ASSIGNMENT, one, index)
             if request.replicas is None:
                 yield Effect(entry, "cancellation", _is_cancellation, _is_at_rest)
             else:
@@ -193,7 +197,7 @@ def resource_of(request: ChangeRequest | ev.EntriesRead) -> str:
     return str(request.key)
 
 
-def _write(entry: Entry, value: str | None) -> Effect:
+def _write(entry: RegisterKey, value: str | None) -> Effect:
     def has_value(version: Version) -> bool:
         return bool(version.value == value)
 
@@ -202,7 +206,7 @@ def _write(entry: Entry, value: str | None) -> Effect:
 
 def _of_acl(request: ev.AclChange, success: ChangeRequest | None) -> Effect:
     """A KRaft controller's response also says whether the request has changed the entry."""
-    entry = Entry(Kind.ACL, request.key, f"{request.principal} {request.operation} {request.permission}")
+    entry = RegisterKey(Kind.ACL, request.key, f"{request.principal} {request.operation} {request.permission}")
     effect = _write(entry, request.permission if isinstance(request, ev.CreateAcl) else None)
     match success:
         case ev.CreateAcl(created=True) | ev.DeleteAcl(deleted=True):

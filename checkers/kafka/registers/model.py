@@ -12,7 +12,7 @@ from fencepost.checkers.linearizability.models import SequentialModel
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 
 
-class State(NamedTuple):
+class EntryVersion(NamedTuple):
     """A version of the entry. It is also the argument of `commit`."""
 
     number: int
@@ -42,15 +42,15 @@ class Write(NamedTuple):
 class EntryModel(SequentialModel):
     """An entry that goes through these states."""
 
-    states: tuple[State, ...]
+    states: tuple[EntryVersion, ...]
     name: str = "metadata-entry"
 
-    def init(self) -> State:
+    def init(self) -> EntryVersion:
         return self.states[0]
 
-    def step(self, state: State, operation: Operation) -> State | Inconsistent:
+    def step(self, state: EntryVersion, operation: Operation) -> EntryVersion | Inconsistent:
         argument, following = operation.argument, state.number + 1
-        if isinstance(argument, State):
+        if isinstance(argument, EntryVersion):
             if argument.number == following and argument.duty:
                 return self.states[following]
             return state if argument.number < following else Inconsistent("no request has made this change")

@@ -30,7 +30,7 @@ _FAILS = Trait.FAILS_LOG_DIRECTORY
 _BALANCING = "auto.leader.rebalance.enable"
 
 
-class Change(NamedTuple):
+class CommittedChange(NamedTuple):
     """A committed change of a partition.
 
     lost: the members of its ISR that were lost at that moment.
@@ -55,7 +55,7 @@ class PartitionChanges:
             request = attempt.request
             self._proposals[request.topic_id, str(request.partition), request.partition_epoch].append(attempt)
 
-    def unexplained(self, change: Change) -> Iterator[tuple[str, str]]:
+    def unexplained(self, change: CommittedChange) -> Iterator[tuple[str, str]]:
         """Yield a predicate for each part of the change that nothing explains, and a plugin's way to decide it."""
         before, after, key = change.before, change.after, key_of(change.partition)
         if after.leader != NO_LEADER and after.leader not in before.isr and after.isr == (after.leader,):
@@ -74,7 +74,7 @@ class PartitionChanges:
         ):
             yield f"replaced broker {before.leader} as the leader of {key}", CHOOSE_LEADER
 
-    def _is_proposed(self, change: Change) -> bool:
+    def _is_proposed(self, change: CommittedChange) -> bool:
         before, after, key = change.before, change.after, key_of(change.partition)
         # A proposal that completes a reassignment also drops the replicas that this removes.
         dropped, isr = set(before.replicas).difference(after.replicas), set(after.isr)
@@ -92,7 +92,7 @@ class PartitionChanges:
             )
         )
 
-    def _is_unclean_revert(self, change: Change) -> bool:
+    def _is_unclean_revert(self, change: CommittedChange) -> bool:
         before, after = change.before, change.after
         original = tuple(replica for replica in before.replicas if replica not in before.adding)
         return (
@@ -103,10 +103,10 @@ class PartitionChanges:
             and self._asked(change, ev.Reassign.F)
         )
 
-    def _is_on_zookeeper(self, change: Change) -> bool:
+    def _is_on_zookeeper(self, change: CommittedChange) -> bool:
         return change.event.node in self._timeline.header.zookeepers
 
-    def _must_leave(self, change: Change, member: int) -> bool:
+    def _must_leave(self, change: CommittedChange, member: int) -> bool:
         if member in change.lost or member not in change.after.replicas:
             return True
         if self._timeline.header.is_tapped and self._has_lost_directory(member, change):
@@ -124,7 +124,7 @@ class PartitionChanges:
             member, (one.request for one in shutdowns if not one.is_refused)
         )
 
-    def _has_lost_directory(self, member: int, change: Change) -> bool:
+    def _has_lost_directory(self, member: int, change: CommittedChange) -> bool:
         """Whole Kafka's history does not say which directory has a replica."""
         faults = (one for one in self._timeline.all(ev.Injected) if one.index < change.event.index and not one.error)
         last = next((one for one in reversed(list(faults)) if member in one.nodes and has_trait(one.f, _FAILS)), None)
@@ -136,7 +136,7 @@ class PartitionChanges:
         )
         return last is not None and not is_back
 
-    def _is_election_due(self, change: Change) -> bool:
+    def _is_election_due(self, change: CommittedChange) -> bool:
         header = self._timeline.header
         if change.after.leader not in change.after.replicas[:1] and not self._is_chosen(change):
             return False
@@ -144,14 +144,14 @@ class PartitionChanges:
         is_automatic = str(header.properties.get(_BALANCING, "true")).lower() == "true" or "true" in own
         return is_automatic or self._asked(change, ev.ElectLeader.F)
 
-    def _is_chosen(self, change: Change) -> bool:
+    def _is_chosen(self, change: CommittedChange) -> bool:
         """Whether a plugin's change has chosen the new leader since that last led the partition."""
         now, leader = change.event.index, change.after.leader
         states = pairwise(self._state.metadata.states[change.partition])
         since = max((index for (_, led), (index, _) in states if led.leader == leader and index < now), default=-1)
         return has_chosen(self._timeline, key_of(change.partition), leader, since, now)
 
-    def _asked(self, change: Change, api: str) -> bool:
+    def _asked(self, change: CommittedChange, api: str) -> bool:
         key, now = key_of(change.partition), change.event.index
         if self._timeline.header.is_tapped:  # A broker forwards these in an envelope, which is not opened.
             asked = self._timeline.all(ev.Reassign if api == ev.Reassign.F else ev.ElectLeader, key=key)

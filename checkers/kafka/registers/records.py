@@ -23,7 +23,7 @@ from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.registers.defaults import configured_counts
-from fencepost.checkers.kafka.registers.partition_changes import Change, PartitionChanges
+from fencepost.checkers.kafka.registers.partition_changes import CommittedChange, PartitionChanges
 from fencepost.checkers.kafka.registers.refusals import ServerAttempts
 from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED, CAUSED
 from fencepost.checkers.kafka.registers.znodes import is_known_znode
@@ -80,7 +80,7 @@ class RequestedRecords(BaseChecker):
         self._on_zookeeper = header.mode == "zk"
         self._requests: dict[int, ev.ControllerRequest] = {}
         self._records: list[_Record] = []
-        self._changes: list[Change] = []
+        self._changes: list[CommittedChange] = []
         self._marks: list[tuple[ev.ZkCommitted, str]] = []
         self._claim: ev.ControllerClaimed | None = None
         self._first_batch: Event | None = None
@@ -121,7 +121,7 @@ class RequestedRecords(BaseChecker):
             return self.header.is_migration and self._claim is not None and self._claim.node in self.header.controllers
         return self.state.metadata.new_records[-1][2].get("zk_migration_state") == _HANDOVER
 
-    def _changes_of(self, event: ev.MetadataApplied, changes: Changes) -> Iterator[Change]:
+    def _changes_of(self, event: ev.MetadataApplied, changes: Changes) -> Iterator[CommittedChange]:
         view = self.state.metadata
         # One batch can have several decisions, and unfence a broker again.
         fenced = {
@@ -137,7 +137,7 @@ class RequestedRecords(BaseChecker):
                     member for member in members if member in fenced or not view.is_usable(member, one.partition)
                 )
                 allows_unclean = view.is_on(topic_of(one.partition), "unclean.leader.election.enable")
-                yield Change(event, one.partition, before, after, lost, allows_unclean)
+                yield CommittedChange(event, one.partition, before, after, lost, allows_unclean)
 
     @handles()
     def _on_znodes(self, event: ev.ZkCommitted) -> None:

@@ -39,11 +39,11 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.registers.attempts import Attempts, Request, RequestPaths
-from fencepost.checkers.kafka.registers.committed import Entry, Kind, Registers, Version
+from fencepost.checkers.kafka.registers.committed import Kind, RegisterKey, Registers, Version
 from fencepost.checkers.kafka.registers.defaults import configured_counts, replication_factors
 from fencepost.checkers.kafka.registers.duties import Duties
 from fencepost.checkers.kafka.registers.effects import ChangeRequest, Effect, Effects
-from fencepost.checkers.kafka.registers.model import EntryModel, State, Write
+from fencepost.checkers.kafka.registers.model import EntryModel, EntryVersion, Write
 from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED, LINEARIZABLE, REQUESTED
 from fencepost.checkers.kafka.searching_checker import LOG_PROCESS, SearchingChecker
 from fencepost.checkers.linearizability.operation import Operation
@@ -146,7 +146,7 @@ class MetadataEntries(SearchingChecker):
         effects = Effects(
             self._registers, self._paths.is_on_zookeeper, defaults, partial(replication_factors, self.state.timeline)
         )
-        writes: dict[Entry, list[Operation]] = {entry: [] for entry in self._registers}
+        writes: dict[RegisterKey, list[Operation]] = {entry: [] for entry in self._registers}
         for request in self._requests.values():
             if request.success:
                 for effect in effects.of(request.invocation, request.success):
@@ -166,7 +166,7 @@ class MetadataEntries(SearchingChecker):
                     if effects.lacks_older_partitions(entry, version):
                         self.withdraw(LINEARIZABLE, NOT_OBSERVED)
 
-    def _between(self, entry: Entry, start: int, end: int) -> list[Version]:
+    def _between(self, entry: RegisterKey, start: int, end: int) -> list[Version]:
         """Return the version that was current before the event `start`, and those committed until the event `end`."""
         versions = self._registers.versions(entry)
         first, last = (bisect_left(versions, index, key=attrgetter("index")) for index in (start, end))
@@ -200,7 +200,7 @@ class MetadataEntries(SearchingChecker):
 
     # --- the search -------------------------------------------------------------------------------------------------
 
-    def _check_entry(self, entry: Entry, writes: list[Operation]) -> None:
+    def _check_entry(self, entry: RegisterKey, writes: list[Operation]) -> None:
         versions = self._registers.versions(entry)
         requested = [version for version in versions[1:] if version.duty is None]
         if not writes and not requested:
@@ -217,7 +217,7 @@ class MetadataEntries(SearchingChecker):
                 version.duty = "request not recorded"
         self._search_entry(entry, versions, writes)
 
-    def _is_recorded(self, entry: Entry, version: Version) -> bool:
+    def _is_recorded(self, entry: RegisterKey, version: Version) -> bool:
         """Whether the history has the requests for such a change. Earlier releases left out some of an application."""
         if self._paths.has_answers or self.header.application is None:
             return True
@@ -225,11 +225,11 @@ class MetadataEntries(SearchingChecker):
             return version.value is None
         return entry.kind != Kind.ASSIGNMENT and not entry.resource.startswith(("broker:", "group:"))
 
-    def _search_entry(self, entry: Entry, versions: list[Version], writes: list[Operation]) -> None:
+    def _search_entry(self, entry: RegisterKey, versions: list[Version], writes: list[Operation]) -> None:
         """Report each operation that fits no order, and go on without it, so that it cannot hide a later one."""
         violations = 0
         while violations < _REPORTS_PER_ENTRY:
-            states = tuple(State(one.number, _words(one.value), one.duty) for one in versions)
+            states = tuple(EntryVersion(one.number, _words(one.value), one.duty) for one in versions)
             commits = [
                 Operation(one.index, one.index, "commit", states[one.number], None, LOG_PROCESS) for one in versions[1:]
             ]
@@ -237,7 +237,7 @@ class MetadataEntries(SearchingChecker):
             if failed is None:
                 return
             culprit = failed.counterexample.operation
-            if isinstance(culprit.argument, State):
+            if isinstance(culprit.argument, EntryVersion):
                 reached = max(state.number for state in failed.counterexample.states)
                 unexplained = [one for one in versions[1:] if one.index <= culprit.call and one.duty is None]
                 # One batch can have several versions.
@@ -253,7 +253,7 @@ class MetadataEntries(SearchingChecker):
                     self.keep_violation(LINEARIZABLE, failed)
                 violations += 1
 
-    def _report_change(self, entry: Entry, version: Version, writes: list[Operation]) -> Reason | None:
+    def _report_change(self, entry: RegisterKey, version: Version, writes: list[Operation]) -> Reason | None:
         event, previous = version.event, self._registers.versions(entry)[version.number - 1]
         assert event is not None
         has_rival = any(version.number in write.argument.creates and write.call < event.index for write in writes)
@@ -269,7 +269,7 @@ class MetadataEntries(SearchingChecker):
             details=Details(metadata_offsets=(version.offset,)),
         )
 
-    def _report_write(self, entry: Entry, request: Request, write: Write) -> Reason | None:
+    def _report_write(self, entry: RegisterKey, request: Request, write: Write) -> Reason | None:
         event, (current,) = request.completion, self._between(entry, request.end, request.end)
         assert event is not None
         value, wanted = _words(current.value), _words(write.value)
@@ -284,7 +284,7 @@ class MetadataEntries(SearchingChecker):
         )
 
 
-def _rule_of(entry: Entry, version: Version) -> Rule:
+def _rule_of(entry: RegisterKey, version: Version) -> Rule:
     return REQUESTED if version.value is None and entry.kind in (Kind.SETTING, Kind.ACL) else LINEARIZABLE
 
 

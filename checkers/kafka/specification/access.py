@@ -19,9 +19,9 @@ from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.permissions import Checked, has_authorizer, needed_permissions
 from fencepost.checkers.kafka.refusals.checker import FALSE_REFUSAL
 from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED
-from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read, answering
+from fencepost.checkers.kafka.specification.checker import ObjectChecker, Sighting, answering
 from fencepost.checkers.kafka.specification.objects import Acl, Acls
-from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.client_calls import ClientCall
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
@@ -85,7 +85,7 @@ class Access(ObjectChecker):
     def _is_open(self) -> bool:
         return self.header.properties.get("allow.everyone.if.no.acl.found") == "true"
 
-    def _take_request(self, call: Call[Checked], principal: str) -> None:
+    def _take_request(self, call: ClientCall[Checked], principal: str) -> None:
         f, rule, outcome = ("allow", DENIAL, "succeeded") if call.is_ok else ("deny", FALSE_REFUSAL, "was denied")
         needed = list(needed_permissions(call.asked, call.answer)) if call.is_ok or _is_denied(call.answer) else []
         if not call.is_ok:  # The error names only the type of the resource.
@@ -97,10 +97,10 @@ class Access(ObjectChecker):
             self._add_read(f"{kind}:{name}", f, (principal, action), call, rule, words)
 
     def _add_read(
-        self, resource: str, f: str, seen: object, call: Call[ev.KafkaOperation], rule: Rule, words: str
+        self, resource: str, f: str, seen: object, call: ClientCall[ev.KafkaOperation], rule: Rule, words: str
     ) -> None:
         stale = self.state.disturbances.of_copies(answering(self.state, call.answer))
-        read = Read(f, seen, call.asked, call.answer, rule, words, stale, is_of_copy=True)
+        read = Sighting(f, seen, call.asked, call.answer, rule, words, stale, is_of_copy=True)
         self.reads[Acls(resource, self._is_open)].append(read)
 
 

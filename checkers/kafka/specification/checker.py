@@ -18,7 +18,7 @@ from fencepost.checkers.kafka.specification.objects import KafkaObject
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause, Reason
 from fencepost.checkers.state import exemptions
-from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.client_calls import ClientCall
 from fencepost.checkers.state.disturbances import Span
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -43,7 +43,7 @@ class Write:
 
 
 @dataclass(slots=True)
-class Read:
+class Sighting:
     """What a client has seen of an object between two events.
 
     rule: the one that it can break.
@@ -91,7 +91,7 @@ class ObjectChecker(SearchingChecker):
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self.writes: dict[Any, list[Write]] = defaultdict(list)
-        self.reads: dict[Any, list[Read]] = defaultdict(list)
+        self.reads: dict[Any, list[Sighting]] = defaultdict(list)
         #: By rule and event, whether a finding of an earlier checker is a violation.
         self._reported: dict[tuple[str, int], bool] = {}
 
@@ -103,18 +103,20 @@ class ObjectChecker(SearchingChecker):
         """Turn the clients' operations into writes and reads."""
         raise NotImplementedError
 
-    def cause_of(self, subject: Any, read: Read, missed: Write | None) -> Cause:
+    def cause_of(self, subject: Any, read: Sighting, missed: Write | None) -> Cause:
         """Return the loss that explains a read which fits no order. missed: the last write that it had to show."""
         return NO_CAUSE
 
-    def lacks_evidence(self, subject: Any, read: Read) -> bool:
+    def lacks_evidence(self, subject: Any, read: Sighting) -> bool:
         """Whether a write that the history does not show can explain such a read."""
         return False
 
-    def note_finding(self, subject: Any, read: Read, missed: Write | None, reason: Reason | None) -> None:
+    def note_finding(self, subject: Any, read: Sighting, missed: Write | None, reason: Reason | None) -> None:
         """Learn that such a read was reported. reason: why it is a loss by design."""
 
-    def add_write(self, subject: KafkaObject, f: str, argument: Any, call: Call[ev.KafkaOperation], words: str) -> None:
+    def add_write(
+        self, subject: KafkaObject, f: str, argument: Any, call: ClientCall[ev.KafkaOperation], words: str
+    ) -> None:
         """Add what an operation has done, and what its attempts without a definite answer may do."""
         if call.is_ok:
             self.writes[subject].append(Write(f, argument, call.asked, call.answer, words))
@@ -137,7 +139,7 @@ class ObjectChecker(SearchingChecker):
     def conclude(self) -> None:
         """Leave the claim open for the writes that no final read has shown."""
 
-    def _check(self, subject: KafkaObject, reads: Sequence[Read]) -> None:
+    def _check(self, subject: KafkaObject, reads: Sequence[Sighting]) -> None:
         """Search for an order. After a read that is no violation, go on without it."""
         writes = self.writes[subject]
         placed = {_operation(read, self._oldest(subject, read, writes), read.ended.index): read for read in reads}
@@ -152,7 +154,7 @@ class ObjectChecker(SearchingChecker):
             if failed is None or self._is_violation(subject, placed.pop(failed.counterexample.operation), failed):
                 return
 
-    def _oldest(self, subject: KafkaObject, read: Read, writes: Sequence[Write]) -> int:
+    def _oldest(self, subject: KafkaObject, read: Sighting, writes: Sequence[Write]) -> int:
         """Count a read, and return the earliest moment whose state it may show."""
         self.compared(read.rule)
         if read.is_final:
@@ -183,7 +185,7 @@ class ObjectChecker(SearchingChecker):
     def _events(self) -> Sequence[Event]:
         return self.state.timeline.all(ev.KafkaOperation)
 
-    def _is_violation(self, subject: KafkaObject, read: Read, failed: FailedSearch) -> bool:
+    def _is_violation(self, subject: KafkaObject, read: Sighting, failed: FailedSearch) -> bool:
         """Report a read that fits no order, unless the history leaves that open."""
         oldest = failed.counterexample.operation.call
         earlier = [one for one in self.writes[subject] if one.is_certain and one.words and one.ended.index < oldest]
@@ -206,15 +208,15 @@ class ObjectChecker(SearchingChecker):
             self.keep_violation(rule, failed)
         return reason is None
 
-    def rule_of(self, read: Read, missed: Write | None) -> Rule:
+    def rule_of(self, read: Sighting, missed: Write | None) -> Rule:
         """Return the rule that such a read breaks."""
         return read.rule
 
-    def key_of(self, subject: Any, read: Read) -> str | None:
+    def key_of(self, subject: Any, read: Sighting) -> str | None:
         """Return the key of a finding; by default that of the read's event."""
         return None
 
-    def _too_soon(self, subject: KafkaObject, read: Read) -> str:
+    def _too_soon(self, subject: KafkaObject, read: Sighting) -> str:
         since_us = read.began.time_us - self.state.disturbances.spread_us
         is_spreading = any(one.began < read.began and one.ended.time_us >= since_us for one in self.writes[subject])
         is_open = read.is_final and read.is_of_copy and is_spreading
@@ -222,7 +224,7 @@ class ObjectChecker(SearchingChecker):
             f"the last read of {subject} missed a write, but came too soon after it to show a loss" if is_open else ""
         )
 
-    def _history(self, subject: KafkaObject, read: Read, missed: Write | None) -> Iterator[str]:
+    def _history(self, subject: KafkaObject, read: Sighting, missed: Write | None) -> Iterator[str]:
         """Yield the sentences about what came before a wrong read."""
         if missed is None:
             yield "No earlier request of a client explains that."
@@ -234,10 +236,10 @@ class ObjectChecker(SearchingChecker):
             yield f"At {seconds(seen[-1].ended.time_us)} {seen[-1].words}."
 
 
-def _overlapped(read: Read) -> Span | None:
+def _overlapped(read: Sighting) -> Span | None:
     began_us, ended_us = read.began.time_us, read.ended.time_us
     return next((span for span in read.disturbances if span.from_us <= ended_us and began_us <= span.until_us), None)
 
 
-def _operation(step: Read | Write, call: int, ret: int | None) -> Operation:
+def _operation(step: Sighting | Write, call: int, ret: int | None) -> Operation:
     return Operation(call, ret, step.f, step.argument, process=step.ended.process)

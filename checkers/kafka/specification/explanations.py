@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE, NEVER, awaited_topics, is_read_committed
 from fencepost.checkers.kafka.specification.objects import Acls, Offset
 from fencepost.checkers.kafka.specification.settings import settings_of
-from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.client_calls import ClientCall
 from fencepost.checkers.state.disturbances import Span
 from fencepost.checkers.state.partition_ledger import LeaderStart
 from fencepost.checkers.state.shared import SharedState
@@ -36,7 +36,7 @@ class Explanations:
         self._header, self._state, self._calls = header, state, state.calls
         self._disturbances = state.disturbances
 
-    def of_requests(self, calls: Sequence[Call[ev.KafkaOperation]], is_of_member: bool) -> Iterator[Span]:
+    def of_requests(self, calls: Sequence[ClientCall[ev.KafkaOperation]], is_of_member: bool) -> Iterator[Span]:
         """Yield what may make requests fail.
 
         calls: the operations of one kind that a client has made on one key.
@@ -76,7 +76,7 @@ class Explanations:
         can_spare_broker = isinstance(asked, ev.Produce | ev.ListOffsets) and self._spare_replicas(asked.key) > 0
         yield from self._disturbances.of_requests(client, needed, can_spare_broker)
 
-    def of_empty_polls(self, own: Offset, poll: Call[ev.Poll]) -> Iterator[Span]:
+    def of_empty_polls(self, own: Offset, poll: ClientCall[ev.Poll]) -> Iterator[Span]:
         """Yield what may keep polls empty. own: a position at which the log has records. poll: one of that consumer."""
         yield from self._disturbances.of_requests(poll.client, (OFFSETS_TOPIC, own.key))
         yield from (*self._missing(own.key), self._denials(own))
@@ -90,7 +90,7 @@ class Explanations:
             yield _ALWAYS
         elif name not in _INTERNAL:
             topic, index = split_partition(name)
-            changes: list[Call[ev.CreateTopic | ev.CreatePartitions]]
+            changes: list[ClientCall[ev.CreateTopic | ev.CreatePartitions]]
             changes = self._calls.of(ev.CreateTopic, ev.CreatePartitions)
             creations = [
                 call

@@ -43,7 +43,7 @@ from fencepost.checkers.kafka.specification.polls import Polls
 from fencepost.checkers.kafka.transactions.timeouts import SPURIOUS
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state import exemptions
-from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.client_calls import ClientCall
 from fencepost.checkers.state.disturbances import BUSY_US, Span, merged
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -154,7 +154,7 @@ class Failures(BaseChecker):
     # --- what has stood still -----------------------------------------------------------------------------------------
 
     def _of_requests(self) -> Iterator[_Stall]:
-        series: dict[tuple[str, str | None, int | None, int], list[Call[ev.KafkaOperation]]] = defaultdict(list)
+        series: dict[tuple[str, str | None, int | None, int], list[ClientCall[ev.KafkaOperation]]] = defaultdict(list)
         kinds = OfPartition | OfGroup | OfMember | OfController | ev.MetadataRead | ev.TransactionalOperation
         for call in self.state.calls.of(*kinds.__args__):
             acks = call.asked.acks if isinstance(call.asked, ev.Produce) else ev.ACKS_ALL
@@ -172,7 +172,11 @@ class Failures(BaseChecker):
                 yield from self._of_series(what, calls, attempts, is_of_member=True)
 
     def _of_series(
-        self, what: str, calls: Sequence[Call[ev.KafkaOperation]], attempts: Sequence[_Attempt], is_of_member: bool
+        self,
+        what: str,
+        calls: Sequence[ClientCall[ev.KafkaOperation]],
+        attempts: Sequence[_Attempt],
+        is_of_member: bool,
     ) -> Iterator[_Stall]:
         asked, longer_us = calls[0].asked, 0
         if isinstance(asked, OfGroup | OfMember | ev.TransactionalOperation):
@@ -182,14 +186,14 @@ class Failures(BaseChecker):
         explained = partial(self._explanations.of_requests, calls, is_of_member)
         return self._stalls(what, key_of(asked), attempts, explained, longer_us)
 
-    def _was_overtaken(self, call: Call[ev.KafkaOperation]) -> bool:
+    def _was_overtaken(self, call: ClientCall[ev.KafkaOperation]) -> bool:
         write, end = call.asked, call.answer
         if not (isinstance(write, ev.Produce) and end.error == "TIMED_OUT" and len(write.records) > 1):
             return False
         self.compared(LASTING)
         return self.is_exempt(LASTING, exemptions.overtaken_batch(self.state, write, end), end, began=write)
 
-    def _has_failed(self, call: Call[ev.KafkaOperation]) -> bool:
+    def _has_failed(self, call: ClientCall[ev.KafkaOperation]) -> bool:
         """A group that never has a member has no reason to refuse a commit, except for its ACLs."""
         asked, error = call.asked, call.answer.error
         if isinstance(asked, ev.CommitOffsets) and not asked.member and asked.key not in self._groups_with_members:
@@ -270,7 +274,7 @@ def _too_long(failed: Sequence[_Attempt], span: Span, limit_us: int) -> tuple[Sp
     return (whole, within) if lasted_us > limit_us else None
 
 
-def _is_prompt(call: Call[ev.KafkaOperation]) -> bool:
+def _is_prompt(call: ClientCall[ev.KafkaOperation]) -> bool:
     """Whether a healthy cluster answers at once. Several batches wait for each other."""
     if isinstance(call.answer, ev.Produce):
         return call.is_ok and call.answer.offsets is None

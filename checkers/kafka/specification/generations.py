@@ -12,7 +12,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import HistorySource
-from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read, Write
+from fencepost.checkers.kafka.specification.checker import ObjectChecker, Sighting, Write
 from fencepost.checkers.kafka.specification.objects import Generation
 from fencepost.checkers.kafka.specification.settings import offsets_retention_us
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
@@ -57,7 +57,7 @@ class KeptGenerations(ObjectChecker):
             if call.is_ok and generation > 0 and self._has_one_sequence(group, call.answer):
                 words = f"a commit of group {group} succeeded with generation {generation}"
                 self.reads[Generation(group)].append(
-                    Read("commit", generation, call.asked, call.answer, GENERATIONS, words)
+                    Sighting("commit", generation, call.asked, call.answer, GENERATIONS, words)
                 )
 
     def _add_join(self, began: Event, joined: ev.Subscribe | ev.ConsumerRebalanced) -> None:
@@ -72,7 +72,7 @@ class KeptGenerations(ObjectChecker):
         is_deleted = any(one.key == group and one < until for one in deletions)
         return not (may_expire or is_deleted or any(one.protocol != "classic" for one in states))
 
-    def cause_of(self, subject: Generation, read: Read, missed: Write | None) -> Cause:
-        steps: list[Read | Write] = [*self.writes[subject], *self.reads[subject]]
+    def cause_of(self, subject: Generation, read: Sighting, missed: Write | None) -> Cause:
+        steps: list[Sighting | Write] = [*self.writes[subject], *self.reads[subject]]
         newer = [step.began for step in steps if step.argument > read.argument and step.ended < read.began]
         return loss_of_generation(self.header, self.state, subject.group, min(newer)) if newer else NO_CAUSE

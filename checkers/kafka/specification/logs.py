@@ -17,12 +17,12 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import NEVER, is_read_committed
 from fencepost.checkers.kafka.record_rules import LISTED
-from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read, Write
+from fencepost.checkers.kafka.specification.checker import ObjectChecker, Sighting, Write
 from fencepost.checkers.kafka.specification.explanations import Explanations
 from fencepost.checkers.kafka.specification.objects import ListedEnd, Log
 from fencepost.checkers.kafka.specification.settings import settings_of
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
-from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.client_calls import ClientCall
 from fencepost.checkers.state.disturbances import Span, merged
 from fencepost.checkers.state.group_losses import loss_at
 from fencepost.histories import vocabulary as ev
@@ -63,12 +63,12 @@ class KeptLogs(ObjectChecker):
             if any(read.f != "latest" for read in reads):
                 self.writes[log] += self._changes_of_start(log.key)
 
-    def _read(self, call: Call[ev.ListOffsets]) -> Read:
+    def _read(self, call: ClientCall[ev.ListOffsets]) -> Sighting:
         asked, key, offset = call.asked, call.asked.key, call.answer.offset
         words = f"the {asked.timestamp} offset of {key} was {offset}"
         stale = self._stale(call)
         if asked.timestamp == "earliest":
-            return Read("earliest", offset, asked, call.answer, LISTED, words, stale)
+            return Sighting("earliest", offset, asked, call.answer, LISTED, words, stale)
         life = self.state.lives.of(topic_of(key))[0]
         later = (
             last
@@ -78,9 +78,9 @@ class KeptLogs(ObjectChecker):
         end = ListedEnd(offset, min(later, default=NEVER))
         if offset > end.next_written:
             words += f", although a record that was sent later got offset {end.next_written}"
-        return Read("latest", end, asked, call.answer, LISTED, words, stale)
+        return Sighting("latest", end, asked, call.answer, LISTED, words, stale)
 
-    def _take_search(self, call: Call[ev.ListOffsets], ago_us: int) -> None:
+    def _take_search(self, call: ClientCall[ev.ListOffsets], ago_us: int) -> None:
         """Add a read for the last record that a search by time has passed, although it is recent enough."""
         asked, key, found = call.asked, call.asked.key, call.answer.offset
         if not self.state.lives.of(topic_of(key))[0].has(call.answer):
@@ -99,9 +99,9 @@ class KeptLogs(ObjectChecker):
             f"a search for the first record of {key} since {seconds(max(0, asked.time_us - ago_us))} returned "
             f"{'none' if found < 0 else f'offset {found}'}, although offset {offset} was sent at {seconds(sent_us)}"
         )
-        self.reads[Log(key)].append(Read("skip", offset, asked, call.answer, LISTED, words, self._stale(call)))
+        self.reads[Log(key)].append(Sighting("skip", offset, asked, call.answer, LISTED, words, self._stale(call)))
 
-    def _stale(self, call: Call[ev.ListOffsets]) -> list[Span]:
+    def _stale(self, call: ClientCall[ev.ListOffsets]) -> list[Span]:
         """Return when the end that a client may see can be an old one."""
         asked, stale = call.asked, self.state.disturbances.of_leader(call.asked.key)
         if asked.timestamp == "earliest" or not is_read_committed(asked):
@@ -110,9 +110,9 @@ class KeptLogs(ObjectChecker):
         return merged([*stale, *explanations.open_transactions(asked.key, call.answer.time_us)])
 
     @cached_property
-    def _appends(self) -> list[tuple[str, int, Call[ev.KeyedOperation]]]:
+    def _appends(self) -> list[tuple[str, int, ClientCall[ev.KeyedOperation]]]:
         """The partition and the last offset of each write that was acknowledged with acks=all."""
-        appends: list[tuple[str, int | None, Call[ev.KeyedOperation]]] = []
+        appends: list[tuple[str, int | None, ClientCall[ev.KeyedOperation]]] = []
         for call in self.state.calls.of(ev.Produce, ev.Txn):
             if call.is_ok and isinstance(did := call.answer, ev.Txn):
                 appends += ((key, offset, call) for key, _, offset in did.sends)
@@ -146,7 +146,7 @@ class KeptLogs(ObjectChecker):
                 return True
         return any(fault.f == "retention" for fault in self.state.timeline.all(ev.Injected))
 
-    def cause_of(self, subject: Log, read: Read, missed: Write | None) -> Cause:
+    def cause_of(self, subject: Log, read: Sighting, missed: Write | None) -> Cause:
         if read.f == "skip":
             return loss_at(self.state, subject.key, read.argument)
         return loss_at(self.state, subject.key, min(read.argument)) if read.f == "latest" else NO_CAUSE

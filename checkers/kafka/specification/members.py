@@ -14,7 +14,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.groups.rules import TRUE_RESPONSE
 from fencepost.checkers.kafka.specification.checker import uses_specification
-from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.client_calls import ClientCall
 from fencepost.checkers.state.disturbances import Span
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -51,7 +51,7 @@ class KeptMembers(BaseChecker):
                     self.report(TRUE_RESPONSE, message, call.answer, (member.index, poll.index))
         return super().finish()
 
-    def _settled(self, call: Call[ev.DescribeGroup]) -> Iterator[tuple[ev.ConsumerEvent, ev.Poll]]:
+    def _settled(self, call: ClientCall[ev.DescribeGroup]) -> Iterator[tuple[ev.ConsumerEvent, ev.Poll]]:
         """Yield the last change of each consumer that the description must show, and the poll that proves it."""
         group, disturbances = call.asked.key, self.state.disturbances
         heartbeat_us = max(
@@ -64,7 +64,7 @@ class KeptMembers(BaseChecker):
             ),
         )
         learn_us = heartbeat_us + disturbances.spread_us
-        polls: dict[str | None, Call[ev.Poll]] = {}
+        polls: dict[str | None, ClientCall[ev.Poll]] = {}
         for poll in self.state.calls.of(ev.Poll):
             if poll.is_ok and poll.asked.group == group and poll.asked.time_us > call.answer.time_us + learn_us:
                 polls.setdefault(poll.answer.consumer, poll)

@@ -17,11 +17,11 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED
-from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read, Write, answering
+from fencepost.checkers.kafka.specification.checker import ObjectChecker, Sighting, Write, answering
 from fencepost.checkers.kafka.specification.objects import Setting, Special, Topic
 from fencepost.checkers.kafka.specification.settings import normalised
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.client_calls import ClientCall
 from fencepost.checkers.state.disturbances import Span
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.topic_lives import Life
@@ -74,7 +74,7 @@ class KeptMetadata(ObjectChecker):
             if self.header.is_real_kafka and (last := self._last_of(subject, reads)) is not None:
                 last.is_final = True
 
-    def _name_objects(self, call: Call[_Changing | _Reading]) -> None:
+    def _name_objects(self, call: ClientCall[_Changing | _Reading]) -> None:
         """Note the topics and settings that an operation makes known. Servers' own topics begin with "_"."""
         match call.answer:
             case ev.CreateTopic(key=topic):
@@ -101,7 +101,7 @@ class KeptMetadata(ObjectChecker):
 
     # --- writes -------------------------------------------------------------------------------------------------------
 
-    def _take_change(self, call: Call[_Changing]) -> None:
+    def _take_change(self, call: ClientCall[_Changing]) -> None:
         asked = call.asked
         if call.has_failed:
             return
@@ -126,7 +126,7 @@ class KeptMetadata(ObjectChecker):
             for subject, value in ((topic, Special.PRESENT), *values.items()):
                 self.writes[subject].append(Write("create", value, asked, call.answer, is_certain=False))
 
-    def _overlaps_deletion(self, creation: Call[_Changing]) -> bool:
+    def _overlaps_deletion(self, creation: ClientCall[_Changing]) -> bool:
         return any(
             call.asked.key == creation.asked.key
             and not call.has_failed
@@ -137,7 +137,7 @@ class KeptMetadata(ObjectChecker):
 
     # --- reads --------------------------------------------------------------------------------------------------------
 
-    def _take_reading(self, call: Call[_Reading]) -> None:
+    def _take_reading(self, call: ClientCall[_Reading]) -> None:
         answer = call.answer
         if isinstance(answer, ev.DescribeTopics):
             for name, topic in self._topics.items():
@@ -150,7 +150,7 @@ class KeptMetadata(ObjectChecker):
         for setting in self._settings.get(_resource_of(answer), {}).values():
             self._take_setting(setting, answer, call)
 
-    def _take_setting(self, setting: Setting, answer: ev.EntriesRead, call: Call[_Reading]) -> None:
+    def _take_setting(self, setting: Setting, answer: ev.EntriesRead, call: ClientCall[_Reading]) -> None:
         """A real broker also lists a topic's defaults, and older histories lack their source. Quotas have none."""
         value = answer.entries.get(setting.setting)
         overrides = answer.overrides if isinstance(answer, ev.DescribeConfig) else None
@@ -180,7 +180,7 @@ class KeptMetadata(ObjectChecker):
                 yield normalised(call.answer.entries[name])
 
     def _add_read(
-        self, subject: Topic | Setting, seen: object, words: str, call: Call[_Reading], doubt: str = ""
+        self, subject: Topic | Setting, seen: object, words: str, call: ClientCall[_Reading], doubt: str = ""
     ) -> None:
         words, stale = (
             f"a read showed that {subject} is {words}",
@@ -189,12 +189,14 @@ class KeptMetadata(ObjectChecker):
         if seen is Special.ABSENT and self.header.zookeepers:
             # A ZooKeeper-mode broker starts with an empty cache, and serves it until the controller's UpdateMetadata.
             stale = [Span(0, span.until_us) for span in stale if span.from_us <= call.answer.time_us]
-        read = Read("describe", seen, call.asked, call.answer, ACKNOWLEDGED, words, stale, is_of_copy=True, doubt=doubt)
+        read = Sighting(
+            "describe", seen, call.asked, call.answer, ACKNOWLEDGED, words, stale, is_of_copy=True, doubt=doubt
+        )
         self.reads[subject].append(read)
 
     # --- the final reads of a real cluster ----------------------------------------------------------------------------
 
-    def _last_of(self, subject: Topic | Setting, reads: list[Read]) -> Read | None:
+    def _last_of(self, subject: Topic | Setting, reads: list[Sighting]) -> Sighting | None:
         """Return the read that shows an object at the end. The final reads omit the settings of a deleted topic."""
         heal = self.state.faults.heal
         if isinstance(subject, Topic):

@@ -33,17 +33,17 @@ from fencepost.checkers.kafka.final_reads import why_offline
 from fencepost.checkers.kafka.offsets.balance import CommitBalance
 from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
 from fencepost.checkers.kafka.registers.refusals import is_definite_refusal
-from fencepost.checkers.kafka.specification.checker import ObjectChecker, Read, Write
+from fencepost.checkers.kafka.specification.checker import ObjectChecker, Sighting, Write
 from fencepost.checkers.kafka.specification.objects import NO_OFFSET, Offset, Resumed, Stored
 from fencepost.checkers.kafka.specification.polls import Polls, Start
 from fencepost.checkers.kafka.specification.settings import offsets_retention_us
 from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause, Reason
-from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.client_calls import ClientCall
 from fencepost.checkers.state.disturbances import Span, merged
 from fencepost.checkers.state.group_losses import loss_at, loss_of_commit
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -125,7 +125,7 @@ class KeptOffsets(ObjectChecker):
 
     # --- writes -------------------------------------------------------------------------------------------------------
 
-    def _take_commit(self, call: Call[ev.CommitOffsets | ev.Txn]) -> None:
+    def _take_commit(self, call: ClientCall[ev.CommitOffsets | ev.Txn]) -> None:
         asked, answer = call.asked, call.answer
         group = (answer.group if isinstance(answer, ev.Txn) else answer.key) or ""
         if call.has_failed:
@@ -140,7 +140,7 @@ class KeptOffsets(ObjectChecker):
             stored = Stored(offset, min(self._expiry(group, asked), self._deletion(topic_of(partition), asked)))
             self.add_write(Offset(group, partition), "set", stored, call, f"a commit of {offset} was acknowledged")
 
-    def _take_automatic_commit(self, call: Call[ev.Poll]) -> None:
+    def _take_automatic_commit(self, call: ClientCall[ev.Poll]) -> None:
         if call.is_ok:
             polled = [(key, records[-1][0] + 1) for key, records in call.answer.records.items() if records]
             for partition, offset in (*polled, *call.answer.advanced.items()):
@@ -205,7 +205,7 @@ class KeptOffsets(ObjectChecker):
 
     # --- reads --------------------------------------------------------------------------------------------------------
 
-    def _take_fetch(self, call: Call[ev.OffsetFetch]) -> None:
+    def _take_fetch(self, call: ClientCall[ev.OffsetFetch]) -> None:
         asked, answer = call.asked, call.answer
         if not call.is_ok:
             if self.header.is_real_kafka and answer.type != INVOKE:
@@ -219,7 +219,7 @@ class KeptOffsets(ObjectChecker):
             subject, offset = Offset(answer.key, partition), answer.offsets.get(partition, NO_OFFSET)
             argument = offset, answer.index if offset == NO_OFFSET else 0
             words = f"a fetch showed that {subject} is {offset}"
-            read = Read(
+            read = Sighting(
                 "fetch", argument, asked, answer, READABLE, words, stale, is_of_copy=not is_stable, is_final=is_final
             )
             if partition not in answer.offsets:
@@ -240,14 +240,14 @@ class KeptOffsets(ObjectChecker):
                 self.compared(CONTINUES)
             else:
                 self.add_write(subject, "set", Stored(position.offset), position.poll, "that record was returned")
-                self.reads[subject].append(Read("poll", start.resumed, start.since, poll, CONTINUES, words))
+                self.reads[subject].append(Sighting("poll", start.resumed, start.since, poll, CONTINUES, words))
         elif self._commits_unseen:
             self.skip(READABLE, NOT_OBSERVED)
         else:
             # Java's consumers always fetch stable offsets.
             is_stable = self.header.virtual_time or not self.header.is_real_kafka or is_read_committed(poll)
             stale = self._disturbances(subject.group, start.since, poll, is_stable)
-            read = Read("poll", start.resumed, start.since, poll, READABLE, words, stale, is_of_copy=not is_stable)
+            read = Sighting("poll", start.resumed, start.since, poll, READABLE, words, stale, is_of_copy=not is_stable)
             self.reads[subject].append(read)
 
     def _disturbances(self, group: str, began: Event, ended: Event, is_stable: bool) -> list[Span]:
@@ -257,15 +257,15 @@ class KeptOffsets(ObjectChecker):
 
     # --- findings -----------------------------------------------------------------------------------------------------
 
-    def rule_of(self, read: Read, missed: Write | None) -> Rule:
+    def rule_of(self, read: Sighting, missed: Write | None) -> Rule:
         """A fetch that has the last acknowledged commit can contradict only another read."""
         is_current = read.f == "fetch" and _may_show(read, missed.argument if missed else Stored(NO_OFFSET))
         return LINEARIZABLE if is_current else read.rule
 
-    def key_of(self, subject: Offset, read: Read) -> str:
+    def key_of(self, subject: Offset, read: Sighting) -> str:
         return subject.group if subject.consumer is None else subject.key
 
-    def lacks_evidence(self, subject: Offset, read: Read) -> bool:
+    def lacks_evidence(self, subject: Offset, read: Sighting) -> bool:
         offset = read.argument.first if isinstance(read.argument, Resumed) else read.argument[0]
         if self._commits_unseen and offset == 0:
             return True  # Auto-commit writes that after a reset.
@@ -276,10 +276,10 @@ class KeptOffsets(ObjectChecker):
             self.gap(f"{subject} is {offset} at the end, and may come from a commit whose offsets were not recorded")
         return is_unrecorded
 
-    def cause_of(self, subject: Offset, read: Read, missed: Write | None) -> Cause:
+    def cause_of(self, subject: Offset, read: Sighting, missed: Write | None) -> Cause:
         return next((cause for cause in self._losses(subject, read, missed) if cause is not NO_CAUSE), NO_CAUSE)
 
-    def _lost_records(self, subject: Offset, read: Read, missed: Write | None) -> Iterator[Cause]:
+    def _lost_records(self, subject: Offset, read: Sighting, missed: Write | None) -> Iterator[Cause]:
         """Yield what the partition's log shows about the loss of the last consumed record."""
         if isinstance(read.argument, Resumed):
             for write in self.writes[subject]:
@@ -288,7 +288,7 @@ class KeptOffsets(ObjectChecker):
         if isinstance(read.argument, Resumed) and read.argument.lowest:
             yield loss_at(self.state, subject.key, read.argument.lowest - 1)
 
-    def _losses(self, subject: Offset, read: Read, missed: Write | None) -> Iterator[Cause]:
+    def _losses(self, subject: Offset, read: Sighting, missed: Write | None) -> Iterator[Cause]:
         """Yield what the logs show about the loss of the last consumed record, of a commit, or of its transaction."""
         yield from self._lost_records(subject, read, missed)
         if subject.consumer is None and (writes := self.writes[subject]):
@@ -299,19 +299,19 @@ class KeptOffsets(ObjectChecker):
                 basis = subject_of(self.state, transaction)
                 yield cause_for(self.header, self.state, basis._replace(shown_by=read.ended.index))
 
-    def _torn(self, subject: Offset, read: Read, missed: Write | None) -> Iterator[Transaction]:
+    def _torn(self, subject: Offset, read: Sighting, missed: Write | None) -> Iterator[ClientTransaction]:
         """Yield the committed transaction whose offset the read lacks, and each aborted one whose offset it shows."""
         if missed and isinstance(missed.ended, ev.Txn):
-            yield Transaction(missed.began, missed.ended)
+            yield ClientTransaction(missed.began, missed.ended)
         for call in self.state.calls.of(ev.Txn):
             did = call.answer
             # A later commit replaces the offset, whichever marker ends the transaction.
             is_latest = call.asked.index < read.ended.index and (missed is None or missed.began.index < did.index)
             offset = did.offsets.get(subject.key) if did.end == "abort" and did.group == subject.group else None
             if is_latest and offset is not None and _may_show(read, Stored(offset)):
-                yield Transaction(call.asked, did)
+                yield ClientTransaction(call.asked, did)
 
-    def note_finding(self, subject: Offset, read: Read, missed: Write | None, reason: Reason | None) -> None:
+    def note_finding(self, subject: Offset, read: Sighting, missed: Write | None, reason: Reason | None) -> None:
         if missed and read.f == "fetch":
             self._balance.lost(missed.ended.index, reason)
         if subject.consumer is None and any(one is not NO_CAUSE for one in self._lost_records(subject, read, missed)):
@@ -335,7 +335,7 @@ class KeptOffsets(ObjectChecker):
         for sentence in self._balance.settle(self.claim_of(READABLE), self._may_be_deleted):
             self.gap(sentence, GapKind.UNSETTLED)
 
-    def _may_have_expired(self, subject: Offset, commit: Write, final: Read) -> bool:
+    def _may_have_expired(self, subject: Offset, commit: Write, final: Sighting) -> bool:
         is_gone = final.argument[0] == NO_OFFSET != commit.argument.offset
         # OffsetKeptForRetention, OffsetInUseNeverExpires and DeletionRequested check each tombstone.
         tombstones = self.state.timeline.later(commit.began.index, ev.Tombstone, key=subject.group)
@@ -352,7 +352,7 @@ class KeptOffsets(ObjectChecker):
         return life is None or invoked < life.known_from
 
 
-def _committed(call: Call[ev.CommitOffsets | ev.Txn]) -> Mapping[str, int] | None:
+def _committed(call: ClientCall[ev.CommitOffsets | ev.Txn]) -> Mapping[str, int] | None:
     """Return the offsets that an operation may have committed, or None if the history lacks them."""
     asked, answer = call.asked, call.answer
     if isinstance(answer, ev.Txn):
@@ -361,7 +361,7 @@ def _committed(call: Call[ev.CommitOffsets | ev.Txn]) -> Mapping[str, int] | Non
     return offsets and {key: offset for key, offset in offsets.items() if key not in answer.refused}
 
 
-def _has_sent(call: Call[ev.CommitOffsets], request: ev.GroupRequest) -> bool:
+def _has_sent(call: ClientCall[ev.CommitOffsets], request: ev.GroupRequest) -> bool:
     asked = call.asked
     return asked.index < request.index < call.answer.index and (asked.key, asked.offsets) == (
         request.key,
@@ -369,7 +369,7 @@ def _has_sent(call: Call[ev.CommitOffsets], request: ev.GroupRequest) -> bool:
     )
 
 
-def _may_show(read: Read, stored: Stored) -> bool:
+def _may_show(read: Sighting, stored: Stored) -> bool:
     seen = read.argument
     if isinstance(seen, Resumed):
         return seen.lowest == 0 or seen.lowest <= stored.offset <= seen.first

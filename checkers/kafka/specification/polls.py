@@ -8,7 +8,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.observations import is_read_committed, polls_of
 from fencepost.checkers.kafka.specification.objects import Offset, Resumed
 from fencepost.checkers.kafka.specification.settings import settings_of
-from fencepost.checkers.state.client_calls import Call
+from fencepost.checkers.state.client_calls import ClientCall
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.topic_lives import Life
 from fencepost.histories import vocabulary as ev
@@ -22,7 +22,7 @@ class Position(NamedTuple):
 
     offset: int
     record: str
-    poll: Call[ev.Poll | ev.Txn]
+    poll: ClientCall[ev.Poll | ev.Txn]
 
 
 class Start(NamedTuple):
@@ -35,7 +35,7 @@ class Start(NamedTuple):
     subject: Offset
     resumed: Resumed
     since: Event
-    poll: Call[ev.Poll | ev.Txn]
+    poll: ClientCall[ev.Poll | ev.Txn]
     position: Position | None
 
 
@@ -51,7 +51,7 @@ class Polls:
         self._is_kept: dict[str, bool] = {}
         self._resets_to_start = header.consumer_properties.get("auto.offset.reset", "earliest") == "earliest"
         self.starts: list[Start] = []
-        self.idle: dict[Offset, list[tuple[Call[ev.Poll], bool]]] = defaultdict(list)
+        self.idle: dict[Offset, list[tuple[ClientCall[ev.Poll], bool]]] = defaultdict(list)
         #: By consumer and partition. An assignment is kept until the next record.
         self._positions: dict[Offset, Position] = {}
         self._assignments: dict[Offset, Event | None] = {}
@@ -127,12 +127,12 @@ class Polls:
             self._assignments[own] = event if event.how == "assigned" else None
             self._owners[event.node, Offset(event.key, partition)] = event.consumer
 
-    def _take_polls(self, call: Call[ev.Poll | ev.Txn], group: str) -> None:
+    def _take_polls(self, call: ClientCall[ev.Poll | ev.Txn], group: str) -> None:
         answer = call.answer
         polled = {key: records for poll in polls_of(answer) for key, records in poll.items() if records}
         if isinstance(answer, ev.Poll) and isinstance(call.asked, ev.Poll) and call.is_ok:
             self._note_idle(
-                Call(call.asked, answer, call.client), group, answer.consumer or str(call.client), bool(polled)
+                ClientCall(call.asked, answer, call.client), group, answer.consumer or str(call.client), bool(polled)
             )
         for partition, records in polled.items():
             of_group = Offset(group, partition)
@@ -155,7 +155,7 @@ class Polls:
                 self._assignments[own] = None
             self._note_end(partition, records[-1][0], answer)
 
-    def _note_start(self, own: Offset, record: tuple[int, str], call: Call[ev.Poll | ev.Txn]) -> None:
+    def _note_start(self, own: Offset, record: tuple[int, str], call: ClientCall[ev.Poll | ev.Txn]) -> None:
         partition, position, assignment = own.key, self._positions.get(own), self._assignments.get(own)
         first, visible = record[0], self._visible[partition]
         below = bisect_left(visible, first) if self._resets_to_start and not self._is_lost(partition, *record) else 0
@@ -177,7 +177,7 @@ class Polls:
             resumed = Resumed(lowest, first, self._end_before(partition, since), call.answer.index)
             self.starts.append(Start(subject, resumed, since, call, position))
 
-    def _note_idle(self, call: Call[ev.Poll], group: str, consumer: str, has_records: bool) -> None:
+    def _note_idle(self, call: ClientCall[ev.Poll], group: str, consumer: str, has_records: bool) -> None:
         offsets = {
             own: at.offset for own, at in self._positions.items() if (own.consumer, own.group) == (consumer, group)
         }

@@ -10,9 +10,9 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.transaction_logs import DEAD, State
+from fencepost.checkers.state.transaction_logs import DEAD, LoggedState
 from fencepost.checkers.state.transaction_losses import FindingBasis
-from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -79,7 +79,7 @@ class TransactionChecker(BaseChecker):
         """Whether only polls of the brokers show the cluster's metadata."""
         return self.header.is_real_kafka and not self.header.is_tapped
 
-    def cause_of(self, *transactions: Transaction, shown_by: Event | None = None, **more: Any) -> Cause:
+    def cause_of(self, *transactions: ClientTransaction, shown_by: Event | None = None, **more: Any) -> Cause:
         """Return the cause of a finding about these transactions.
 
         more: other fields of `FindingBasis`.
@@ -97,7 +97,7 @@ class TransactionChecker(BaseChecker):
         return cause_for(self.header, self.state, subject)
 
 
-def is_in_memory(header: Header, shared: SharedState, state: State) -> bool:
+def is_in_memory(header: Header, shared: SharedState, state: LoggedState) -> bool:
     """Whether a coordinator has certainly taken over a state that it wrote.
 
     That is so if the record was replicated in time, and no leader, ISR or coordinator changed meanwhile. An append that

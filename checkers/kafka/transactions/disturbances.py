@@ -10,7 +10,7 @@ Such an error is a violation unless something explains it. There are two explana
 
 `shared` is the checkers' common view of the history. Its `timeline` finds events before or after an index.
 
-A `Transaction` is what the client saw: its `invocation`, and its `completion` with the error and the `sends` as
+A `ClientTransaction` is what the client saw: its `invocation`, and its `completion` with the error and the `sends` as
 (partition, record, offset). An `Appended` is a record or a marker in a leader's log. Only a marker has a `verdict`, and
 `previous` is the same producer's entry before it.
 """
@@ -19,8 +19,8 @@ from collections.abc import Iterator, Sequence
 
 from fencepost.checkers.policy.causes import OVERTAKEN_BATCH, PRODUCER_EXPIRED, REPEATED_MARKER, Cause
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.transaction_logs import ONGOING, OPEN, Appended, State
-from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.transaction_logs import ONGOING, OPEN, Appended, LoggedState
+from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -31,7 +31,7 @@ from fencepost.histories.text.durations import seconds
 _TAKES_ID = ("init", "fence", "timeout", "expired")
 
 
-def has_lost_id(shared: SharedState, transaction: Transaction, granted: ev.InitTransactions) -> bool:
+def has_lost_id(shared: SharedState, transaction: ClientTransaction, granted: ev.InitTransactions) -> bool:
     """Whether the transaction's error is explained by its producer having lost the transactional id.
 
     A producer loses it when another producer initialises it, a transaction times out, or the id expires. None of these
@@ -73,7 +73,7 @@ def _held_since(shared: SharedState, granted: ev.InitTransactions) -> int:
     return max(own, default=0)
 
 
-def _open_periods(states: Sequence[State], now: Event) -> Iterator[tuple[State, Event]]:
+def _open_periods(states: Sequence[LoggedState], now: Event) -> Iterator[tuple[LoggedState, Event]]:
     """Yield the first state of each transaction, and the event by which it was over."""
     first = None
     for state in states:
@@ -86,7 +86,7 @@ def _open_periods(states: Sequence[State], now: Event) -> Iterator[tuple[State, 
         yield first, now
 
 
-def _was_due_to_abort(shared: SharedState, first: State, until: Event) -> bool:
+def _was_due_to_abort(shared: SharedState, first: LoggedState, until: Event) -> bool:
     """Whether the open transaction outlasted its timeout, or its coordinator got a rival's InitProducerId."""
     timeline, home = shared.timeline, first.partition.key
     error_us = shared.coordinators_clock_error_us(home, first.event, until)
@@ -102,7 +102,7 @@ def _was_due_to_abort(shared: SharedState, first: State, until: Event) -> bool:
     return False
 
 
-def expiry_behind(shared: SharedState, transaction: Transaction, expiration_us: int) -> Cause | None:
+def expiry_behind(shared: SharedState, transaction: ClientTransaction, expiration_us: int) -> Cause | None:
     """Return what a partition has forgotten or never known that explains the transaction's error, or None.
 
     expiration_us: producer.id.expiration.ms. What a partition forgets earlier explains nothing.
@@ -127,7 +127,7 @@ def expiry_behind(shared: SharedState, transaction: Transaction, expiration_us: 
     return None if expiry is None else _forgotten(expiry, what)
 
 
-def overtaking(shared: SharedState, transaction: Transaction, key: str, expiration_us: int) -> Cause | None:
+def overtaking(shared: SharedState, transaction: ClientTransaction, key: str, expiration_us: int) -> Cause | None:
     """Return what let a later batch of an aborted transaction overtake its first one in this partition.
 
     In protocol version 1, a leader accepts any sequence from a producer that it does not know. Only its note of the
@@ -155,7 +155,7 @@ def overtaking(shared: SharedState, transaction: Transaction, key: str, expirati
     return None
 
 
-def _skipped_batches(shared: SharedState, transaction: Transaction, key: str) -> Cause | None:
+def _skipped_batches(shared: SharedState, transaction: ClientTransaction, key: str) -> Cause | None:
     """Return why a new leader never saw the transaction's batches in this partition, or None.
 
     In protocol version 2, a leader that does not know a producer accepts only sequence 0 (KAFKA-18202).
@@ -168,7 +168,7 @@ def _skipped_batches(shared: SharedState, transaction: Transaction, key: str) ->
     return next(filter(None, (shared.started_over(start, max(offsets)) for start in starts)), None)
 
 
-def _may_have_missed_leader(shared: SharedState, transaction: Transaction, batch: Appended) -> bool:
+def _may_have_missed_leader(shared: SharedState, transaction: ClientTransaction, batch: Appended) -> bool:
     """Whether the transaction's first batch may have missed the leader that appended this later batch.
 
     The partition must have had only one verification request in this transaction. Besides, the producer must have sent
@@ -205,12 +205,12 @@ def _forgotten(expiry: Event, what: str) -> Cause:
     return Cause(PRODUCER_EXPIRED, words, (expiry.index,))
 
 
-def _unwritten(transaction: Transaction) -> list[str]:
+def _unwritten(transaction: ClientTransaction) -> list[str]:
     """Return the partitions of the sends that were not acknowledged."""
     return list(dict.fromkeys(key for key, _, offset in transaction.completion.sends if offset is None))
 
 
-def _was_refused_by(transaction: Transaction, key: str) -> bool:
+def _was_refused_by(transaction: ClientTransaction, key: str) -> bool:
     """Whether this partition may have refused a batch of the transaction.
 
     A leader refuses a batch whose verification it has forgotten. For offsets that error is fatal to the producer, so a
@@ -221,7 +221,7 @@ def _was_refused_by(transaction: Transaction, key: str) -> bool:
     return key in _unwritten(transaction)
 
 
-def _forgotten_verification(shared: SharedState, transaction: Transaction, expiration_us: int) -> Event | None:
+def _forgotten_verification(shared: SharedState, transaction: ClientTransaction, expiration_us: int) -> Event | None:
     for expiry in shared.timeline.later(transaction.invocation.index, ev.VerificationExpired):
         is_own = expiry.producer == transaction.completion.producer_id
         if (
@@ -233,7 +233,7 @@ def _forgotten_verification(shared: SharedState, transaction: Transaction, expir
     return None
 
 
-def _verification_age_us(shared: SharedState, transaction: Transaction, expiry: ev.VerificationExpired) -> int:
+def _verification_age_us(shared: SharedState, transaction: ClientTransaction, expiry: ev.VerificationExpired) -> int:
     """Return how old the expired verification can have looked to its broker.
 
     The verification was started by a batch of this transaction, or by a batch of an earlier one that was never
@@ -258,7 +258,7 @@ def _verification_age_us(shared: SharedState, transaction: Transaction, expiry: 
     return expiry.time_us - since_us + shared.clocks.error_us((expiry.node,), since_us, expiry.time_us)
 
 
-def _repeated_marker(shared: SharedState, transaction: Transaction) -> Cause | None:
+def _repeated_marker(shared: SharedState, transaction: ClientTransaction) -> Cause | None:
     """Return a second copy of a marker that came while the transaction was open, and before its first batch there."""
     if transaction.version != 1:
         return None
@@ -275,7 +275,9 @@ def _repeated_marker(shared: SharedState, transaction: Transaction) -> Cause | N
     return None
 
 
-def _forgotten_sequence(shared: SharedState, transaction: Transaction, key: str, expiration_us: int) -> Event | None:
+def _forgotten_sequence(
+    shared: SharedState, transaction: ClientTransaction, key: str, expiration_us: int
+) -> Event | None:
     """Find a producer expiry that has made the leader forget the producer's sequence number.
 
     A marker makes an expired producer known again, without a sequence. The leader then accepts only sequence 0.

@@ -34,7 +34,7 @@ from fencepost.checkers.kafka.transactions.base import TransactionChecker
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.transaction_losses import Position
-from fencepost.checkers.state.transactions import Call, FinalReadCommitted, Read, Transaction
+from fencepost.checkers.state.transactions import ClientTransaction, CompletedCall, FinalReadCommitted, PartitionRead
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
@@ -52,8 +52,8 @@ class _Output(NamedTuple):
     """An output that was read at read_committed."""
 
     record: str
-    writer: Transaction
-    read: Read
+    writer: ClientTransaction
+    read: PartitionRead
 
 
 #: By the partition and the offset of their input.
@@ -76,7 +76,7 @@ class ExactlyOnce(TransactionChecker):
     def finish(self) -> Result:
         history = self.state.transactions
         visible = history.visible()
-        groups: dict[str, list[Transaction]] = {}
+        groups: dict[str, list[ClientTransaction]] = {}
         for transaction in history.all:
             if transaction.completion.transform:
                 groups.setdefault(transaction.completion.group or "", []).append(transaction)
@@ -110,7 +110,7 @@ class ExactlyOnce(TransactionChecker):
             )
         return needed
 
-    def _check_group(self, group: str, transactions: list[Transaction], visible: dict[str, Read]) -> int:
+    def _check_group(self, group: str, transactions: list[ClientTransaction], visible: dict[str, PartitionRead]) -> int:
         """Return the number of inputs with an output."""
         outputs: _Outputs = {}
         for transaction in transactions:
@@ -147,12 +147,14 @@ class ExactlyOnce(TransactionChecker):
             details=Details(keys=(group,)),
         )
 
-    def _cause(self, position: Position, *writers: Transaction, shown_by: Event | None = None) -> Cause:
+    def _cause(self, position: Position, *writers: ClientTransaction, shown_by: Event | None = None) -> Cause:
         """Return the loss of records in the cluster that can explain a finding about this input, if there is one."""
         offset = position.partition, position.offset
         return self.cause_of(*writers, offset=offset, position=position, shown_by=shown_by)
 
-    def _is_settled(self, group: str, transactions: list[Transaction], offsets: Call[ev.FinalOffsets]) -> bool:
+    def _is_settled(
+        self, group: str, transactions: list[ClientTransaction], offsets: CompletedCall[ev.FinalOffsets]
+    ) -> bool:
         """Whether the final reads reach the ends of the group's outputs, and began after its last transaction."""
         history = self.state.transactions
         finals = [
@@ -190,7 +192,12 @@ class ExactlyOnce(TransactionChecker):
             )
 
     def _check_skipped_inputs(
-        self, group: str, partition: str, outputs: _Outputs, final: ev.FinalOffsets, transactions: list[Transaction]
+        self,
+        group: str,
+        partition: str,
+        outputs: _Outputs,
+        final: ev.FinalOffsets,
+        transactions: list[ClientTransaction],
     ) -> None:
         """Check that each input below the group's final offset has an output."""
         committed = max(final.offsets[partition], 0)
@@ -228,7 +235,7 @@ class ExactlyOnce(TransactionChecker):
                 details=Details(keys=(group,)),
             )
 
-    def _was_deleted_first(self, partition: str, offset: int, transactions: list[Transaction]) -> bool:
+    def _was_deleted_first(self, partition: str, offset: int, transactions: list[ClientTransaction]) -> bool:
         """Whether a replica had deleted an input before the group passed it, and no committing worker had polled it.
 
         The worker then resets its position. The input is back if the next leader has not learnt of the deletion.
@@ -238,7 +245,7 @@ class ExactlyOnce(TransactionChecker):
             return False
         return all(offset not in dict(poll.get(partition, ())) for poll in passing[-1].completion.polls)
 
-    def _with_deleted_output(self, partition: str, transactions: list[Transaction]) -> set[int]:
+    def _with_deleted_output(self, partition: str, transactions: list[ClientTransaction]) -> set[int]:
         """Return the offsets of the inputs that may have had a committed output below a final read's log start.
 
         Other rules check that a request or a setting explains that log start.
@@ -273,7 +280,7 @@ class ExactlyOnce(TransactionChecker):
                 return
 
 
-def _passing(transactions: list[Transaction], partition: str, offset: int) -> list[Transaction]:
+def _passing(transactions: list[ClientTransaction], partition: str, offset: int) -> list[ClientTransaction]:
     """Return the transactions that sent a later offset, up to the first one that is known to have committed."""
     passing = [transaction for transaction in transactions if transaction.completion.offsets.get(partition, 0) > offset]
     end = next((position for position, each in enumerate(passing) if each.completion.type == OK), len(passing))

@@ -14,7 +14,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.transactions.base import FENCING, TransactionChecker
 from fencepost.checkers.state.transaction_logs import DEAD, EMPTY
-from fencepost.checkers.state.transactions import Call, Transaction
+from fencepost.checkers.state.transactions import ClientTransaction, CompletedCall
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.text.durations import seconds
@@ -47,7 +47,7 @@ class ReplacedProducers(TransactionChecker):
                 self._report(transaction, successor)
         return super().finish() if replaced else self.not_applicable()
 
-    def _replaced(self) -> list[tuple[Transaction, Call[ev.InitTransactions]]]:
+    def _replaced(self) -> list[tuple[ClientTransaction, CompletedCall[ev.InitTransactions]]]:
         """Return the transactions that were still open when another producer had taken over their id.
 
         A transaction counts as open until `ending_us`, when its application asked to end it.
@@ -61,10 +61,10 @@ class ReplacedProducers(TransactionChecker):
                 replaced.append((each, successor))
         return replaced
 
-    def _successors(self) -> dict[tuple[str, str], list[Call[ev.InitTransactions]]]:
+    def _successors(self) -> dict[tuple[str, str], list[CompletedCall[ev.InitTransactions]]]:
         """Return, for each (id, producer), the initialisations of that id that began after its own had ended."""
         calls = self.state.transactions.initialised
-        found: dict[tuple[str, str], list[Call[ev.InitTransactions]]] = {}
+        found: dict[tuple[str, str], list[CompletedCall[ev.InitTransactions]]] = {}
         for position, own in enumerate(calls):
             key, ended = own.completion.key, own.completion.index
             if later := [
@@ -73,7 +73,7 @@ class ReplacedProducers(TransactionChecker):
                 found[key, own.completion.producer] = later
         return found
 
-    def _has_expired(self, successor: Call[ev.InitTransactions], transaction: Transaction) -> bool:
+    def _has_expired(self, successor: CompletedCall[ev.InitTransactions], transaction: ClientTransaction) -> bool:
         """Whether the log has the successor's state, a timely tombstone and a new start, before a transaction's end."""
         asked, end = successor.invocation, transaction.completion
         written = iter(self.state.timeline.later(asked.index, ev.TxnStateWritten, key=transaction.id))
@@ -85,7 +85,7 @@ class ReplacedProducers(TransactionChecker):
         limit_ms = int(self.header.properties.get("transactional.id.expiration.ms", _KAFKAS_EXPIRATION_MS))
         return dead.time_us - asked.time_us + error_us >= limit_ms * 1_000
 
-    def _report(self, transaction: Transaction, successor: Call[ev.InitTransactions]) -> None:
+    def _report(self, transaction: ClientTransaction, successor: CompletedCall[ev.InitTransactions]) -> None:
         self.report(
             FENCING,
             f"Producer {successor.completion.producer} had initialised {transaction.id} by "

@@ -1,10 +1,10 @@
 """Checks the markers in the logs against the decisions of coordinators and the transactions of clients.
 
 A coordinator ends a transaction in three steps: it writes the *decision* (PrepareCommit or PrepareAbort), sends a
-*marker* to each partition, and writes CompleteCommit or CompleteAbort. A `State` is one record of the coordinator's
-log. An `Appended` is a record or a marker in a partition. Its `verdict` is COMMIT or ABORT for a marker, and None for a
-record. Its `open_records()` are its producer's records since the previous marker. A record is `replicated` once a
-leader's high watermark has covered it, and *void* if only a deposed leader has it.
+*marker* to each partition, and writes CompleteCommit or CompleteAbort. A `LoggedState` is one record of the
+coordinator's log. An `Appended` is a record or a marker in a partition. Its `verdict` is COMMIT or ABORT for a marker,
+and None for a record. Its `open_records()` are its producer's records since the previous marker. A record is
+`replicated` once a leader's high watermark has covered it, and *void* if only a deposed leader has it.
 
 Examples of violations:
 
@@ -50,10 +50,10 @@ from fencepost.checkers.state.transaction_logs import (
     COMPLETED,
     PREPARED,
     Appended,
-    State,
+    LoggedState,
     is_transactional_append,
 )
-from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, FAIL, OK
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -260,7 +260,7 @@ class Markers(TransactionChecker):
         """
         return topic_of(partition) != OFFSETS_TOPIC or partition in self.state.ledger.named
 
-    def _oldest_view(self, coordinator: int, decision: State) -> int:
+    def _oldest_view(self, coordinator: int, decision: LoggedState) -> int:
         """Return the index of the first event whose deletion the coordinator can have seen during the transaction.
 
         A coordinator may learn during a transaction of a deletion from before it, if its metadata was behind.
@@ -311,7 +311,7 @@ class Markers(TransactionChecker):
 
     def finish(self) -> Result:
         writers = self.state.transactions.writers
-        parts: dict[Transaction, list[Appended]] = {}
+        parts: dict[ClientTransaction, list[Appended]] = {}
         for each in self.state.transaction_logs.committed():
             if each.verdict is not None:
                 self._check_ended(each)
@@ -343,7 +343,7 @@ class Markers(TransactionChecker):
                 cause=self.cause_of(one, other),
             )
 
-    def _check_gaps(self, transaction: Transaction, records: list[Appended]) -> None:
+    def _check_gaps(self, transaction: ClientTransaction, records: list[Appended]) -> None:
         """Check that no partition has a record of the transaction without the earlier ones that were sent to it.
 
         A send that failed in the client does not count.
@@ -366,7 +366,7 @@ class Markers(TransactionChecker):
                 )
                 return
 
-    def _offsets_of(self, transaction: Transaction) -> list[Appended]:
+    def _offsets_of(self, transaction: ClientTransaction) -> list[Appended]:
         """Return the transaction's records in __consumer_offsets that are committed or were acknowledged.
 
         An offset can have several records, because a retry writes it again.
@@ -381,7 +381,7 @@ class Markers(TransactionChecker):
             and transaction.invocation.index < commit.event.index < transaction.completion.index
         ]
 
-    def _check_verdicts(self, transaction: Transaction, records: list[Appended]) -> None:
+    def _check_verdicts(self, transaction: ClientTransaction, records: list[Appended]) -> None:
         """Check that all markers of a transaction agree with each other and with the result that its client got."""
         offsets = self._offsets_of(transaction)
         ended = [(each, marker) for each in (*records, *offsets) if (marker := each.final_marker) is not None]
@@ -414,7 +414,7 @@ class Markers(TransactionChecker):
             details=Details(keys=tuple(sorted(transaction.partitions)), times_us=(transaction.invocation.time_us,)),
         )
 
-    def _lacking(self, transaction: Transaction, records: list[Appended], offsets: list[Appended]) -> str:
+    def _lacking(self, transaction: ClientTransaction, records: list[Appended], offsets: list[Appended]) -> str:
         """Name what the transaction was given, but is in no committed log."""
         written = {record.entry.record for record in records}
         ledger = self.state.ledger
@@ -430,7 +430,7 @@ def _is_acknowledged(partition: PartitionLedger, entry: LogEntry) -> bool:
     return partition.is_required(entry) and entry in partition.acknowledged_only
 
 
-def _first_copy(decision: State) -> State:
+def _first_copy(decision: LoggedState) -> LoggedState:
     """Return the first record of a commit or abort decision.
 
     A coordinator writes a decision again if its first append timed out.

@@ -35,7 +35,7 @@ from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, first_expected
-from fencepost.checkers.state.transactions import FinalReadCommitted, Transaction
+from fencepost.checkers.state.transactions import ClientTransaction, FinalReadCommitted
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
@@ -277,7 +277,7 @@ class TransactionProgress(AfterFaults):
             cause = self.why_stuck(ids, [partition], since)
         self.report_stuck(HANGING, message, read.completion, shown, partition, cause)
 
-    def _may_be_open(self, transaction: Transaction, final: FinalReadCommitted) -> bool:
+    def _may_be_open(self, transaction: ClientTransaction, final: FinalReadCommitted) -> bool:
         """Whether the transaction may still have been open at the final read.
 
         A transaction may stay open until its timeout, unless a successor was initialised before the read.
@@ -315,7 +315,9 @@ class TransactionProgress(AfterFaults):
         )
 
 
-def _senders(transactions: list[Transaction], partition: str, offsets: Container[int | None]) -> list[Transaction]:
+def _senders(
+    transactions: list[ClientTransaction], partition: str, offsets: Container[int | None]
+) -> list[ClientTransaction]:
     """Return the transactions that sent a record to one of these offsets of the partition.
 
     None in `offsets` matches a send whose offset the producer never learned.

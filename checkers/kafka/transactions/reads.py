@@ -40,7 +40,7 @@ from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
-from fencepost.checkers.state.transactions import FinalReadCommitted, Read, Transaction
+from fencepost.checkers.state.transactions import ClientTransaction, FinalReadCommitted, PartitionRead
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
@@ -129,8 +129,8 @@ class TransactionReads(TransactionChecker):
             self.skip(ATOMICITY, lacking)
         return self.not_applicable()
 
-    def _check_uncommitted(self, visible: dict[str, Read]) -> None:
-        reported: set[Transaction] = set()
+    def _check_uncommitted(self, visible: dict[str, PartitionRead]) -> None:
+        reported: set[ClientTransaction] = set()
         for record, read in visible.items():
             self.compared(ABORTED)
             self.compared(PRECOMMITTED)
@@ -157,11 +157,11 @@ class TransactionReads(TransactionChecker):
                 cause=self.cause_of(writer, shown_by=read.event),
             )
 
-    def _check_skips(self, visible: dict[str, Read]) -> None:
+    def _check_skips(self, visible: dict[str, PartitionRead]) -> None:
         """Check that each read at read_committed has all committed records that any read has shown in its range."""
         history = self.state.transactions
         # log -> offset -> (a record that is committed or of no transaction, the first read of it)
-        committed: dict[str | None, dict[int, tuple[str, Read]]] = {}
+        committed: dict[str | None, dict[int, tuple[str, PartitionRead]]] = {}
         for read in history.reads:
             found = committed.setdefault(self._log_of(read), {})
             for offset, record in read.records:
@@ -184,7 +184,7 @@ class TransactionReads(TransactionChecker):
             if skipped is not None:
                 self._report_skip(read, first, last, skipped, *committed[log][skipped])
 
-    def _log_of(self, read: Read) -> str | None:
+    def _log_of(self, read: PartitionRead) -> str | None:
         """Name the log that was read. None if its topic was created again, and the records fit both logs or none."""
         if self.is_real:
             return self._real_log_of(read)
@@ -196,7 +196,7 @@ class TransactionReads(TransactionChecker):
             logs &= {each.name for each, entry in ledger.written(read.partition, record) if entry.offset == offset}
         return min(logs) if len(logs) == 1 else None
 
-    def _real_log_of(self, read: Read) -> str | None:
+    def _real_log_of(self, read: PartitionRead) -> str | None:
         first, *later = self.state.lives.of(topic_of(read.partition))
         if first.has(read.event):
             return read.partition
@@ -211,7 +211,7 @@ class TransactionReads(TransactionChecker):
         return None
 
     def _is_missing_on_real_brokers(
-        self, transaction: Transaction, partition: str, record: str, offset: int | None
+        self, transaction: ClientTransaction, partition: str, record: str, offset: int | None
     ) -> bool:
         """Decide on a committed record that the final read lacks. If it is not lost, note why it is unchecked."""
         life, sent = self.state.lives.lasting(topic_of(partition)), transaction.invocation
@@ -236,7 +236,9 @@ class TransactionReads(TransactionChecker):
             self._unchecked.append(record)
         return False
 
-    def _report_skip(self, read: Read, first: int, last: int, offset: int, record: str, other: Read) -> None:
+    def _report_skip(
+        self, read: PartitionRead, first: int, last: int, offset: int, record: str, other: PartitionRead
+    ) -> None:
         writer = self.state.transactions.writers.get(record)
         self.report(
             SKIPPED,
@@ -249,7 +251,7 @@ class TransactionReads(TransactionChecker):
             cause=self.cause_of(*filter(None, [writer]), offset=(read.partition, offset)),
         )
 
-    def _check_atomicity(self, transaction: Transaction, visible: dict[str, Read]) -> None:
+    def _check_atomicity(self, transaction: ClientTransaction, visible: dict[str, PartitionRead]) -> None:
         sends, finals = transaction.completion.sends, self.state.transactions.final_reads
         seen = next((record for _, record, _ in sends if record in visible), None)
         if transaction.completion.type == FAIL or (transaction.completion.type != OK and seen is None):
@@ -296,7 +298,7 @@ class TransactionReads(TransactionChecker):
         return [marker.event.index for one in written if (marker := one.final_marker)]
 
 
-def _covers(final: FinalReadCommitted, transaction: Transaction, offset: int | None) -> bool:
+def _covers(final: FinalReadCommitted, transaction: ClientTransaction, offset: int | None) -> bool:
     """Whether the final read must have returned a record that a committed transaction sent to that offset."""
     if offset is not None and offset >= 0:
         return final.start <= offset < final.stable

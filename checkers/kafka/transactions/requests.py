@@ -36,7 +36,7 @@ from fencepost.checkers.state.transaction_logs import (
     EMPTY,
     ONGOING,
     PREPARED,
-    State,
+    LoggedState,
     is_transactional_append,
 )
 from fencepost.histories import vocabulary as ev
@@ -89,8 +89,8 @@ class TransactionRequests(ExchangeChecker):
     """Checks a transaction coordinator's state changes and responses against the requests that it got.
 
     Each request costs a look at the last states of its id.
-    A `State` is one record of the transaction log: its `name`, such as Ongoing, and `why` it was written. A request's
-    `api` is "init", "add", "verify", "commit" or "abort", and its `version` that of the transaction protocol.
+    A `LoggedState` is one record of the transaction log: its `name`, such as Ongoing, and `why` it was written. A
+    request's `api` is "init", "add", "verify", "commit" or "abort", and its `version` that of the transaction protocol.
     """
 
     name = "transaction-requests"
@@ -110,20 +110,20 @@ class TransactionRequests(ExchangeChecker):
         self._offsets_partitions = int(header.properties["offsets.topic.num.partitions"])
         self._highest_epoch = int(header.properties.get("fencepost.producer.epoch.max", _HIGHEST_EPOCH))
         #: index of an open request -> the states that its coordinator can have had since it arrived; None for no state
-        self._seen_by: dict[int, list[State | None]] = {}
+        self._seen_by: dict[int, list[LoggedState | None]] = {}
         #: The states by which a response of whole Kafka has succeeded. Nothing else shows that one is in memory.
-        self._confirmed: set[State] = set()
+        self._confirmed: set[LoggedState] = set()
         #: (producer id, epoch, partition)
         self._added: set[tuple[int, int, str]] = set()
         #: (broker, id, its settled state) -> the times at which it sent CONCURRENT_TRANSACTIONS all the same
-        self._busy_us: dict[tuple[int, str, State | None], set[int]] = {}
+        self._busy_us: dict[tuple[int, str, LoggedState | None], set[int]] = {}
 
-    def _possible(self, key: str, node: int, before: int = NOW, may_lag: bool = False) -> list[State | None]:
+    def _possible(self, key: str, node: int, before: int = NOW, may_lag: bool = False) -> list[LoggedState | None]:
         """Return the states that the node can have in memory, the latest first.
 
         may_lag: the append of the latest state may still be in progress, so the state before it is possible too.
         """
-        found: list[State | None] = []
+        found: list[LoggedState | None] = []
         for state in reversed(self.state.transaction_logs.states.get(key, ())):
             log = state.partition.replicas.get(node)
             if log is None or not log.has_copy(state.entry) or state.event.index >= before:
@@ -138,7 +138,7 @@ class TransactionRequests(ExchangeChecker):
                 return found
         return [*found, None]
 
-    def _is_in_memory(self, state: State) -> bool:
+    def _is_in_memory(self, state: LoggedState) -> bool:
         return state in self._confirmed if self.header.is_tapped else is_in_memory(self.header, self.state, state)
 
     @handles()
@@ -181,7 +181,7 @@ class TransactionRequests(ExchangeChecker):
         message = f"At {seconds(event.time_us)} broker {event.node} wrote {_state(new)} for {event.key}. {why}"
         self.report(FOLLOWS, message, event, shown)
 
-    def _follows(self, new: State, old: State | None, request: ev.TxnRequest | None) -> bool:
+    def _follows(self, new: LoggedState, old: LoggedState | None, request: ev.TxnRequest | None) -> bool:
         """Whether a coordinator may go from the old state to the new one, because of this request or by itself."""
         if request is not None and new.why in ("init", "bump"):
             return _is_initialised(new, old, request)
@@ -246,7 +246,7 @@ class TransactionRequests(ExchangeChecker):
         )
         self.report(TRUE_RESPONSE, message, response, (request.index, *([last.event.index] if last else ())))
 
-    def _is_busy_without_work(self, seen: list[State | None], response: ev.TxnResponse) -> bool:
+    def _is_busy_without_work(self, seen: list[LoggedState | None], response: ev.TxnResponse) -> bool:
         """Count a CONCURRENT_TRANSACTIONS response, and return whether the coordinator keeps sending it needlessly.
 
         It is needless if no change of this transactional id is in progress. The result is True only once for each
@@ -262,7 +262,7 @@ class TransactionRequests(ExchangeChecker):
         times_us.add(response.time_us)
         return len(times_us) >= _BUSY_INSTANTS and self.is_new(*settled)
 
-    def _confirms(self, state: State, request: ev.TxnRequest, response: ev.TxnResponse) -> bool:
+    def _confirms(self, state: LoggedState, request: ev.TxnRequest, response: ev.TxnResponse) -> bool:
         """Whether a state has what a successful response says."""
         if request.api == "init":
             return (
@@ -274,7 +274,7 @@ class TransactionRequests(ExchangeChecker):
             state.name == ONGOING and _is_from(request, state) and self._partitions_of(request) <= {*state.partitions}
         )
 
-    def _entitles(self, state: State | None, request: ev.TxnRequest) -> bool:
+    def _entitles(self, state: LoggedState | None, request: ev.TxnRequest) -> bool:
         """Whether the request is valid in this state, so that the coordinator must not give a non-retriable error."""
         if state is None or (request.api == "init" and _sender(request).id < 0):
             return request.api == "init"
@@ -311,7 +311,7 @@ def _needs_no_transaction(request: ev.TxnRequest) -> bool:
     return request.api == "abort" and request.version >= 2
 
 
-def _may_be_raised(state: State) -> bool:
+def _may_be_raised(state: LoggedState) -> bool:
     """Whether the coordinator may have a higher producer epoch in memory than this state has.
 
     In protocol version 1, a coordinator keeps the epoch that it raised for an abort whose append has failed.
@@ -319,7 +319,7 @@ def _may_be_raised(state: State) -> bool:
     return state.name == ONGOING and state.event.transaction_version < 2
 
 
-def _is_from(request: ev.TxnRequest, state: State) -> bool:
+def _is_from(request: ev.TxnRequest, state: LoggedState) -> bool:
     """Whether the request comes from the producer that has the id in this state."""
     producer_id, epoch = request.producer
     if producer_id != state.producer_id:
@@ -334,7 +334,7 @@ def _succeeds(new: Sequence[int], old: Sequence[int]) -> bool:
     return new_epoch == (old_epoch if new_id == old_id else 0)
 
 
-def _decides(state: State, request: ev.TxnRequest) -> bool:
+def _decides(state: LoggedState, request: ev.TxnRequest) -> bool:
     """Whether the state has the decision that an EndTxn asks for. In protocol version 2 that raises the epoch."""
     decision = state
     while decision.name in COMPLETED and decision.previous is not None:
@@ -344,7 +344,7 @@ def _decides(state: State, request: ev.TxnRequest) -> bool:
     return is_asked and producer in (state.producer, decision.producer)
 
 
-def _is_initialised(new: State, old: State | None, request: ev.TxnRequest) -> bool:
+def _is_initialised(new: LoggedState, old: LoggedState | None, request: ev.TxnRequest) -> bool:
     """Whether the new state is a correct result of this InitProducerId.
 
     A producer gets a new epoch. Only the retry of a producer that had the epoch before gets the same (KIP-360).
@@ -363,7 +363,7 @@ def _is_initialised(new: State, old: State | None, request: ev.TxnRequest) -> bo
     return is_retry and new.producer == old.producer
 
 
-def _is_of_new_producer(state: State) -> bool:
+def _is_of_new_producer(state: LoggedState) -> bool:
     """Whether the state's epoch was given to a new producer instance, which fences all earlier ones.
 
     That is not so if the same producer has only had its epoch bumped.
@@ -375,7 +375,7 @@ def _is_of_new_producer(state: State) -> bool:
     return state.why == "init"
 
 
-def _state(state: State | None) -> str:
+def _state(state: LoggedState | None) -> str:
     if state is None:
         return "no state"
     partitions = f" with {', '.join(state.partitions)}" if state.partitions else ""

@@ -1,9 +1,9 @@
 """Checks that coordinators end transactions in time, and disturb no producer without a reason.
 
-A `State` is one record of a transactional id in its coordinator's log. It has a `name`, such as Ongoing, and `why` it
-was written, such as "timeout". It is *in memory* if the coordinator has certainly applied it. An append that has failed
-stays in the log but not in memory, so the coordinator need not act on it. A *rival* is another producer with the same
-transactional id.
+A `LoggedState` is one record of a transactional id in its coordinator's log. It has a `name`, such as Ongoing, and
+`why` it was written, such as "timeout". It is *in memory* if the coordinator has certainly applied it. An append that
+has failed stays in the log but not in memory, so the coordinator need not act on it. A *rival* is another producer with
+the same transactional id.
 
 Examples of violations:
 
@@ -37,8 +37,8 @@ from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.fault_windows import Needs
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.transaction_logs import COMPLETED, ONGOING, OPEN, PREPARED, Appended, State
-from fencepost.checkers.state.transactions import Transaction
+from fencepost.checkers.state.transaction_logs import COMPLETED, ONGOING, OPEN, PREPARED, Appended, LoggedState
+from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, OK, Event
 from fencepost.histories.header import Header
@@ -116,12 +116,12 @@ class TransactionTimeouts(AfterFaults):
             return
         self.report(SPURIOUS, words, state.event, (since.event.index,), cause=self.cause_in((), [key], since.event))
 
-    def _expiry_us(self, first: State, until: Event) -> int:
+    def _expiry_us(self, first: LoggedState, until: Event) -> int:
         """Return by when a transaction that began with this state has timed out, on the clock of any coordinator."""
         error_us = self.state.coordinators_clock_error_us(first.partition.key, first.event, until)
         return first.event.time_us + first.event.timeout_us + error_us
 
-    def _idle_since_us(self, state: State, why: str) -> int:
+    def _idle_since_us(self, state: LoggedState, why: str) -> int:
         """Return the time from which a transaction's timeout, or the expiry of its id, is measured.
 
         That is usually the last update of the state. If the state's append may have failed, an expiry counts from the
@@ -156,7 +156,7 @@ class TransactionTimeouts(AfterFaults):
         elif event.error in _ID_ERRORS or not self.lacks_topic(SPURIOUS, transaction.invocation, event):
             self._report_error(transaction, is_state_error)
 
-    def _report_error(self, transaction: Transaction, is_state_error: bool) -> None:
+    def _report_error(self, transaction: ClientTransaction, is_state_error: bool) -> None:
         event = transaction.completion
         cause = expiry_behind(self.state, transaction, self._timing.get("producer_id_expiration_us", NEVER))
         if cause is None:
@@ -211,7 +211,7 @@ class TransactionTimeouts(AfterFaults):
             cause = self.cause_in((), [event.key], first.event)
             self.report(HANGING, message, event, (first.event.index,), cause=cause)
 
-    def _is_in_memory(self, state: State) -> bool:
+    def _is_in_memory(self, state: LoggedState) -> bool:
         return is_in_memory(self.header, self.state, state)
 
     def _changes_us(self, partition: str) -> list[int]:
@@ -231,7 +231,7 @@ class TransactionTimeouts(AfterFaults):
                 self._check_known(record)
         return super().finish()
 
-    def _check_deadline(self, key: str, state: State, until: Event, heal: Event) -> None:
+    def _check_deadline(self, key: str, state: LoggedState, until: Event, heal: Event) -> None:
         """Check that an open state, which lasted until the event `until`, ended in time after the heal."""
         if state.name not in OPEN:
             return
@@ -288,7 +288,7 @@ class TransactionTimeouts(AfterFaults):
         self.report(HANGING, message, end, shown, key=partition.key, cause=cause, decisive=first.event)
 
 
-def _pending_until_us(state: State, following: ev.TxnStateWritten) -> int:
+def _pending_until_us(state: LoggedState, following: ev.TxnStateWritten) -> int:
     """Return until when the coordinator had to wait for the append of `state` before it could write `following`.
 
     A deposed coordinator does not learn that its successor has replicated the state. It waits for the append's timeout.
@@ -300,7 +300,7 @@ def _pending_until_us(state: State, following: ev.TxnStateWritten) -> int:
     return state.replicated.time_us
 
 
-def _last_update(state: State) -> State:
+def _last_update(state: LoggedState) -> LoggedState:
     """Return the state from which the expiry counts. A completed transaction counts from its decision."""
     while state.previous is not None and state.name in COMPLETED:
         state = state.previous

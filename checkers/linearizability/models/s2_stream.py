@@ -28,7 +28,7 @@ _SECRET, _PRIME = 0x1CAD21F72C81017C ^ 0xDB979083E96DD4DE, 0x9FB21C651E98DF25
 _OPTIONAL = {"match_seq_num": int, "fencing_token": str, "set_fencing_token": str}
 
 
-class Batch(NamedTuple):
+class AppendArgument(NamedTuple):
     """The argument of an append: the hash of each record, its two conditions, and the token that it sets."""
 
     records: tuple[int, ...]
@@ -142,7 +142,7 @@ def _append(call: Call) -> Operation | None:
             )
     if call.type == FAIL:
         return None
-    batch = Batch(tuple(records), *map(fields.get, _OPTIONAL))
+    batch = AppendArgument(tuple(records), *map(fields.get, _OPTIONAL))
     # The batch is set afterwards, because `operation_of` would turn it into a plain tuple.
     return operation_of(call, None, _number(call, "tail"))._replace(argument=batch)
 

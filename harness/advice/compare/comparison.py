@@ -86,7 +86,7 @@ class Measured(NamedTuple):
 
 
 @dataclass(slots=True)
-class Comparison:
+class ClusterComparison:
     """A running or finished comparison.
 
     started, ended: monotonic wall-clock seconds.
@@ -111,9 +111,9 @@ class Comparison:
         return done, sum(self.config.partitions) * sum(len(modes_of(what)) for what in self.config.what)
 
 
-def compare(config: ComparisonConfig, progress: Callable[[Comparison], None]) -> Comparison:
+def compare(config: ComparisonConfig, progress: Callable[[ClusterComparison], None]) -> ClusterComparison:
     """Run all measurements, and call `progress` after each. Raises FencepostError if one fails."""
-    comparison = Comparison(config, started=time.monotonic())
+    comparison = ClusterComparison(config, started=time.monotonic())
     outcomes = Pool(config.jobs, measure).run(_items(config))
     try:
         for outcome in outcomes:

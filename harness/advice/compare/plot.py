@@ -6,7 +6,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from fencepost.harness.advice.compare.benchmark import modes_of
-from fencepost.harness.advice.compare.comparison import Comparison
+from fencepost.harness.advice.compare.comparison import ClusterComparison
 from fencepost.harness.advice.compare.tables import MODE_NAMES, TABLES
 from fencepost.harness.runtime.extras import install_hint
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file
@@ -37,7 +37,7 @@ def check_plot(path: Path) -> None:
         raise InputError(f"--plot: matplotlib is missing; install it with: {install_hint('report')}")
 
 
-def draw(comparison: Comparison, path: Path) -> None:
+def draw(comparison: ClusterComparison, path: Path) -> None:
     """Plot each measurement's main figure against the number of partitions. Raises InputError or StoreError."""
     from matplotlib.figure import Figure
 

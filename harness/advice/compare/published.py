@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from fencepost.harness.advice.compare.benchmark import MODES
-from fencepost.harness.advice.compare.comparison import Comparison
+from fencepost.harness.advice.compare.comparison import ClusterComparison
 from fencepost.histories.modes import Mode
 from fencepost.histories.text.durations import measured_duration
 
@@ -31,10 +31,10 @@ class PublishedFigure(NamedTuple):
     what: str
     says: str
     source: str
-    here: Callable[[Comparison], str | None]
+    here: Callable[[ClusterComparison], str | None]
 
 
-def growth_us(comparison: Comparison, what: str, mode: Mode, figure: str, since: str | None) -> float | None:
+def growth_us(comparison: ClusterComparison, what: str, mode: Mode, figure: str, since: str | None) -> float | None:
     """Return the microseconds per additional partition: the slope between the smallest and the largest cluster.
 
     since: an earlier figure of the measurement from which time is counted; None for its start.
@@ -51,7 +51,7 @@ def growth_us(comparison: Comparison, what: str, mode: Mode, figure: str, since:
 
 
 def extrapolated_us(
-    comparison: Comparison, what: str, mode: Mode, figure: str, since: str | None, partitions: int
+    comparison: ClusterComparison, what: str, mode: Mode, figure: str, since: str | None, partitions: int
 ) -> float | None:
     """Extrapolate a figure to a number of partitions, with the slope of `growth_us`. None if that is too far."""
     slope_us = growth_us(comparison, what, mode, figure, since)
@@ -62,7 +62,7 @@ def extrapolated_us(
     return figures[figure] + slope_us * (partitions - fewest)
 
 
-def _reload(comparison: Comparison) -> str | None:
+def _reload(comparison: ClusterComparison) -> str | None:
     reload_us = extrapolated_us(comparison, "failover", "zk", "reload", None, 100_000)
     changed_us = growth_us(comparison, "failover", "zk", "first_change", "elected")
     if reload_us is None or changed_us is None:
@@ -74,7 +74,7 @@ def _reload(comparison: Comparison) -> str | None:
     )
 
 
-def _instantaneous(comparison: Comparison) -> str | None:
+def _instantaneous(comparison: ClusterComparison) -> str | None:
     fewest, most = (
         comparison.figures("failover", "kraft", partitions)["first_change"]
         for partitions in (comparison.config.partitions[0], comparison.config.partitions[-1])
@@ -85,8 +85,8 @@ def _instantaneous(comparison: Comparison) -> str | None:
     )
 
 
-def _two_million(what: str, figure: str, since: str | None) -> Callable[[Comparison], str | None]:
-    def here(comparison: Comparison) -> str | None:
+def _two_million(what: str, figure: str, since: str | None) -> Callable[[ClusterComparison], str | None]:
+    def here(comparison: ClusterComparison) -> str | None:
         on_zookeeper, on_quorum = (extrapolated_us(comparison, what, mode, figure, since, 2_000_000) for mode in MODES)
         if on_zookeeper is None or on_quorum is None:
             return None
@@ -98,7 +98,7 @@ def _two_million(what: str, figure: str, since: str | None) -> Callable[[Compari
     return here
 
 
-def _ten_thousand_replicas(comparison: Comparison) -> str | None:
+def _ten_thousand_replicas(comparison: ClusterComparison) -> str | None:
     """Return the extrapolated time of a controlled shutdown with 10,000 replicas in ZooKeeper mode, as text.
 
     25,000 partitions with two replicas are 10,000 on each of five brokers.
@@ -107,7 +107,7 @@ def _ten_thousand_replicas(comparison: Comparison) -> str | None:
     return None if total_us is None else f"extrapolated: {measured_duration(total_us)} at 25,000 partitions"
 
 
-def _creation(comparison: Comparison) -> str | None:
+def _creation(comparison: ClusterComparison) -> str | None:
     most = comparison.config.partitions[-1]
     created = [comparison.figures("topic-create", mode, most)["create"] for mode in MODES]
     return (

@@ -8,7 +8,7 @@ partitions. Each event is a measurement (`what`) and gets a table. A figure is o
 from typing import NamedTuple
 
 from fencepost.harness.advice.compare.benchmark import modes_of
-from fencepost.harness.advice.compare.comparison import Comparison
+from fencepost.harness.advice.compare.comparison import ClusterComparison
 from fencepost.harness.advice.compare.published import growth_us
 
 MODE_NAMES = {"zk": "ZooKeeper", "kraft": "KRaft", "migration": "migration"}
@@ -87,7 +87,7 @@ TABLES: dict[str, MeasurementTable] = {
 }
 
 
-def growth_lines(comparison: Comparison, what: str) -> list[str]:
+def growth_lines(comparison: ClusterComparison, what: str) -> list[str]:
     """Return one line for each figure that can grow, with the cost of 1,000 more partitions in each mode."""
     lines = []
     for column in TABLES[what].columns:

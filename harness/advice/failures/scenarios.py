@@ -75,7 +75,7 @@ class FailureScenario:
     is_pause: bool = False
 
 
-class Entry(NamedTuple):
+class ScenarioInRow(NamedTuple):
     """A failure scenario, with the row of the result table that it belongs to.
 
     is_key: one of the few that together have the worst outcome of the row.
@@ -114,13 +114,13 @@ def _quorum_roles(layout: Layout) -> tuple[int, ...]:
     return layout.quorum[:2]
 
 
-def _alone(layout: Layout) -> Iterator[Entry]:
+def _alone(layout: Layout) -> Iterator[ScenarioInRow]:
     for kind, active in product(KINDS, _actives(layout)):
         yield from _replica_alone(layout, kind, active)
         yield from _controller_alone(layout, kind, active)
 
 
-def _replica_alone(layout: Layout, kind: str, active: int) -> Iterator[Entry]:
+def _replica_alone(layout: Layout, kind: str, active: int) -> Iterator[ScenarioInRow]:
     row = "isolation" if kind == ISOLATION else _by_kind(kind, "broker", "power", "disk")
     # The first position is the leader's, if that can be the controller: then one failure needs two elections.
     has_worst_controller = active == layout.controllers[0]
@@ -128,10 +128,10 @@ def _replica_alone(layout: Layout, kind: str, active: int) -> Iterator[Entry]:
         needs_election = position in (LEADER, active)
         # An isolation has its own row here, so only the stop is covered by another kind.
         is_key = kind != STOP and has_worst_controller and needs_election
-        yield Entry(row, FailureScenario((Hit(kind, position),), active), is_key)
+        yield ScenarioInRow(row, FailureScenario((Hit(kind, position),), active), is_key)
 
 
-def _controller_alone(layout: Layout, kind: str, active: int) -> Iterator[Entry]:
+def _controller_alone(layout: Layout, kind: str, active: int) -> Iterator[ScenarioInRow]:
     has_worst_controller = active == layout.controllers[0]
     # The other members of the quorum fail alike wherever the controller is, so they are tried with one position.
     positions = (active, *_quorum_roles(layout)) if has_worst_controller else (active,)
@@ -141,22 +141,24 @@ def _controller_alone(layout: Layout, kind: str, active: int) -> Iterator[Entry]
         # With ZooKeeper, the controller and the leader of the ensemble are two nodes.
         needs_election = position in (active, layout.quorum[0])
         is_key = kind in _KEY_KINDS and has_worst_controller and needs_election
-        yield Entry(row, FailureScenario((Hit(kind, position),), active), is_key)
+        yield ScenarioInRow(row, FailureScenario((Hit(kind, position),), active), is_key)
 
 
-def _over_time(layout: Layout) -> Iterator[Entry]:
+def _over_time(layout: Layout) -> Iterator[ScenarioInRow]:
     """Yield the scenarios in which a process pauses, a disk fills up, or offsets expire."""
     active = layout.controllers[0]
-    yield Entry(GC_PAUSE, FailureScenario((Hit(PAUSE, LEADER),), active), is_key=True)
+    yield ScenarioInRow(GC_PAUSE, FailureScenario((Hit(PAUSE, LEADER),), active), is_key=True)
     for position in (LEADER, *layout.replicas[1:2]):
-        yield Entry("full-disk", FailureScenario((Hit(FULL_DISK, position),), active), is_key=position == LEADER)
+        yield ScenarioInRow(
+            "full-disk", FailureScenario((Hit(FULL_DISK, position),), active), is_key=position == LEADER
+        )
     # The broker halts at its next write, which may come before a follower has fetched the last one.
-    yield Entry("full-disk", FailureScenario((Hit(CRASH, LEADER),), active), is_key=True)
+    yield ScenarioInRow("full-disk", FailureScenario((Hit(CRASH, LEADER),), active), is_key=True)
     if layout.offsets:
-        yield Entry(EXPIRY, FailureScenario((), active, is_pause=True), is_key=True)
+        yield ScenarioInRow(EXPIRY, FailureScenario((), active, is_pause=True), is_key=True)
 
 
-def _log_directories(layout: Layout) -> Iterator[Entry]:
+def _log_directories(layout: Layout) -> Iterator[ScenarioInRow]:
     """Yield the scenarios in which one of several log directories fails.
 
     It is that of the test partition, that of the offsets, or the first, which holds the metadata log in KRaft mode.
@@ -170,14 +172,14 @@ def _log_directories(layout: Layout) -> Iterator[Entry]:
         return
     for directory, replicas in holders.items():
         for position in replicas[:2]:
-            yield Entry(
+            yield ScenarioInRow(
                 "log-dir",
                 FailureScenario((Hit(LOG_DIRECTORY, position, directory),), layout.controllers[0]),
                 is_key=position == replicas[0],  # the leader
             )
 
 
-def _in_pairs(layout: Layout) -> Iterator[Entry]:
+def _in_pairs(layout: Layout) -> Iterator[ScenarioInRow]:
     """Yield the scenarios in which two nodes fail at once. `_during_maintenance` has the pairs with a clean stop."""
     active = layout.controllers[0]
     roles = list(dict.fromkeys((LEADER, *layout.followers[:1], *_quorum_roles(layout))))
@@ -197,7 +199,7 @@ def _in_pairs(layout: Layout) -> Iterator[Entry]:
             is_harshest = kinds[0] == kinds[1] and kinds[0] in _KEY_KINDS
             # Records are most at risk with their leader, and metadata with two members of the quorum.
             is_key = is_harshest and (LEADER in pair or pair == layout.quorum[:2])
-            yield Entry(_pair_row(hits[0].kind), FailureScenario(tuple(hits), active), is_key)
+            yield ScenarioInRow(_pair_row(hits[0].kind), FailureScenario(tuple(hits), active), is_key)
 
 
 def _pair_row(kind: str) -> str:
@@ -208,7 +210,7 @@ def _hits(positions: Iterable[int], kind: str = STOP) -> tuple[Hit, ...]:
     return tuple(Hit(kind, position) for position in positions)
 
 
-def _during_maintenance(layout: Layout) -> Iterator[Entry]:
+def _during_maintenance(layout: Layout) -> Iterator[ScenarioInRow]:
     """Yield the scenarios in which a node fails while followers are stopped for maintenance.
 
     Stopping the leader would give the same state, because a follower takes over.
@@ -218,23 +220,25 @@ def _during_maintenance(layout: Layout) -> Iterator[Entry]:
         stops = _hits(followers[:down])
         row = _by_kind(kind, "crash", "power", "disk") + ("-during-maintenance" if down == 1 else "-several-down")
         for position in (LEADER, *followers[down : down + 1]):
-            yield Entry(
+            yield ScenarioInRow(
                 row,
                 FailureScenario((Hit(kind, position),), active, stops),
                 is_key=kind in _KEY_KINDS and position == LEADER,
             )
         # The next two kinds of pair are never key: `_in_pairs` hits the same roles harder than with a stop.
         if down == 1 and layout.dedicated:
-            yield Entry(
+            yield ScenarioInRow(
                 _pair_row(kind), FailureScenario((Hit(kind, layout.dedicated[0]),), active, stops), is_key=False
             )
     # A dedicated member of the quorum is stopped, and then the partition's leader or the quorum's leader fails.
     for kind, member in product(KINDS, layout.dedicated[1:2]):
         for position in (LEADER, layout.dedicated[0]):
-            yield Entry(_pair_row(kind), FailureScenario((Hit(kind, position),), active, _hits([member])), is_key=False)
+            yield ScenarioInRow(
+                _pair_row(kind), FailureScenario((Hit(kind, position),), active, _hits([member])), is_key=False
+            )
 
 
-def _racks(layout: Layout) -> Iterator[Entry]:
+def _racks(layout: Layout) -> Iterator[ScenarioInRow]:
     """Yield the scenarios in which a whole rack fails.
 
     A rack is a key case if it has the leader, or more replicas or members of the quorum than the leader's rack.
@@ -251,38 +255,40 @@ def _racks(layout: Layout) -> Iterator[Entry]:
         # The leader's rack covers every rack that holds no more nodes of any role.
         is_key = kind in _KEY_KINDS and (held == of_leader or any(map(gt, held, of_leader)))
         hits = _hits(members, kind)
-        yield Entry("rack-disks" if kind == DISK else "rack", FailureScenario(hits, active), is_key)
+        yield ScenarioInRow("rack-disks" if kind == DISK else "rack", FailureScenario(hits, active), is_key)
         # The same failure while a broker of another rack is stopped.
         outside = ([one for one in (LEADER, *order) if one not in members] for order in layout.follower_orders)
         for other in dict.fromkeys(brokers[0] for brokers in outside if brokers):
-            yield Entry(
+            yield ScenarioInRow(
                 "rack-disks-maintenance" if kind == DISK else "rack-during-maintenance",
                 FailureScenario(hits, active, _hits([other])),
                 is_key,
             )
 
 
-def _everywhere(layout: Layout) -> Iterator[Entry]:
+def _everywhere(layout: Layout) -> Iterator[ScenarioInRow]:
     """Yield the scenarios in which all brokers restart or fail. They are so few that nearly all are key scenarios."""
     active = layout.controllers[0]
     brokers = range(layout.brokers)
-    yield Entry(
+    yield ScenarioInRow(
         "rolling-restart",
         FailureScenario((), active, _hits((*layout.dedicated, *brokers)), is_rolling=True),
         is_key=True,
     )
     for down in dict.fromkeys((tuple(brokers), (*layout.dedicated, *brokers))):
         # Dedicated controllers sync what they commit, so their power loss adds no loss of data.
-        yield Entry("power-everywhere", FailureScenario(_hits(down, POWER), active), is_key=len(down) == layout.brokers)
+        yield ScenarioInRow(
+            "power-everywhere", FailureScenario(_hits(down, POWER), active), is_key=len(down) == layout.brokers
+        )
     if layout.brokers < 2:
         return
     for kind in (STOP, CRASH):
-        yield Entry(
+        yield ScenarioInRow(
             "full-restart",
             FailureScenario((Hit(kind, LEADER),), active, _hits(brokers[1:], kind), is_settled=False),
             is_key=True,
         )
-        yield Entry(
+        yield ScenarioInRow(
             "last-replica-power",
             FailureScenario((Hit(POWER, LEADER),), active, _hits(layout.followers, kind), is_settled=False),
             is_key=True,

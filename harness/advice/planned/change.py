@@ -26,7 +26,7 @@ from fencepost.histories.errors import InputError
 from fencepost.model.configuration.cluster.precedence import ELR, MIN_ISR, OFFSETS_REPLICATION, Version
 from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, version_of
 from fencepost.model.procedures.settings import CLUSTER_ID, CONNECT, MIGRATION, ROLES, NodeSettings
-from fencepost.model.procedures.steps import Procedure, ProcedureStep, Role
+from fencepost.model.procedures.steps import NodeRole, Procedure, ProcedureStep
 
 _OFFSETS_PARTITIONS = "offsets.topic.num.partitions"
 _LEFT_BEHIND = (
@@ -114,7 +114,7 @@ def planned_change(
     moves = [] if other_rolls or upgrade.refusal else upgrade.around(roll.moves(planned.platform, is_strimzi))
     if moves and spec.mode == "migration" and not is_migrating(today) and not is_migrating(planned):
         left_behind = [_LEFT_BEHIND]
-        moves = [] if any(node.role is Role.COMBINED for node in new.values()) else moves
+        moves = [] if any(node.role is NodeRole.COMBINED for node in new.values()) else moves
     change = PlannedChange(
         spec,
         roll,
@@ -143,8 +143,8 @@ def planned_change(
 def _as_vouched(nodes: Nodes, vouched: Collection[FactName]) -> Nodes:
     """Let the nodes keep their disks if the user has said with --assume that they do."""
 
-    def is_vouched(role: Role) -> bool:
-        return (FactName.ZOOKEEPER_STORAGE if role is Role.ZOOKEEPER else FactName.STORAGE) in vouched
+    def is_vouched(role: NodeRole) -> bool:
+        return (FactName.ZOOKEEPER_STORAGE if role is NodeRole.ZOOKEEPER else FactName.STORAGE) in vouched
 
     return {name: replace(node, is_ephemeral=False) if is_vouched(node.role) else node for name, node in nodes.items()}
 
@@ -154,7 +154,7 @@ def _checked_spec(change: PlannedChange, new: Nodes) -> RunSpec:
     for name, node in new.items():
         file = change.roll.file_of(node)
         where = f"--planned: {node.host or name}"
-        check_settings(change.spec, NodeSettings(file, node.role is Role.ZOOKEEPER), file, where)
+        check_settings(change.spec, NodeSettings(file, node.role is NodeRole.ZOOKEEPER), file, where)
     check_spec(change.whole, "--planned")
     return change.whole
 
@@ -253,18 +253,19 @@ def _both_with_all_nodes(spec: RunSpec, today: Description, planned: Description
     if spec.mode == "kraft":
         missing = shape.controllers - sum("controller" in node.role for node in old.values())
         old, new = (
-            with_copies(nodes, Role.COMBINED if shape.combined else Role.CONTROLLER, missing) for nodes in (old, new)
+            with_copies(nodes, NodeRole.COMBINED if shape.combined else NodeRole.CONTROLLER, missing)
+            for nodes in (old, new)
         )
     missing = shape.brokers - sum(
-        node.role is Role.BROKER or (shape.combined and "controller" in node.role) for node in old.values()
+        node.role is NodeRole.BROKER or (shape.combined and "controller" in node.role) for node in old.values()
     )
-    zookeepers = sum(node.role is Role.ZOOKEEPER for node in old.values())
+    zookeepers = sum(node.role is NodeRole.ZOOKEEPER for node in old.values())
     if missing < 0 or zookeepers != (0 if spec.mode == "kraft" else shape.zookeepers):
         raise InputError(
             f"--planned: the simulated cluster has {spec.nodes}, and the files name other numbers; "
             "give files that list exactly these"
         )
-    return with_copies(old, Role.BROKER, missing), with_copies(new, Role.BROKER, missing)
+    return with_copies(old, NodeRole.BROKER, missing), with_copies(new, NodeRole.BROKER, missing)
 
 
 def _failing_facts(
@@ -286,5 +287,5 @@ def _notes(spec: RunSpec, old: Nodes, new: Nodes, differences: InputAccount) -> 
     roles = [{**old, **new}[name].role for name in old.keys() ^ new.keys()]
     if any("controller" in role for role in roles) and spec.properties.get(DYNAMIC_QUORUM) == "true":
         yield "files do not change the voters of a dynamic quorum; use kafka-metadata-quorum too"
-    if Role.ZOOKEEPER in roles:
+    if NodeRole.ZOOKEEPER in roles:
         yield "each new ZooKeeper server starts empty, and lists all planned ones"

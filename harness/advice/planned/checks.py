@@ -27,7 +27,7 @@ from fencepost.model.configuration.node import mode_of, read_as
 from fencepost.model.configuration.properties_file import PropertyError
 from fencepost.model.configuration.releases import listed_release
 from fencepost.model.configuration.shape import Shape
-from fencepost.model.procedures.steps import Role
+from fencepost.model.procedures.steps import NodeRole
 
 STRIMZI = "Strimzi"
 _OPERATORS = {"strimzi.io": STRIMZI, "platform.confluent.io": "Confluent's operator"}
@@ -48,7 +48,7 @@ def other_rolls(today: Description, old: Nodes, new: Nodes) -> Iterator[str]:
     if (operator := operator_of(today)) is None:
         return
     roles = [{**old, **new}[name].role for name in old.keys() ^ new.keys()]
-    if Role.ZOOKEEPER in roles:
+    if NodeRole.ZOOKEEPER in roles:
         yield f"{operator} changes ZooKeeper's servers by its own steps, such as `reconfig`"
     if any("controller" in role for role in roles) or any(old[n].role is not new[n].role for n in old.keys() & new):
         yield f"{operator} has its own steps and refusals for a change of the controllers"

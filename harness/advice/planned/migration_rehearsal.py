@@ -17,7 +17,7 @@ from fencepost.harness.simulation.spec.procedures.releases import other_release
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.procedures.settings import ALL_CONTROLLERS, CONNECT, MIGRATION, ROLES, VOTERS
-from fencepost.model.procedures.steps import Action, Condition, Group, Procedure, ProcedureStep, Role
+from fencepost.model.procedures.steps import Action, Condition, Group, NodeRole, Procedure, ProcedureStep
 
 
 class MigrationRehearsal(NamedTuple):
@@ -40,7 +40,7 @@ def _steps(spec: RunSpec) -> tuple[ProcedureStep, ...]:
         ),
         ProcedureStep(Action.WAIT, until=Condition.DUAL_WRITES),
         ProcedureStep(
-            Action.RESTART, Group.BROKERS, {ROLES: str(Role.BROKER), **ended, **edits}, until=Condition.IN_SYNC
+            Action.RESTART, Group.BROKERS, {ROLES: str(NodeRole.BROKER), **ended, **edits}, until=Condition.IN_SYNC
         ),
         ProcedureStep(Action.RESTART, Group.CONTROLLERS, ended, until=Condition.CAUGHT_UP),
     )

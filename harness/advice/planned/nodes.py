@@ -32,14 +32,14 @@ from fencepost.model.procedures.settings import (
     SERVERS,
     VOTERS,
 )
-from fencepost.model.procedures.steps import Role
+from fencepost.model.procedures.steps import NodeRole
 
 
 @dataclass(frozen=True, slots=True)
 class DeployedNode:
     """One server, as the user's files deploy it."""
 
-    role: Role
+    role: NodeRole
     #: Its id in the files.
     node_id: int | None = None
     #: The name of its file or service.
@@ -68,7 +68,7 @@ def deployed_nodes(description: Description) -> Nodes:
     for index, (name, (source, properties)) in enumerate(zip(names, description.nodes, strict=True)):
         values, identity = values_of(properties), identity_of(source, properties)
         role, settings = (
-            Role(",".join(sorted(roles_of(properties)))),
+            NodeRole(",".join(sorted(roles_of(properties)))),
             modelled_settings(properties, description.release),
         )
         is_dynamic = settings.pop(DYNAMIC_QUORUM, "") == "true" or (identity.bootstrap_servers and not identity.voters)
@@ -110,10 +110,10 @@ def _with_storage(nodes: Nodes, description: Description) -> Nodes:
     if description.platform is Platform.HOSTS:
         return nodes
     facts, marked = description.ephemeral, dict(nodes)
-    for role in Role:
-        kind = FactName.ZOOKEEPER_STORAGE if role is Role.ZOOKEEPER else FactName.STORAGE
+    for role in NodeRole:
+        kind = FactName.ZOOKEEPER_STORAGE if role is NodeRole.ZOOKEEPER else FactName.STORAGE
         losing = {site for fact in facts if fact.name is kind for site in fact.nodes}
-        flags = ("broker" in role, role is not Role.BROKER)
+        flags = ("broker" in role, role is not NodeRole.BROKER)
         sites = [site for site in description.sites if (site.is_broker, site.is_voter) == flags]
         places = [site.name for site in sites for _ in range(site.count)]
         names = [name for name, node in nodes.items() if node.role is role]
@@ -150,7 +150,7 @@ def _voters_without_file(nodes: Nodes, description: Description) -> Nodes:
     sample = max(nodes.values(), key=lambda node: ("controller" in node.role, VOTERS in node.lists))
     if "controller" not in sample.role:
         sample = replace(
-            sample, role=Role.CONTROLLER, settings={**sample.settings, ROLES: str(Role.CONTROLLER)}, others={}
+            sample, role=NodeRole.CONTROLLER, settings={**sample.settings, ROLES: str(NodeRole.CONTROLLER)}, others={}
         )
     elif description.is_whole:
         return {}
@@ -180,12 +180,14 @@ def _zookeepers(description: Description) -> Nodes:
         for item in description.zookeeper_properties
         if item not in lines and item.name not in settings
     }
-    return dict.fromkeys(names, DeployedNode(Role.ZOOKEEPER, settings=settings, lists={SERVERS: names}, others=others))
+    return dict.fromkeys(
+        names, DeployedNode(NodeRole.ZOOKEEPER, settings=settings, lists={SERVERS: names}, others=others)
+    )
 
 
-def with_copies(nodes: Nodes, role: Role, count: int) -> Nodes:
+def with_copies(nodes: Nodes, role: NodeRole, count: int) -> Nodes:
     """Return the nodes with `count` more of this role, for which no file is given."""
-    servers = [node for node in nodes.values() if node.role is not Role.ZOOKEEPER]
+    servers = [node for node in nodes.values() if node.role is not NodeRole.ZOOKEEPER]
     sample = max(servers, key=lambda node: (node.role is role, role in node.role))
     settings = {**sample.settings, ROLES: str(role)} if ROLES in sample.settings else sample.settings
     copy = replace(sample, role=role, node_id=None, host="", settings=settings)
@@ -197,7 +199,7 @@ def on_same_hosts(planned: Nodes, today: Nodes) -> Nodes:
     leaving = {node.host: name for name, node in today.items() if node.host and name not in planned}
     nodes = {}
     for name, node in planned.items():
-        if name not in today and node.host in leaving and node.node_id is not None and node.role is Role.BROKER:
+        if name not in today and node.host in leaving and node.node_id is not None and node.role is NodeRole.BROKER:
             nodes[leaving.pop(node.host)] = replace(node, settings={**node.settings, NODE_ID: str(node.node_id)})
         else:
             nodes[name] = node

@@ -29,10 +29,10 @@ from fencepost.model.procedures.settings import (
     ROLES,
     VOTERS,
 )
-from fencepost.model.procedures.steps import Action, Changes, Condition, ProcedureStep, Role
+from fencepost.model.procedures.steps import Action, Changes, Condition, NodeRole, ProcedureStep
 
 FOLDER_SETTINGS = (*DIRECTORY_SETTINGS, "dataDir", "dataLogDir")
-_ORDER = (Role.ZOOKEEPER, Role.CONTROLLER, Role.COMBINED, Role.BROKER)
+_ORDER = (NodeRole.ZOOKEEPER, NodeRole.CONTROLLER, NodeRole.COMBINED, NodeRole.BROKER)
 
 
 class Move(NamedTuple):
@@ -57,33 +57,35 @@ class Roll:
         shape = spec.shape
         controllers = () if spec.mode == "zk" else shape.controller_ids()
         # The controllers of a migration exist from the start.
-        self._number(self._all if spec.mode == "migration" else today, (Role.CONTROLLER, Role.COMBINED), controllers)
-        self._number(today, (Role.BROKER,), [broker for broker in shape.broker_ids() if broker not in controllers])
-        self._number(today, (Role.ZOOKEEPER,), shape.zookeeper_ids())
+        self._number(
+            self._all if spec.mode == "migration" else today, (NodeRole.CONTROLLER, NodeRole.COMBINED), controllers
+        )
+        self._number(today, (NodeRole.BROKER,), [broker for broker in shape.broker_ids() if broker not in controllers])
+        self._number(today, (NodeRole.ZOOKEEPER,), shape.zookeeper_ids())
         self._existing = set(self.ids)
         for name in (*planned, *(name for node in self._all.values() for name in node.lists.get(VOTERS, ()))):
             self._id(name)
 
-    def _number(self, nodes: Nodes, roles: Sequence[Role], node_ids: Sequence[int]) -> None:
+    def _number(self, nodes: Nodes, roles: Sequence[NodeRole], node_ids: Sequence[int]) -> None:
         names = [name for name, node in nodes.items() if node.role in roles]
         names.sort(key=lambda name: (nodes[name].node_id is None, nodes[name].node_id))
         self.ids |= dict(zip(names, node_ids, strict=False))
 
     def _id(self, name: str) -> int:
         if name not in self.ids:
-            node = self._all.get(name, DeployedNode(Role.CONTROLLER))
-            first = {Role.ZOOKEEPER: FIRST_ZOOKEEPER_ID, Role.CONTROLLER: FIRST_CONTROLLER_ID}.get(node.role, 1)
+            node = self._all.get(name, DeployedNode(NodeRole.CONTROLLER))
+            first = {NodeRole.ZOOKEEPER: FIRST_ZOOKEEPER_ID, NodeRole.CONTROLLER: FIRST_CONTROLLER_ID}.get(node.role, 1)
             own = [node.node_id] if node.node_id is not None and node.node_id < STORE_ID else []
             self.ids[name] = next(free for free in (*own, *range(first, STORE_ID)) if free not in self.ids.values())
         return self.ids[name]
 
     def file_of(self, node: DeployedNode) -> dict[str, str | None]:
         """Return a node's settings, with None for each that only others have."""
-        is_zookeeper = node.role is Role.ZOOKEEPER
+        is_zookeeper = node.role is NodeRole.ZOOKEEPER
         alike = [
             other
             for other in (*self._today.values(), *self._planned.values())
-            if (other.role is Role.ZOOKEEPER) == is_zookeeper
+            if (other.role is NodeRole.ZOOKEEPER) == is_zookeeper
         ]
         names = {name for other in alike for name in (*_lines(other), *other.lists)}
         names.update(() if is_zookeeper else (VOTERS, BOOTSTRAP_SERVERS, MIGRATION))
@@ -98,9 +100,9 @@ class Roll:
         """Return the files with which the simulation starts: today's, or in a migration those before it."""
         files = {self.ids[name]: self.file_of(node) for name, node in self._today.items()}
         for name, node in self._today.items():
-            if self._spec.mode == "migration" and node.role is not Role.ZOOKEEPER:
+            if self._spec.mode == "migration" and node.role is not NodeRole.ZOOKEEPER:
                 file = files[self.ids[name]]
-                file |= {ROLES: None, MIGRATION: None} if node.role is Role.BROKER else {MIGRATION: "true"}
+                file |= {ROLES: None, MIGRATION: None} if node.role is NodeRole.BROKER else {MIGRATION: "true"}
                 file[CONNECT] = file.get(CONNECT) or ALL_ZOOKEEPERS
         return dict(files)
 
@@ -108,8 +110,8 @@ class Roll:
         """Yield the steps of a migration that today's files have taken already."""
         if self._spec.mode != "migration":
             return
-        controllers = {self.ids[name]: node for name, node in self._today.items() if node.role is Role.CONTROLLER}
-        brokers = {self.ids[name]: node for name, node in self._today.items() if node.role is Role.BROKER}
+        controllers = {self.ids[name]: node for name, node in self._today.items() if node.role is NodeRole.CONTROLLER}
+        brokers = {self.ids[name]: node for name, node in self._today.items() if node.role is NodeRole.BROKER}
         joined = tuple(broker for broker, node in brokers.items() if node.settings.keys() & {ROLES, MIGRATION})
         if controllers:
             yield ProcedureStep(Action.START, tuple(controllers), until=Condition.LEADER)
@@ -125,7 +127,7 @@ class Roll:
     def has_dual_writes_today(self) -> bool:
         """Whether the quorum has taken over, and no controller's file ends the migration."""
         return any(step.until is Condition.DUAL_WRITES for step in self.steps_until_today()) and all(
-            MIGRATION in node.settings for node in self._today.values() if node.role is Role.CONTROLLER
+            MIGRATION in node.settings for node in self._today.values() if node.role is NodeRole.CONTROLLER
         )
 
     def moves(self, platform: Platform, is_strimzi: bool) -> list[Move]:
@@ -168,7 +170,7 @@ class Roll:
 
     def with_last(self, moves: Sequence[Move], active: int) -> list[Move]:
         """Return the moves with the active controller's restart after those of all nodes that can take its place."""
-        roles = (Role.CONTROLLER, Role.COMBINED) if self._spec.mode == "kraft" else (self._role_of(active),)
+        roles = (NodeRole.CONTROLLER, NodeRole.COMBINED) if self._spec.mode == "kraft" else (self._role_of(active),)
         places = [
             index
             for index, ((step, *_), _) in enumerate(moves)
@@ -177,7 +179,7 @@ class Roll:
         ordered = iter(sorted(places, key=lambda index: moves[index].steps[0].nodes == (active,)))
         return [moves[next(ordered) if index in places else index] for index in range(len(moves))]
 
-    def _role_of(self, node_id: object) -> Role | None:
+    def _role_of(self, node_id: object) -> NodeRole | None:
         return next((node.role for name, node in self._all.items() if self.ids[name] == node_id), None)
 
     def changed_settings(self, name: str) -> list[str]:
@@ -210,7 +212,7 @@ class Roll:
 
 
 def _lines(node: DeployedNode) -> dict[str, str]:
-    return {**node.settings, **({} if node.role is Role.ZOOKEEPER else checked_lines(node.others))}
+    return {**node.settings, **({} if node.role is NodeRole.ZOOKEEPER else checked_lines(node.others))}
 
 
 def _with_waits(steps: Sequence[ProcedureStep]) -> list[ProcedureStep]:
@@ -237,7 +239,7 @@ def folder_change(today: DeployedNode, planned: DeployedNode) -> FolderChange:
 
 
 def _folders(node: DeployedNode) -> Directories:
-    if node.role is not Role.ZOOKEEPER:
+    if node.role is not NodeRole.ZOOKEEPER:
         return directories_of(node.others)
     return directories_of(
         {"log.dirs": node.others.get("dataDir", ""), "metadata.log.dir": node.others.get("dataLogDir", "")}

@@ -22,7 +22,7 @@ from fencepost.model.configuration.features import (
 )
 from fencepost.model.configuration.known import version_of
 from fencepost.model.configuration.releases import listed_release
-from fencepost.model.procedures.steps import RELEASE, Action, ProcedureStep, Role
+from fencepost.model.procedures.steps import RELEASE, Action, NodeRole, ProcedureStep
 
 
 @dataclass(slots=True)
@@ -81,7 +81,9 @@ def _on_releases(nodes: Nodes) -> Nodes:
 def upgrade_of(today: Description, planned: Description, nodes: tuple[Nodes, Nodes], mode: str) -> Upgrade:
     """Compare each node's release, and the levels of the files. nodes: today's and the planned ones."""
     upgrade, is_strimzi = Upgrade(), operator_of(today) == STRIMZI
-    old, new = ({name: node.release for name, node in own.items() if node.role is not Role.ZOOKEEPER} for own in nodes)
+    old, new = (
+        {name: node.release for name, node in own.items() if node.role is not NodeRole.ZOOKEEPER} for own in nodes
+    )
     pairs = ((old.get(name, today.release), own) for name, own in new.items() if name in old or own not in old.values())
     changes = [(before, after) for before, after in dict.fromkeys(pairs) if before != after]
     releases = {*old.values(), *new.values()}

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
-from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.client_library.rules import DriverRole
 from fencepost.harness.application.client.loads import LOADED_STEP, loads_of
 from fencepost.harness.application.client.other_cases import WARM, other_cases
 from fencepost.harness.application.client.protocol import Library
@@ -37,21 +37,21 @@ _FEW = (_SHORT, RETRIABLE_LONG, _MOVED, "lost", "unlisted")
 _OF_JOINING = ("FindCoordinator", "JoinGroup", "SyncGroup", "ConsumerGroupHeartbeat", "OffsetFetch", "ListOffsets")
 #: A client is closed while it waits for one of these, or retries it.
 _AWAITED = {
-    Role.PRODUCER: ("InitProducerId", "Produce"),
-    Role.CONSUMER: (*_OF_JOINING, "Fetch", "OffsetCommit"),
-    Role.PIPELINE: ("Produce", "EndTxn"),
+    DriverRole.PRODUCER: ("InitProducerId", "Produce"),
+    DriverRole.CONSUMER: (*_OF_JOINING, "Fetch", "OffsetCommit"),
+    DriverRole.PIPELINE: ("Produce", "EndTxn"),
 }
 #: An error is so late that further requests are in flight, and yet no timeout of the driver expires.
 _SLOW_US = 1_500_000
 #: A request of a client's start -> the request and the error after which a working client sends it again.
 _REPEATED = {
-    Role.PRODUCER: {"Metadata": ("Produce", "UNKNOWN_TOPIC_OR_PARTITION")},
-    Role.CONSUMER: {
+    DriverRole.PRODUCER: {"Metadata": ("Produce", "UNKNOWN_TOPIC_OR_PARTITION")},
+    DriverRole.CONSUMER: {
         "Metadata": ("Fetch", "UNKNOWN_TOPIC_OR_PARTITION"),
         "FindCoordinator": ("OffsetCommit", "NOT_COORDINATOR"),
         **dict.fromkeys(("JoinGroup", "SyncGroup", "OffsetFetch"), ("Heartbeat", "ILLEGAL_GENERATION")),
     },
-    Role.PIPELINE: {
+    DriverRole.PIPELINE: {
         "FindCoordinator": ("EndTxn", "NOT_COORDINATOR"),
         "InitProducerId": ("Produce", "MESSAGE_TOO_LARGE"),
     },
@@ -77,14 +77,14 @@ class _Step(NamedTuple):
 def cases_of(watched: ApplicationResult, library: Library) -> list[SweepCase]:
     """Return the cases that fail each request which a client library has sent in its run without faults."""
     cases, consumed = list[SweepCase](), set[str]()
-    for instance, role in enumerate(map(Role, ClientFacts.of(watched.run.header).roles)):
+    for instance, role in enumerate(map(DriverRole, ClientFacts.of(watched.run.header).roles)):
         target = RoleTarget(role, instance, watched, library)
         # A pipeline's consumer is an ordinary one. But its producer has a coordinator of its own.
         requests = {title: request for title, request in _requests_of(target).items() if title not in consumed}
         cases += [case for step in _steps(target, requests) for case in _cases_of_step(target, step)]
         cases += other_cases(target)
         cases += usage_cases(target, requests)
-        if role is Role.CONSUMER:
+        if role is DriverRole.CONSUMER:
             consumed = requests.keys() - {"FindCoordinator"}
     return cases
 
@@ -96,9 +96,9 @@ def _requests_of(target: RoleTarget) -> dict[str, Request]:
     for frame in sorted((tally.last for tally in target.tallies.values()), key=lambda frame: frame.api.key):
         if cases_by_title(frame.api.title) or frame.api.title == "ApiVersions":
             errors.setdefault(frame.api.title, []).extend(possible_cases(frame, target.watched.run.spec.mode))
-    if target.role is Role.CONSUMER and "JoinGroup" in errors:
+    if target.role is DriverRole.CONSUMER and "JoinGroup" in errors:
         errors[ON_CLOSE] = cases_by_title(ON_CLOSE)
-    if target.role is Role.CONSUMER and target.facts.can_fail_over:
+    if target.role is DriverRole.CONSUMER and target.facts.can_fail_over:
         errors[_VALIDATION] = cases_by_title(_VALIDATION)
     return {
         title: Request(target.role, title, "", 1, True, True, list(dict.fromkeys(request_errors)))
@@ -113,14 +113,14 @@ def _steps(target: RoleTarget, requests: dict[str, Request]) -> Iterator[_Step]:
             yield _Step(request, "start")
             continue
         yield _Step(request)
-        if title == "Produce" and target.role is Role.PRODUCER:
+        if title == "Produce" and target.role is DriverRole.PRODUCER:
             for load in loads_of(target.role, target.library.calls):
                 yield _Step(request, load, columns=(_SHORT, _MOVED, "lost", "late"), is_loaded=True)
         if title == "OffsetCommit":
             yield _Step(request, AUTO)
         if title in _AWAITED[target.role] and target.can_close:
             yield _Step(request, CLOSING, columns=(RETRIABLE_LONG, "late"))
-        if title == "SyncGroup" and target.role is Role.CONSUMER:
+        if title == "SyncGroup" and target.role is DriverRole.CONSUMER:
             yield _Step(request, COOPERATIVE)
             yield _Step(request, f"{COOPERATIVE}:{CLOSING}", columns=(RETRIABLE_LONG, "late"))
         earlier, error = _REPEATED[target.role].get(title, ("", ""))
@@ -185,7 +185,7 @@ def _step_faults(target: RoleTarget, request: Request) -> Iterator[StepFault]:
         moved = failures.lasting(retriable[0], _MOVED, SHORT_US)
         moved = moved._replace(what=f"{moved.what}, and its broker changes meanwhile", likelihood=Likelihood.HIGH)
         yield moved
-        if title in _TO_LEADERS and target.role is not Role.PIPELINE:
+        if title in _TO_LEADERS and target.role is not DriverRole.PIPELINE:
             yield moved._replace(column=_ELECTED)
             what = f"{moved.what}, which the metadata does not show at first"
             yield moved._replace(column=_STALE, what=what, likelihood=Likelihood.MEDIUM)

@@ -18,7 +18,7 @@ from fencepost.checkers.kafka.application.recovery_timeout import end_of, limit_
 from fencepost.checkers.kafka.client_library.facts import ClientFacts
 from fencepost.checkers.kafka.client_library.progress import Period, RemainingWork, is_outage, periods
 from fencepost.checkers.kafka.client_library.reports import Reports
-from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.client_library.rules import DriverRole
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.harness.application.client.protocol import Report, Translator
@@ -69,7 +69,7 @@ class Conductor:
     ) -> None:
         self._execution, self._translator = execution, translator
         #: The roles whose stall has ended the run.
-        self.stalled: list[Role] = []
+        self.stalled: list[DriverRole] = []
         #: The times at which the conductor ended all faults.
         self._healed_us: list[int] = []
         #: (time, whether all partitions can take writes), for each change of that.
@@ -161,7 +161,7 @@ class Conductor:
     def _look_at(self, period: Period, has_worked: bool) -> bool:
         """Go on to the next phase if every client has made progress in this period. Return whether the run is over."""
         reports = self._reports
-        remaining = [RemainingWork(reports, role, period) for role in Role if reports.of_role(role)]
+        remaining = [RemainingWork(reports, role, period) for role in DriverRole if reports.of_role(role)]
         behind = [work for work in remaining if not work.is_done]
         when = "after the faults" if period.outage is None else f"while broker {period.outage.node} is down"
         self.words = f"waiting for the {behind[0].role} to go on {when}" if behind else "the driver works"

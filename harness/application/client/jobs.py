@@ -17,7 +17,7 @@ from fencepost.checkers.kafka.client_library.facts import (
     SESSION_TIMEOUT_MS,
     TRANSACTION_TIMEOUT_MS,
 )
-from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, Feature, Role, Usage
+from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, DriverRole, Feature, Usage
 from fencepost.harness.application.client.loads import FEWER_RECORDS, SLOW_MS, loads_of, with_load
 from fencepost.harness.application.client.loads import Job as Job
 from fencepost.harness.application.client.variants import READING, Polling, Variant
@@ -85,15 +85,15 @@ def jobs_of(
     """
     rng = Stream(seed, "driver jobs")
     members = {
-        Role.PRODUCER: 1,
-        Role.CONSUMER: rng.between(1, 2),
-        Role.PIPELINE: 2 if rng.chance(1, 3) and Feature.GROUP_METADATA not in unsupported else 1,
+        DriverRole.PRODUCER: 1,
+        DriverRole.CONSUMER: rng.between(1, 2),
+        DriverRole.PIPELINE: 2 if rng.chance(1, 3) and Feature.GROUP_METADATA not in unsupported else 1,
     }
     shared = {"cooperative": rng.chance(1, 2), "properties": dict(properties)}
     if is_plain:
         members = dict.fromkeys(members, 1)
     jobs = []
-    for role in Role:
+    for role in DriverRole:
         if not any(feature in unsupported for feature in ROLE_NEEDS[role]):
             jobs += [_job(Stream(seed, f"{role} {member}"), role, member) | shared for member in range(members[role])]
     habits = Stream(seed, "driver habits")
@@ -149,7 +149,7 @@ def jobs_of_case(seed: int, properties: Mapping[str, str], variant: Variant, cal
 
 
 def _with_random_calls(rng: Stream, job: Job, known: Collection[Usage]) -> Job:
-    if job["role"] == Role.CONSUMER:
+    if job["role"] == DriverRole.CONSUMER:
         return _reading_with(job, [usage for usage in READING if rng.chance(1, 2) and usage in known])
     closes = rng.chance(1, 2) and Usage.CLOSE in known
     return job | {"close_after_ms": rng.between(4000, 12_000)} if closes else job
@@ -173,7 +173,7 @@ def _reading_with(job: Job, calls: list[Usage]) -> Job:
 def is_patient(job: Job) -> bool:
     """Return whether a job leaves its library enough time and retries to outlast a short fault."""
     is_cut_short = any("cancel_ms" in step for step in job["steps"])
-    fails_open_sends = job["role"] != Role.CONSUMER and job["close_after_ms"]
+    fails_open_sends = job["role"] != DriverRole.CONSUMER and job["close_after_ms"]
     return can_retry(job) and not (job["defaults"] or is_cut_short or fails_open_sends)
 
 
@@ -188,7 +188,7 @@ def _with_habits(rng: Stream, job: Job) -> Job:
 
     Half of the steps stay plain, so that commits and progress can still be checked.
     """
-    plain = {"commit": True} if job["role"] == Role.CONSUMER else {}
+    plain = {"commit": True} if job["role"] == DriverRole.CONSUMER else {}
     habits = {name: values for name, values in _HABITS.items() if rng.chance(1, 2)}
     steps = []
     for number, step in enumerate(job["steps"]):
@@ -206,22 +206,22 @@ def describing_job(properties: Mapping[str, str]) -> Job:
     return jobs_of(0, (), properties)[0] | {"role": DESCRIBE}
 
 
-def _job(rng: Stream, role: Role, member: int) -> Job:
+def _job(rng: Stream, role: DriverRole, member: int) -> Job:
     """Generate the settings and steps for one instance of the driver.
 
     The first consumer is never closed, and does not use auto-commit. So every run has explicit commits, and a consumer
     that lives long enough to show a stall.
     """
-    is_second_consumer = role is Role.CONSUMER and member > 0
+    is_second_consumer = role is DriverRole.CONSUMER and member > 0
     producer = _PRODUCER | {"linger.ms": rng.choice((0, 5, 50)), "compression.type": rng.choice(("none", "gzip"))}
-    if role is Role.PIPELINE:
+    if role is DriverRole.PIPELINE:
         producer |= _TRANSACTIONS | {"transactional.id": f"{role}-{member}"}
     elif rng.chance(1, 4):
         producer["delivery.timeout.ms"] = _DELIVERY_MS
     return {
         "role": role.value,
-        "inputs": {Role.CONSUMER: [FED, PRODUCED, OUTPUT], Role.PIPELINE: [INPUT]}.get(role, []),
-        "output": OUTPUT if role is Role.PIPELINE else PRODUCED,
+        "inputs": {DriverRole.CONSUMER: [FED, PRODUCED, OUTPUT], DriverRole.PIPELINE: [INPUT]}.get(role, []),
+        "output": OUTPUT if role is DriverRole.PIPELINE else PRODUCED,
         "producer": producer,
         "consumer": _CONSUMER
         | {
@@ -234,7 +234,7 @@ def _job(rng: Stream, role: Role, member: int) -> Job:
         "close_timeout_ms": _CLOSE_TIMEOUT_MS,
         "unused_ms": 0,
         "close_after_ms": rng.between(4000, 12_000) if is_second_consumer else 0,
-        "steps": _producer_steps(rng) if role is Role.PRODUCER else _reading_steps(rng, role),
+        "steps": _producer_steps(rng) if role is DriverRole.PRODUCER else _reading_steps(rng, role),
     }
 
 
@@ -254,12 +254,12 @@ def _producer_steps(rng: Stream) -> list[dict[str, Any]]:
     ]
 
 
-def _reading_steps(rng: Stream, role: Role) -> list[dict[str, Any]]:
+def _reading_steps(rng: Stream, role: DriverRole) -> list[dict[str, Any]]:
     """Generate when a consumer or a pipeline polls, pauses and commits.
 
     The second transaction always writes its records and is then aborted, so that every run has an aborted transaction.
     """
-    commits_in_6 = 5 if role is Role.PIPELINE else 3
+    commits_in_6 = 5 if role is DriverRole.PIPELINE else 3
     return [
         {
             "records": [],

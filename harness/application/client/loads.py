@@ -5,7 +5,7 @@ from enum import StrEnum
 from typing import Any
 
 from fencepost.checkers.kafka.client_library.facts import PARTITIONS, SESSION_TIMEOUT_MS
-from fencepost.checkers.kafka.client_library.rules import Role, Usage
+from fencepost.checkers.kafka.client_library.rules import DriverRole, Usage
 
 Job = dict[str, Any]
 #: The step that has the load, from 1. Each earlier step of a producer is one request, so that a fault can aim at it.
@@ -30,7 +30,7 @@ class Load(StrEnum):
 
 def loads_of(role: str, calls: Collection[Usage]) -> list[Load]:
     """Return the extreme loads that this client can be tested with, given the calls that its driver supports."""
-    if role != Role.PRODUCER:
+    if role != DriverRole.PRODUCER:
         return [Load.SLOW_CALLER]
     return [Load.MANY_RECORDS, Load.LARGE_RECORDS] if Usage.RECORD_COUNTS in calls else [Load.LARGE_RECORDS]
 

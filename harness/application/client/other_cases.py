@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fencepost.checkers.kafka.client_library.rules import Feature, Role
+from fencepost.checkers.kafka.client_library.rules import DriverRole, Feature
 from fencepost.harness.application.client.target import (
     LONG_US,
     MOVE,
@@ -55,7 +55,7 @@ def at_work(target: RoleTarget, cell: str, what: str, *faults: Fault, is_likely:
 def _of_brokers(target: RoleTarget) -> Iterator[SweepCase]:
     down = target.all_down(LONG_US)
     yield at_work(target, f"brokers/{DOWN_LONG}", "all brokers are down", *down, is_likely=True)
-    if target.role is Role.CONSUMER:
+    if target.role is DriverRole.CONSUMER:
         # No failed commit tells it that its coordinator is gone.
         idle = Trigger(f"{APPLICATION}committed", delay_us=10_000)
         yield at_work(
@@ -69,7 +69,7 @@ def _of_brokers(target: RoleTarget) -> Iterator[SweepCase]:
     reset = Fault("reset", target="peer", others="brokers")
     yield at_work(target, "connections/reset", "all its connections are reset", reset)
     yield from _of_open_requests(target, reset)
-    if target.role is Role.CONSUMER:
+    if target.role is DriverRole.CONSUMER:
         error = replace(cases_by_title("Fetch")[0].fault(6_000_000), name="error", delay_us=500_000)
         expiry = Fault(Retention.name, at_point=Trigger(FAULT_BEGAN, after="error", delay_us=5_000_000))
         yield at_work(target, "log/expired", "retention passes it while its fetches fail", error, expiry)
@@ -77,7 +77,7 @@ def _of_brokers(target: RoleTarget) -> Iterator[SweepCase]:
         target, "connections/idle", "idle connections are closed", Fault(CloseIdle.name, SHORT_US, delay="300ms")
     )
     yield at_work(target, "connections/throttled", "it is throttled", Fault(Throttle.name, SHORT_US, delay="300ms"))
-    if target.role is Role.CONSUMER and has_fetch_sessions(target.tallies):
+    if target.role is DriverRole.CONSUMER and has_fetch_sessions(target.tallies):
         eviction = Fault(EvictFetchSessions.name, SHORT_US)
         yield at_work(target, "fetch-session/evicted", "its fetch sessions are evicted", eviction)
 
@@ -94,7 +94,7 @@ def _of_open_requests(target: RoleTarget, reset: Fault) -> Iterator[SweepCase]:
         held = replace(SILENCE, name="held", direction=direction, duration_us=1_600_000)
         faults = held, replace(reset, at_point=later, target="struck held")
         yield at_work(target, f"connections/{column}", what, *faults, is_likely=True)
-        if target.role is Role.PRODUCER:
+        if target.role is DriverRole.PRODUCER:
             yield at_work(target, f"connections:again/{column}", f"{what}, and a retry fails", *faults, error)
 
 
@@ -104,7 +104,7 @@ def _of_one_broker(target: RoleTarget) -> Iterator[SweepCase]:
         yield at_work(target, f"{name}/leaves", f"its {name} shuts down and stays down", leaving, is_likely=True)
         yield at_work(target, f"{name}/{PAUSED_LONG}", f"its {name} is paused", replace(PAUSE, target=server))
     yield at_work(target, "leader/stale", "a leader moves, and all metadata is stale", STALE, MOVE)
-    if target.role is not Role.PIPELINE:
+    if target.role is not DriverRole.PIPELINE:
         elections = target.elections(Trigger(target.work_point, WARM))
         yield at_work(target, "leader/elected", "its partitions get other leaders", *elections, is_likely=True)
         for broker in target.watched.run.header.brokers:  # the client chooses whom it asks
@@ -122,18 +122,18 @@ def _of_instances(target: RoleTarget) -> Iterator[SweepCase]:
     With a second member, the partitions go to that one, and some come back.
     """
     titles = ["instance"]
-    if target.role is Role.CONSUMER or (
-        target.role is Role.PIPELINE and Feature.GROUP_METADATA not in target.facts.unsupported
+    if target.role is DriverRole.CONSUMER or (
+        target.role is DriverRole.PIPELINE and Feature.GROUP_METADATA not in target.facts.unsupported
     ):
         titles += [f"group:{EAGER}", f"group:{COOPERATIVE}"]
-    point = f"{ANSWERED}:Produce" if target.role is Role.PIPELINE else target.work_point
+    point = f"{ANSWERED}:Produce" if target.role is DriverRole.PIPELINE else target.work_point
     pause = replace(PAUSE, target="peer", at_point=Trigger(point, WARM))
     kill = replace(KILL, target="peer", at_point=pause.at_point)
     for title in titles:
         yield at_work(target, f"{title}/{PAUSED_LONG}", "it is paused beyond its timeouts", pause, is_likely=True)
-        if target.role is not Role.PRODUCER:
+        if target.role is not DriverRole.PRODUCER:
             yield at_work(target, f"{title}/killed", "it is killed and started again", kill)
-    if target.role is Role.CONSUMER:
+    if target.role is DriverRole.CONSUMER:
         for polling in target.library.polling:  # the pause leaves a backlog
             what = "it is paused beyond its timeouts"
             yield at_work(target, f"instance:{polling}/{PAUSED_LONG}", what, pause, is_likely=True)

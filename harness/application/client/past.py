@@ -10,7 +10,7 @@ import struct
 from functools import partial
 
 from fencepost.checkers.kafka.client_library.facts import GROUPS, OUTPUT, PARTITIONS, WORK_TOPICS, partitions_of
-from fencepost.checkers.kafka.client_library.rules import Role
+from fencepost.checkers.kafka.client_library.rules import DriverRole
 from fencepost.harness.application.cluster.topic_access import (
     Writer,
     ask_broker,
@@ -33,7 +33,7 @@ _NO_TAGS = b"\0"
 class PastWriter(Writer):
     """Fills a topic under several leaders, and commits an offset in the middle, before a consumer is tested."""
 
-    def prepare(self, role: Role) -> None:
+    def prepare(self, role: DriverRole) -> None:
         """Prepare the input of a consumer or a pipeline. Raises InputError."""
         topic, epochs = WORK_TOPICS[role], []
         for turn in range(_LEADERS):
@@ -44,7 +44,7 @@ class PastWriter(Writer):
                 self.write(topic, _records(index, range(turn * _BATCH, (turn + 1) * _BATCH)), index)
             epochs.append([partition.leader_epoch for partition in self._replicas(topic)[:-1]])
         with_retries(self._server, topic, partial(self._commit, GROUPS[role], topic, epochs[_COMMITTED // _BATCH]))
-        if role is Role.PIPELINE:
+        if role is DriverRole.PIPELINE:
             for index in range(PARTITIONS - 1):
                 self.write(OUTPUT, _records(index, range(_COMMITTED)), index)
 

@@ -16,7 +16,7 @@ from typing import Any
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.client_library.facts import FED, INPUT, OUTPUT, PARTITIONS, PRODUCED, TOPICS, ClientFacts
-from fencepost.checkers.kafka.client_library.rules import GUARANTEES, SURVIVES, Role, Usage
+from fencepost.checkers.kafka.client_library.rules import GUARANTEES, SURVIVES, DriverRole, Usage
 from fencepost.harness.application.client.conductor import Conductor
 from fencepost.harness.application.client.driver import environments, hiding_secrets, secrets_in
 from fencepost.harness.application.client.evidence import ViolationSteps
@@ -58,7 +58,7 @@ CLUSTER = {
 _RESTARTS = 1000
 #: A driver has nothing to drain.
 _GRACE_US = 10_000_000
-_FEEDS = {Role.CONSUMER: Feed(FED, 3), Role.PIPELINE: Feed(INPUT, 3)}
+_FEEDS = {DriverRole.CONSUMER: Feed(FED, 3), DriverRole.PIPELINE: Feed(INPUT, 3)}
 _LOOK_S = 0.5
 #: A run that has lost so much time to a busy machine cannot be valid, and only adds to the load.
 _HOPELESS_LAG_US = 45_000_000
@@ -76,7 +76,7 @@ class ClientPlan(ApplicationPlan):
     library: Library
     is_aimed: bool = False
     properties: Mapping[str, str] = field(default_factory=dict)
-    roles: Sequence[Role] = tuple(Role)
+    roles: Sequence[DriverRole] = tuple(DriverRole)
 
     def jobs(self, run: RunCase) -> list[Job]:
         """Return the work of each instance of the driver. A shrunk run keeps only the instances in `run.only`."""

@@ -10,13 +10,13 @@ from functools import partial
 from typing import Any
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.kafka.client_library.rules import Role, Usage
+from fencepost.checkers.kafka.client_library.rules import DriverRole, Usage
 from fencepost.harness.application.client.cases import cases_of
 from fencepost.harness.application.client.loads import Load
 from fencepost.harness.application.client.perform import ClientPlan
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import ApplicationSubject, run_in_worker
-from fencepost.harness.application.running.exec_result import State
+from fencepost.harness.application.running.exec_result import CaseState
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.sweep.cases import SweepCase
 from fencepost.harness.application.sweep.cells import Cell
@@ -114,7 +114,7 @@ def grid_of(campaign: Campaign) -> Grid:
     if not isinstance(subject, SweepingSubject):
         return Grid()
     assert isinstance(subject.plan, ClientPlan)
-    lacks_counts = Role.PRODUCER in subject.plan.roles and Usage.RECORD_COUNTS not in subject.plan.library.calls
+    lacks_counts = DriverRole.PRODUCER in subject.plan.roles and Usage.RECORD_COUNTS not in subject.plan.library.calls
     limits = [f"{Load.MANY_RECORDS} (the driver does not list {Usage.RECORD_COUNTS})"] if lacks_counts else []
     return Grid([Cell(case, campaign.named.get(case.name)) for case in subject.cases], None, limits)
 
@@ -134,15 +134,15 @@ def add_sweep(screen: Screen, grid: Grid) -> None:
         return
     screen.listed("sweep", [f"{count(len(grid.cases), 'case')}: {grid.totals_words()}"])
     screen.listed("sweep", [f"not applicable: {limit}" for limit in grid.limits])
-    if left := Counter(cell.case.row.service for cell in grid.having(State.NOT_RUN)):
+    if left := Counter(cell.case.row.service for cell in grid.having(CaseState.NOT_RUN)):
         shares = ", ".join(f"{number} {role}" for role, number in left.items())
         screen.listed("not run", [f"the least likely cases ({shares}); --case '*' runs all"])
     failed: dict[str | None, list[str]] = {}
-    for cell in grid.having(State.FAILED):
+    for cell in grid.having(CaseState.FAILED):
         assert cell.outcome is not None
         failed.setdefault(cell.outcome.first_rule, []).append(cell.case.name)
     lines = [f"{rule} in {len(names)}: --case {names[0]}" for rule, names in failed.items()]
     screen.listed("sweep", lines)
-    if missed := dict.fromkeys(cell.case.row.title for cell in grid.having(State.NOT_REACHED)):
+    if missed := dict.fromkeys(cell.case.row.title for cell in grid.having(CaseState.NOT_REACHED)):
         screen.listed("sweep", [f"not reached: {', '.join(missed)}"])
     screen.listed("cases", [f"{cell.case.name}: {cell.state.words}" for cell in grid.cases], Shown.VERBOSE)

@@ -11,7 +11,7 @@ from fencepost.checkers.kafka.client_library.facts import (
     ClientFacts,
     partitions_of,
 )
-from fencepost.checkers.kafka.client_library.rules import Role, Usage
+from fencepost.checkers.kafka.client_library.rules import DriverRole, Usage
 from fencepost.harness.application.client.protocol import Library
 from fencepost.harness.application.client.variants import PREFIX
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -43,7 +43,7 @@ class RoleTarget:
     instance: its number in `watched`, the run without faults.
     """
 
-    role: Role
+    role: DriverRole
     instance: int
     watched: ApplicationResult
     library: Library
@@ -64,7 +64,7 @@ class RoleTarget:
     @property
     def can_close(self) -> bool:
         """Whether the driver can close this client on demand. Every driver can close a consumer."""
-        return self.role is Role.CONSUMER or Usage.CLOSE in self.library.calls
+        return self.role is DriverRole.CONSUMER or Usage.CLOSE in self.library.calls
 
     def all_down(self, duration_us: int) -> list[Fault]:
         """Return the faults that kill every broker."""
@@ -78,7 +78,9 @@ class RoleTarget:
     @property
     def work_point(self) -> str:
         """The failpoint that the client reaches with each acknowledged write, or with each fetch of records."""
-        return APPLICATION + ("acknowledged" if self.role is Role.PRODUCER else f"fetched:{WORK_TOPICS[self.role]}")
+        return APPLICATION + (
+            "acknowledged" if self.role is DriverRole.PRODUCER else f"fetched:{WORK_TOPICS[self.role]}"
+        )
 
     @property
     def servers(self) -> dict[str, str]:
@@ -86,7 +88,7 @@ class RoleTarget:
         by_name = {"leader": f"leader {WORK_TOPICS[self.role]}-0"}
         if self.role in GROUPS:
             by_name["coordinator"] = f"group-coordinator {GROUPS[self.role]}"
-        if self.role is Role.PIPELINE:
+        if self.role is DriverRole.PIPELINE:
             by_name["transaction-coordinator"] = f"transaction-coordinator {self.role}-0"
         return by_name
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import partial
 
 from fencepost.checkers.kafka.client_library.closing import UNTIMED_CONSUMER_US
-from fencepost.checkers.kafka.client_library.rules import Role, Usage
+from fencepost.checkers.kafka.client_library.rules import DriverRole, Usage
 from fencepost.harness.application.client.loads import Load
 from fencepost.harness.application.client.other_cases import WARM, at_work
 from fencepost.harness.application.client.target import LONG_US, PAUSE, SHORT_US, SILENCE, STALE, RoleTarget
@@ -35,13 +35,13 @@ _AFTER_SLOW_STEP_US = 20_000_000
 
 def usage_cases(target: RoleTarget, requests: Collection[str]) -> Iterator[SweepCase]:
     """Yield the cases that vary how a client is called: other ways to read, a slow caller, and each close."""
-    if target.role is Role.CONSUMER:
+    if target.role is DriverRole.CONSUMER:
         yield from _of_reading(target)
-    if target.role is not Role.PRODUCER:
+    if target.role is not DriverRole.PRODUCER:
         yield from _of_slow_caller(target)
     if target.can_close:
         yield from _of_closing(target)
-    if target.can_close and target.role is Role.PRODUCER and "InitProducerId" in requests:
+    if target.can_close and target.role is DriverRole.PRODUCER and "InitProducerId" in requests:
         yield from _of_unused_producer(target)
 
 
@@ -66,7 +66,7 @@ def _of_slow_caller(target: RoleTarget) -> Iterator[SweepCase]:
     step_fault = StepFault(
         "reset", "its caller exceeds max.poll.interval.ms, and a connection breaks", Area.REBALANCE, reset, ""
     )
-    for suffix in ("", f":{EAGER}", f":{COOPERATIVE}") if target.role is Role.CONSUMER else ("",):
+    for suffix in ("", f":{EAGER}", f":{COOPERATIVE}") if target.role is DriverRole.CONSUMER else ("",):
         yield target.case(f"calls:{Load.SLOW_CALLER}{suffix}", step_fault, [reset])
 
 
@@ -83,7 +83,7 @@ def _of_closing(target: RoleTarget) -> Iterator[SweepCase]:
         return at_work(target, cell, f"it is closed while {state}", *faults, is_likely=title == "brokers")
 
     yield closing("brokers", DOWN_LONG, "all brokers are down", *target.all_down(LONG_US))
-    if target.role is Role.CONSUMER and Usage.CLOSE in target.library.calls:
+    if target.role is DriverRole.CONSUMER and Usage.CLOSE in target.library.calls:
         down = target.all_down(UNTIMED_CONSUMER_US + 2 * LONG_US)
         yield closing(f"brokers:{UNTIMED}", DOWN_LONG, "all brokers stay down, and it gets no timeout", *down)
     yield closing("connections", SILENT_LONG, "its connections deliver nothing", SILENCE)

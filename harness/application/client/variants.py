@@ -6,7 +6,7 @@ The differences are encoded in the case's name, because that name is stored with
 from enum import StrEnum
 from typing import NamedTuple
 
-from fencepost.checkers.kafka.client_library.rules import Role, Usage
+from fencepost.checkers.kafka.client_library.rules import DriverRole, Usage
 from fencepost.harness.application.client.loads import Load
 from fencepost.harness.application.running.plan import RunCase
 from fencepost.harness.application.sweep.cases import SLOW_COLUMNS
@@ -53,7 +53,7 @@ class Variant(NamedTuple):
     expires: a producer's records time out during the fault.
     """
 
-    role: Role
+    role: DriverRole
     members: int
     is_cooperative: bool | None
     has_auto_commit: bool
@@ -77,7 +77,7 @@ def variant_of(run: RunCase) -> Variant | None:
     parts = set(title.split(":"))
     is_shared = bool(parts & {EAGER, COOPERATIVE})
     return Variant(
-        role=Role(role),
+        role=DriverRole(role),
         members=2 if is_shared else 1,
         is_cooperative=COOPERATIVE in parts if is_shared else None,
         has_auto_commit=bool(parts & {AUTO, CLOSING, Polling.ONE_BY_ONE}),

@@ -27,7 +27,7 @@ from fencepost.harness.application.cluster.topic_access import (
     read_topic,
     why_unknown,
 )
-from fencepost.harness.application.cluster.waiting import State
+from fencepost.harness.application.cluster.waiting import WaitingState
 from fencepost.harness.application.cluster.watch import ProgressWatch
 from fencepost.harness.application.dependencies.running import RunningDependencies
 from fencepost.harness.application.deployment import arguments
@@ -401,7 +401,7 @@ class LiveCluster:
         status = watch.wait(
             group, timeout_us, has_failed=lambda: any(supervisor.failures for supervisor in self.supervisors)
         )
-        if status.state is State.DONE:
+        if status.state is WaitingState.DONE:
             return
         self.application.give_up(Backlog(status.behind, status.is_stalled, is_demanded=True))
         self.assert_valid()

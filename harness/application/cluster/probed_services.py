@@ -9,7 +9,7 @@ from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.services import RunningServices
 from fencepost.harness.application.cluster.topic_access import Writer
 from fencepost.harness.application.cluster.tracer import Tracer
-from fencepost.harness.application.cluster.waiting import State
+from fencepost.harness.application.cluster.waiting import WaitingState
 from fencepost.harness.application.cluster.watch import Status
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.input_mutations import NO_FIELDS, UNPARSABLE
@@ -74,7 +74,7 @@ class ProbedServices(RunningServices):
 
         def is_over(status: Status) -> bool:
             nonlocal busy_us
-            if State.BEHIND in status.reasons:
+            if WaitingState.BEHIND in status.reasons:
                 busy_us = min(status.time_us, sent_us + _COMMIT_US)
             return status.time_us > busy_us + _QUIET_US + probe.late_us
 

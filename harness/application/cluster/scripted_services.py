@@ -22,7 +22,7 @@ from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.services import RunningServices
 from fencepost.harness.application.cluster.tracer import Tracer
 from fencepost.harness.application.cluster.unusual_input import UnusualWriter
-from fencepost.harness.application.cluster.waiting import State
+from fencepost.harness.application.cluster.waiting import WaitingState
 from fencepost.harness.application.cluster.watch import Status
 from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Deployment
@@ -196,7 +196,7 @@ class ScriptedServices(RunningServices):
 
         def is_over(status: Status) -> bool:
             nonlocal began_us, look_us
-            if not status.reasons.isdisjoint({State.BEHIND, State.UNDER_FAULT}):
+            if not status.reasons.isdisjoint({WaitingState.BEHIND, WaitingState.UNDER_FAULT}):
                 began_us = status.time_us
             if status.time_us < look_us:
                 return False
@@ -300,7 +300,7 @@ class ScriptedServices(RunningServices):
         if not self._until(lambda _: self._sender is None or self._sender.is_idle):
             return False
         began_us = self._now_us
-        unfinished = {State.BEHIND, State.NO_LEADER}
+        unfinished = {WaitingState.BEHIND, WaitingState.NO_LEADER}
         return self._until(lambda status: status.reasons.isdisjoint(unfinished) and status.time_us > began_us)
 
     def _await_restarts(self, step: ScriptStep) -> bool:
@@ -334,11 +334,14 @@ class ScriptedServices(RunningServices):
         began_us = self._now_us
 
         def is_over(status: Status) -> bool:
-            return status.time_us > max(began_us, self._progress.healed_us) and State.FAULT_DUE not in status.reasons
+            return (
+                status.time_us > max(began_us, self._progress.healed_us)
+                and WaitingState.FAULT_DUE not in status.reasons
+            )
 
         if not self._until(is_over, _PATIENCE_US):
             return False
-        if State.FAULT_DUE in self._progress.status().reasons:
+        if WaitingState.FAULT_DUE in self._progress.status().reasons:
             self._server.end_faults()
         if (sender := self._sender) is not None:
             sender.forget_listeners()

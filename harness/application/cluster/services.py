@@ -23,7 +23,7 @@ from fencepost.harness.application.cluster.request_sender import RequestSender
 from fencepost.harness.application.cluster.run_context import RunContext
 from fencepost.harness.application.cluster.topic_access import Writer
 from fencepost.harness.application.cluster.tracer import Tracer
-from fencepost.harness.application.cluster.waiting import State
+from fencepost.harness.application.cluster.waiting import WaitingState
 from fencepost.harness.application.cluster.watch import ProgressWatch, Status
 from fencepost.harness.application.deployment.description import Deployment, Service
 from fencepost.harness.application.deployment.diagnostics import Diagnostics
@@ -139,7 +139,7 @@ class RunningServices:
         deployment, late = self._deployment, self._late("caught up")
 
         def is_done(status: Status) -> bool:
-            if status.state is not State.DONE or not (deployment.until_caught_up or deployment.feeds):
+            if status.state is not WaitingState.DONE or not (deployment.until_caught_up or deployment.feeds):
                 return False
             return self._tracer is None or self._tracer.is_settled(self._fed, status.limit_us)
 
@@ -300,7 +300,7 @@ class RunningServices:
         began_us = self._server.execution.cluster.now_us
 
         def have_joined(status: Status) -> bool:
-            return status.time_us > began_us + _JOIN_US and State.JOINING not in status.reasons
+            return status.time_us > began_us + _JOIN_US and WaitingState.JOINING not in status.reasons
 
         self._wait(have_joined, _LONGEST_JOIN_US, progress_text="waiting for further consumers")
 

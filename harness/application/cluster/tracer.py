@@ -10,7 +10,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.cluster.consumers import consumers_in
 from fencepost.harness.application.cluster.dumper import OutsideDump, TopicDumper
 from fencepost.harness.application.cluster.run_context import RunContext
-from fencepost.harness.application.cluster.waiting import State, Wait, awaited
+from fencepost.harness.application.cluster.waiting import Wait, WaitingState, awaited
 from fencepost.harness.application.dependencies.running import RunningDependencies
 from fencepost.harness.application.deployment.run_records import FeedRecord, LiveClusterRecord, UnusualRecord
 from fencepost.harness.application.effects.databases import names_of
@@ -116,7 +116,7 @@ class Tracer:
         wait = awaited(self._waits(observation, limit_us), quiet_us)
         # A dump may be slow, so the next comes only when the silence has doubled.
         self._next_look_us = now_us + int(min(max(_LEAST_INTERVAL_US, quiet_us), wait.patience_us - quiet_us))
-        self._settled = observation.control.traces if wait.state is State.DONE else None
+        self._settled = observation.control.traces if wait.state is WaitingState.DONE else None
         return self._settled is not None
 
     def has_last_inputs(self, fed: FeedRecord) -> bool:
@@ -219,12 +219,12 @@ class Tracer:
         late_us = self._plan.expected.recover_within_us or _LATE_US
         expected = self._plan.effects
         if expected is None:  # nothing says yet what is to come
-            yield Wait(State.UNOBSERVED, min(late_us, _RESTLESS_US))
+            yield Wait(WaitingState.UNOBSERVED, min(late_us, _RESTLESS_US))
             return
         comparison = observation.compared(expected)
         traces = observation.control.traces
         if any(comparison.differences()):
-            yield Wait(State.OWES_OUTPUT, late_us)
+            yield Wait(WaitingState.OWES_OUTPUT, late_us)
         stores = [
             destination
             for destination in traces.places
@@ -234,7 +234,9 @@ class Tracer:
             if missing := comparison.missing(effect).difference(self._stale.get(effect.place, ())):
                 # Another place may be an outbox, and no offset shows that a request is finished.
                 is_held = any(missing & traces.at(destination).keys() for destination in stores)
-                yield Wait(State.OWES_OUTPUT, limit_us if is_held or effect.consumer.source == REQUESTS else late_us)
+                yield Wait(
+                    WaitingState.OWES_OUTPUT, limit_us if is_held or effect.consumer.source == REQUESTS else late_us
+                )
 
     def _observe(self, fed: FeedRecord, dump: Dump) -> Observation:
         plan = self._plan

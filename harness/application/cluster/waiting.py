@@ -1,8 +1,8 @@
 """Answers "is the service done?", for runs and for `--init`.
 
-A service never says that it is done. So the caller lists its reasons to keep waiting, each with a named `State`. Some
-hold until the facts change, such as records that are not committed. Others only suspect more work, and expire when the
-service has been quiet for long enough. The service is done when no reason is left.
+A service never says that it is done. So the caller lists its reasons to keep waiting, each with a named `WaitingState`.
+Some hold until the facts change, such as records that are not committed. Others only suspect more work, and expire when
+the service has been quiet for long enough. The service is done when no reason is left.
 """
 
 import math
@@ -11,7 +11,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 
-class State(Enum):
+class WaitingState(Enum):
     """The reasons why a service is not done yet, and DONE."""
 
     #: It has not read or written yet.
@@ -44,7 +44,7 @@ class Wait(NamedTuple):
     words: what the progress line says.
     """
 
-    state: State
+    state: WaitingState
     patience_us: float = math.inf
     words: str = ""
 
@@ -52,4 +52,4 @@ class Wait(NamedTuple):
 def awaited(reasons: Iterable[Wait], quiet_us: float) -> Wait:
     """Return the reason to wait for a service that will last longest. Its state is DONE if all have expired."""
     left = (reason for reason in reasons if quiet_us < reason.patience_us)
-    return max(left, key=lambda reason: reason.patience_us, default=Wait(State.DONE, 0))
+    return max(left, key=lambda reason: reason.patience_us, default=Wait(WaitingState.DONE, 0))

@@ -20,7 +20,7 @@ from fencepost.checkers.kafka.application.progress import ApplicationProgress
 from fencepost.checkers.kafka.application.recovery_timeout import end_of
 from fencepost.harness.application.cluster.live_history import LiveHistory
 from fencepost.harness.application.cluster.run_context import RunContext
-from fencepost.harness.application.cluster.waiting import State, Wait, awaited
+from fencepost.harness.application.cluster.waiting import Wait, WaitingState, awaited
 from fencepost.harness.application.deployment.run_records import FeedRecord
 from fencepost.harness.application.processes.instances import Supervisor
 from fencepost.harness.wire.execution import WireExecution
@@ -62,9 +62,9 @@ class Status(NamedTuple):
     limit_us: the recovery timeout.
     """
 
-    state: State = State.STARTING
+    state: WaitingState = WaitingState.STARTING
     words: str = ""
-    reasons: frozenset[State] = frozenset()
+    reasons: frozenset[WaitingState] = frozenset()
     is_stalled: bool = False
     has_recovered: bool = False
     is_back: bool = False
@@ -142,7 +142,7 @@ class ProgressWatch:
         """Return the status of the application, or of one group. With many records, it may be a few seconds old."""
         began_s = self._server.monotonic_s()
         # DONE is never reused, because more input may have come since.
-        if began_s < self._next_look_s and self.last.state is not State.DONE:
+        if began_s < self._next_look_s and self.last.state is not WaitingState.DONE:
             return self.last
         with self._server.locked() as execution:
             self._history.update()
@@ -160,7 +160,7 @@ class ProgressWatch:
         deadline_s = server.monotonic_s() + timeout_us / 1_000_000
         while True:
             status = self.status(group)
-            if status.state is State.DONE or status.is_stalled or server.error is not None or has_failed():
+            if status.state is WaitingState.DONE or status.is_stalled or server.error is not None or has_failed():
                 return status
             if server.monotonic_s() > deadline_s:
                 late = f"the application had not caught up after {duration(timeout_us)}: {status.words}"
@@ -226,7 +226,7 @@ class ProgressWatch:
         reasons = known or list(self._possible_work(progress, group_lags))
         if next_fault_us is not None:
             # Its trigger may be a periodic request, such as a heartbeat. But it may also never come.
-            reasons = [*reasons, _until_quiet(State.FAULT_DUE, _PATIENCE_US)]
+            reasons = [*reasons, _until_quiet(WaitingState.FAULT_DUE, _PATIENCE_US)]
         wait = awaited(reasons, self._quiet_us(progress, group_lags, calm_from_us))
         # Without a pipeline no output is owed, so any progress after the faults is a recovery.
         is_working = is_calm and not progress.gaps and not reader.app_header.pipelines
@@ -270,49 +270,55 @@ class ProgressWatch:
         """
         limit = rough_duration(progress.limit_us)
         if not is_calm:
-            yield Wait(State.UNDER_FAULT, words="waiting for the faults to end")
+            yield Wait(WaitingState.UNDER_FAULT, words="waiting for the faults to end")
         if progress.loops:
-            yield Wait(State.WRITING, words=f"waiting for the copies in {progress.loops[0].topic} to end")
+            yield Wait(WaitingState.WRITING, words=f"waiting for the copies in {progress.loops[0].topic} to end")
         for group_lag in _behind(progress, group_lags):
             left = count(group_lag.left, "record")
-            yield Wait(State.BEHIND, words=f"group {group_lag.group.name} has {left} left; it may pause for {limit}")
+            yield Wait(
+                WaitingState.BEHIND, words=f"group {group_lag.group.name} has {left} left; it may pause for {limit}"
+            )
         if group is None and progress.unfetched_inputs:
-            yield Wait(State.BEHIND, words=f"{progress.unfetched_inputs[0]} is not being read; that may take {limit}")
+            yield Wait(
+                WaitingState.BEHIND, words=f"{progress.unfetched_inputs[0]} is not being read; that may take {limit}"
+            )
         if group is None and progress.is_retrying:
-            yield Wait(State.BEHIND, words="a process has failed, and the next must get past its records")
+            yield Wait(WaitingState.BEHIND, words="a process has failed, and the next must get past its records")
         if group is not None and not group_lags:
-            yield Wait(State.JOINING, words=f"waiting for group {group} to join or to commit")
+            yield Wait(WaitingState.JOINING, words=f"waiting for group {group} to join or to commit")
         if progress.is_writing:
-            yield Wait(State.WRITING, words=f"a producer has not succeeded since the faults; it may take {limit}")
+            yield Wait(
+                WaitingState.WRITING, words=f"a producer has not succeeded since the faults; it may take {limit}"
+            )
         if not all(group_lag.is_assigned for group_lag in group_lags):
-            yield Wait(State.JOINING, words="waiting for a group to get its partitions")
+            yield Wait(WaitingState.JOINING, words="waiting for a group to get its partitions")
         if not (self._history.active_us or self._accepted_us):
-            yield Wait(State.STARTING, words="waiting for the application to read or write")
+            yield Wait(WaitingState.STARTING, words="waiting for the application to read or write")
         if not self._history.has_all_logs:
-            yield Wait(State.NO_LEADER, words="waiting for a partition to get a leader")
+            yield Wait(WaitingState.NO_LEADER, words="waiting for a partition to get a leader")
 
     def _possible_work(self, progress: ApplicationProgress, group_lags: Sequence[GroupLag]) -> Iterator[Wait]:
         """Yield reasons to wait for work that no offset shows, such as an output that follows its commit."""
         # An output may follow the commit of its input.
-        yield _until_quiet(State.SETTLING, _SETTLED_US)
+        yield _until_quiet(WaitingState.SETTLING, _SETTLED_US)
         if not _has_offsets(progress, group_lags):
-            yield _until_quiet(State.SETTLING, _AUTO_COMMIT_US)
+            yield _until_quiet(WaitingState.SETTLING, _AUTO_COMMIT_US)
             # It may have fetched everything at once, and be working through it in silence.
             if self._has_hidden_work(progress):
-                yield _until_quiet(State.UNOBSERVED, progress.limit_us)
+                yield _until_quiet(WaitingState.UNOBSERVED, progress.limit_us)
             # A relay may poll its table seldom.
             written = sum(self._history.reader.count_in(sinks) for _, sinks in self._history.reader.app_header.topics)
             if written < len(self._checks.record.input_ids or ()):
-                yield _until_quiet(State.OWES_OUTPUT, progress.limit_us)
+                yield _until_quiet(WaitingState.OWES_OUTPUT, progress.limit_us)
         # A topic that a group has not committed may be one for retries, whose first record is still to be processed.
         for group_lag in group_lags:
             if group_lag.exempt and progress.lacks_output(group_lag):
-                yield _until_quiet(State.OWES_OUTPUT, progress.limit_us)
+                yield _until_quiet(WaitingState.OWES_OUTPUT, progress.limit_us)
             elif group_lag.exempt:
-                yield _until_quiet(State.SETTLING, _AUTO_COMMIT_US)
+                yield _until_quiet(WaitingState.SETTLING, _AUTO_COMMIT_US)
         # No offset shows what has become of an HTTP request.
         if self._has_request_without_output():
-            yield _until_quiet(State.OWES_OUTPUT, progress.limit_us)
+            yield _until_quiet(WaitingState.OWES_OUTPUT, progress.limit_us)
 
     def _has_request_without_output(self) -> bool:
         accepted = self._history.hashed(self._fed.accepted_ids)
@@ -354,7 +360,7 @@ class ProgressWatch:
         return self._has_stored_all and self._asked_us > since_us
 
 
-def _until_quiet(state: State, quiet_us: int) -> Wait:
+def _until_quiet(state: WaitingState, quiet_us: int) -> Wait:
     return Wait(state, quiet_us, f"it counts as done after {rough_duration(quiet_us)} without a read or a write")
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from fencepost.harness.application.deployment.questions import MARK
-from fencepost.harness.application.discovery.containers import Container, Role
+from fencepost.harness.application.discovery.containers import Container, ContainerRole
 from fencepost.harness.application.discovery.databases import server_of
 from fencepost.harness.application.discovery.project import Project, read_project
 from fencepost.harness.application.discovery.wiring import Wiring, placeholder_of
@@ -57,7 +57,7 @@ def settings_for(command: Sequence[str], project: Project) -> ComposeSettings:
     """
     same = [
         container
-        for container in project.having(Role.SERVICE)
+        for container in project.having(ContainerRole.SERVICE)
         if _program_of(container.stage.words) == _program_of(command)
     ]
     if len(same) != 1:
@@ -66,7 +66,7 @@ def settings_for(command: Sequence[str], project: Project) -> ComposeSettings:
     hosts = wiring.hosts() if can_redirect() else {}
     needed = [
         container
-        for container in project.having(Role.POSTGRESQL, Role.REDIS, Role.OTHER)
+        for container in project.having(ContainerRole.POSTGRESQL, ContainerRole.REDIS, ContainerRole.OTHER)
         if container in wiring.servers or f"{{{placeholder_of(container)}}}" in hosts.values()
     ]
     if not all(map(server_of, needed)):
@@ -78,7 +78,12 @@ def settings_for(command: Sequence[str], project: Project) -> ComposeSettings:
 def likely_producer(project: Project) -> str | None:
     """Return the name of a service that is named like a producer. It is only suggested, and never started."""
     return next(
-        (container.name for container in project.having(Role.SERVICE) if _PRODUCER_NAME.search(container.name)), None
+        (
+            container.name
+            for container in project.having(ContainerRole.SERVICE)
+            if _PRODUCER_NAME.search(container.name)
+        ),
+        None,
     )
 
 

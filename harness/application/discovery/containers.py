@@ -19,7 +19,7 @@ from fencepost.harness.formats.yaml_tree import at, mapping_at, text_at
 BUILD_FILES = ("Dockerfile", "Containerfile")
 
 
-class Role(Enum):
+class ContainerRole(Enum):
     """What a container is."""
 
     BROKER = auto()
@@ -37,12 +37,17 @@ class Role(Enum):
 
 
 _IMAGES = {
-    Role.BROKER: r"redpanda",
-    Role.REGISTRY: r"(?:cp-)?schema-registry|karapace",
-    Role.POSTGRESQL: r"(?:example-)?postgres(?:ql)?|postgis|pgvector|timescaledb(?:-ha)?",
-    Role.REDIS: r"redis(?:-stack)?(?:-server)?|valkey",
+    ContainerRole.BROKER: r"redpanda",
+    ContainerRole.REGISTRY: r"(?:cp-)?schema-registry|karapace",
+    ContainerRole.POSTGRESQL: r"(?:example-)?postgres(?:ql)?|postgis|pgvector|timescaledb(?:-ha)?",
+    ContainerRole.REDIS: r"redis(?:-stack)?(?:-server)?|valkey",
 }
-_USUAL_PORTS = {Role.BROKER: "9092", Role.REGISTRY: "8081", Role.POSTGRESQL: "5432", Role.REDIS: "6379"}
+_USUAL_PORTS = {
+    ContainerRole.BROKER: "9092",
+    ContainerRole.REGISTRY: "8081",
+    ContainerRole.POSTGRESQL: "5432",
+    ContainerRole.REDIS: "6379",
+}
 #: The images of servers that a run cannot start, with their ports.
 _OTHER_SERVERS = {
     **dict.fromkeys(("mysql", "mysql-server", "example-mysql", "mariadb"), "3306"),
@@ -77,7 +82,7 @@ class Container:
     """
 
     definition: Service
-    role: Role
+    role: ContainerRole
     stage: BuildStage
     templates: BuildStage
 
@@ -128,7 +133,7 @@ class Container:
 def container_of(service: Service, as_node: ComposeService, project: ComposeProject) -> Container:
     """Read a service with its Dockerfile. `as_node` is what `advise` sees of it. Raises InputError."""
     stages = [_stage(service, as_node.mounts, written) for written in (str, template_of)]
-    container = Container(service, Role.OTHER, *stages)
+    container = Container(service, ContainerRole.OTHER, *stages)
     conditions = [at(other.keys, "depends_on", service.name, "condition") for other in project.services.values()]
     container.role = _role(container, as_node, is_awaited="service_completed_successfully" in conditions)
     return container
@@ -174,22 +179,22 @@ def _words(service: Service, key: str, written: Callable[[str], str]) -> list[st
     return ["sh", "-c", written(line)] if is_split else words
 
 
-def _role(container: Container, as_node: ComposeService, is_awaited: bool) -> Role:
+def _role(container: Container, as_node: ComposeService, is_awaited: bool) -> ContainerRole:
     image = image_of(container.stage.base)
     line = " ".join(container.stage.words)
     if is_node(as_node) or (image.is_kafka and not line):
-        return Role.BROKER
+        return ContainerRole.BROKER
     if is_zookeeper(as_node) or image.is_kafka or re.search("kafka-topics|rpk topic", line):
-        return Role.KAFKA_TOOL
+        return ContainerRole.KAFKA_TOOL
     uses_a_server = not container.has_code and _CLIENT_OF_A_SERVER.search(line) and "redis-server" not in line
     if is_awaited or uses_a_server or _MIGRATES.search(image.name):
-        return Role.JOB
+        return ContainerRole.JOB
     if role := next((role for role, pattern in _IMAGES.items() if re.fullmatch(pattern, image.name)), None):
         return role
     if _MIGRATES.fullmatch(re.split("[-_]", container.name)[-1]):
-        return Role.JOB
+        return ContainerRole.JOB
     if _TESTS.fullmatch(container.name) or _RUNS_TESTS.match(line.removeprefix("sh -c ")):
-        return Role.TESTS
+        return ContainerRole.TESTS
     is_client = any(re.search("KAFKA|BROKER|BOOTSTRAP", name, re.IGNORECASE) for name in container.stage.environment)
     is_own = container.has_code or (is_client and not image.is_companion)
-    return Role.SERVICE if is_own and image.name not in _OTHER_SERVERS else Role.OTHER
+    return ContainerRole.SERVICE if is_own and image.name not in _OTHER_SERVERS else ContainerRole.OTHER

@@ -9,7 +9,7 @@ from fencepost.harness.application.deployment.file_values import read_text
 from fencepost.harness.application.deployment.known_servers import SERVERS
 from fencepost.harness.application.deployment.questions import MARK
 from fencepost.harness.application.discovery.candidates import project_files
-from fencepost.harness.application.discovery.containers import Container, Role
+from fencepost.harness.application.discovery.containers import Container, ContainerRole
 from fencepost.harness.application.discovery.wiring import as_reference, login_of
 from fencepost.harness.cluster_files.described.images import image_of
 from fencepost.harness.formats.compose.interpolation import UNSET
@@ -31,7 +31,7 @@ _DOUBTFUL_TEXT = re.compile(
 
 def server_of(container: Container) -> str | None:
     """Return the value of `server` that can take the place of a container, or None."""
-    if container.role in (Role.POSTGRESQL, Role.REDIS):
+    if container.role in (ContainerRole.POSTGRESQL, ContainerRole.REDIS):
         return container.role.name.lower()
     image = image_of(container.stage.base).name
     return next((server for server in SERVERS if server.removesuffix("db") in image), None)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fencepost.harness.application.deployment.file_values import inside, read_text
-from fencepost.harness.application.discovery.containers import BUILD_FILES, Container, Role, container_of
+from fencepost.harness.application.discovery.containers import BUILD_FILES, Container, ContainerRole, container_of
 from fencepost.harness.application.discovery.dockerfile import BuildStage
 from fencepost.harness.cluster_files.described.description import Description
 from fencepost.harness.cluster_files.docker.compose import with_scripts
@@ -24,8 +24,8 @@ _MOST_CONTAINERS = 200
 _ONE_CONTAINER = "services: {app: {build: ., env_file: [{path: .env, required: false}]}}"
 #: Stands for the program of a project whose Compose file has only its servers.
 _ON_THE_HOST = "services: {app: {network_mode: host}}"
-_PROGRAMS = (Role.SERVICE, Role.JOB)
-_OF_THE_RUN = (Role.BROKER, Role.REGISTRY, Role.KAFKA_TOOL)
+_PROGRAMS = (ContainerRole.SERVICE, ContainerRole.JOB)
+_OF_THE_RUN = (ContainerRole.BROKER, ContainerRole.REGISTRY, ContainerRole.KAFKA_TOOL)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +42,7 @@ class Project:
     topics: dict[str, int]
     left_out: dict[str, str]
 
-    def having(self, *roles: Role) -> list[Container]:
+    def having(self, *roles: ContainerRole) -> list[Container]:
         return [container for container in self.containers if container.role in roles]
 
 
@@ -62,14 +62,16 @@ def read_project(files: Sequence[Path] = (), names: Sequence[str] = (), has_comm
     for name in names:
         if name not in every:
             raise InputError(f"--service {name}: {path} has no such service; {did_you_mean(name, every)}")
-        every[name].role = Role.SERVICE
+        every[name].role = ContainerRole.SERVICE
     started = [every[node.name] for node in nodes if node.replicas and not node.inactive_profiles]
-    tested = [every[name] for name in names] or [container for container in started if container.role is Role.SERVICE]
+    tested = [every[name] for name in names] or [
+        container for container in started if container.role is ContainerRole.SERVICE
+    ]
     if has_command:
         tested = started
     tested = tested or [_program_on_the_host(path, list(every.values()))]
     needed = _needed(tested, started, list(every.values()))
-    jobs = [container for container in needed if container.role is Role.JOB]
+    jobs = [container for container in needed if container.role is ContainerRole.JOB]
     others = [container for container in dict.fromkeys((*every.values(), *tested)) if container in {*needed} - {*jobs}]
     creators = [with_scripts(node, Description()) for node in nodes if every[node.name] in (*started, *needed)]
     return Project(
@@ -101,14 +103,14 @@ def _sources(paths: Sequence[Path]) -> list[compose.Source]:
 
 
 def _program_on_the_host(path: Path, every: Sequence[Container]) -> Container:
-    if idle := [container.name for container in every if container.role is Role.SERVICE]:
+    if idle := [container.name for container in every if container.role is ContainerRole.SERVICE]:
         raise InputError(
             f"{path}: Compose starts none of your services by default; name one, as in --service {idle[0]}"
         )
-    if not any(container.role is Role.BROKER for container in every):
+    if not any(container.role is ContainerRole.BROKER for container in every):
         raise InputError(f"{path}: it has no service of your own; give your command, as in --init -- python app.py")
     [service] = compose.read_project(compose.sources_of(path, _ON_THE_HOST)).services.values()
-    return Container(service, Role.SERVICE, BuildStage(), BuildStage())
+    return Container(service, ContainerRole.SERVICE, BuildStage(), BuildStage())
 
 
 def _needed(tested: Sequence[Container], started: Sequence[Container], every: Sequence[Container]) -> list[Container]:
@@ -125,7 +127,7 @@ def _needed(tested: Sequence[Container], started: Sequence[Container], every: Se
             return
         for other in every:
             # A program that Compose does not start runs only if a tested one cannot do without it.
-            is_reachable = other in started or other.role not in (*_PROGRAMS, Role.TESTS)
+            is_reachable = other in started or other.role not in (*_PROGRAMS, ContainerRole.TESTS)
             is_required = other.name in container.definition.needs and (
                 other in started or container.definition.texts_at("depends_on", other.name, "required") != ["false"]
             )
@@ -138,7 +140,9 @@ def _needed(tested: Sequence[Container], started: Sequence[Container], every: Se
     # Nothing may wait for a migration, although the services need its tables.
     stores = [container for container in needed if container.role not in (*_PROGRAMS, *_OF_THE_RUN)]
     for job in started:
-        if job.role is Role.JOB and any(store.name in job.definition.needs or _calls(job, store) for store in stores):
+        if job.role is ContainerRole.JOB and any(
+            store.name in job.definition.needs or _calls(job, store) for store in stores
+        ):
             add(job)
     return needed
 
@@ -146,7 +150,7 @@ def _needed(tested: Sequence[Container], started: Sequence[Container], every: Se
 def _calls(client: Container, server: Container) -> bool:
     """Whether a container has the address of another."""
     if client.is_on_host:
-        return bool(server.published) and server.role in (Role.POSTGRESQL, Role.REDIS)
+        return bool(server.published) and server.role in (ContainerRole.POSTGRESQL, ContainerRole.REDIS)
     variables = client.stage.environment
     host = f"(?:{'|'.join(map(re.escape, server.hosts))})"
     patterns = [rf"(?<![\w.-]){host}:\d+\b(?![^\s/]*@)", rf"(?://|@|(?i:host|server)[= ]|-h ){host}(?![\w.:@-])"]
@@ -164,4 +168,4 @@ def _why_left_out(container: Container, project: compose.ComposeProject) -> str:
         return f"the profile {container.definition.texts_at('profiles')[0]} is not active"
     if not container.definition.replicas:
         return "0 replicas"
-    return "taken for a test runner" if container.role is Role.TESTS else "not needed by a tested service"
+    return "taken for a test runner" if container.role is ContainerRole.TESTS else "not needed by a tested service"

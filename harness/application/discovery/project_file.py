@@ -13,7 +13,7 @@ from fencepost.harness.application.deployment.description import Pipeline
 from fencepost.harness.application.deployment.feeds import Feed
 from fencepost.harness.application.deployment.questions import MARK, SAMPLE_QUESTION
 from fencepost.harness.application.deployment.templates import Template
-from fencepost.harness.application.discovery.containers import Container, Role
+from fencepost.harness.application.discovery.containers import Container, ContainerRole
 from fencepost.harness.application.discovery.databases import database_table, server_of
 from fencepost.harness.application.discovery.project import Project
 from fencepost.harness.application.discovery.sample import GivenInput
@@ -61,17 +61,19 @@ class Draft:
     def __init__(self, project: Project, given: GivenInput, has_candidates: bool = False) -> None:
         self._project, self._given = project, given
         self.services, self._instances = dict[str, Wiring](), Counter[str]()
-        replaced = project.having(Role.BROKER, Role.REGISTRY, Role.KAFKA_TOOL)
+        replaced = project.having(ContainerRole.BROKER, ContainerRole.REGISTRY, ContainerRole.KAFKA_TOOL)
         self.left_out = {container.name: "replaced by the cluster of the run" for container in replaced}
         self.left_out |= project.left_out
-        for container in project.having(Role.SERVICE):
+        for container in project.having(ContainerRole.SERVICE):
             new = Wiring(container, project)
             name = next((name for name, own in self.services.items() if own.absorb(new)), _name_of(container))
             if self.services.setdefault(name, new) is not new:
                 self.left_out[container.name] = f"counted among the instances of {name}"
             self._instances[name] += container.definition.replicas or 1
-        self.jobs = [Wiring(one, project) for one in project.having(Role.JOB)]
-        self.dependencies = project.having(Role.POSTGRESQL, Role.REDIS, Role.OTHER, Role.TESTS)
+        self.jobs = [Wiring(one, project) for one in project.having(ContainerRole.JOB)]
+        self.dependencies = project.having(
+            ContainerRole.POSTGRESQL, ContainerRole.REDIS, ContainerRole.OTHER, ContainerRole.TESTS
+        )
         named = [topic for own in self.services.values() for _, topic in _topics_of(own)]
         self.topics = dict.fromkeys(named, max(2, *self._instances.values())) | project.topics
         self.pipelines = {name: one for name, own in self.services.items() if (one := self._pipeline_of(own))}
@@ -96,7 +98,7 @@ class Draft:
         yield comment(f"Answer each {MARK}question, check the commands, and run `fencepost exec --quick`.")
         topics = [f"{name}:{number}" for name, number in self.topics.items()]
         top: dict[str, object] = {"topic": topics or f"{MARK}Which topics must exist? {_WATCH}"}
-        for key, role in ("port", Role.BROKER), ("schema-registry-port", Role.REGISTRY):
+        for key, role in ("port", ContainerRole.BROKER), ("schema-registry-port", ContainerRole.REGISTRY):
             top |= self._fixed_port(key, self._project.having(role))
         if self.jobs:
             top["setup"] = _setup(self.jobs)
@@ -179,7 +181,11 @@ class Draft:
             0
         ]
         # A name may be a default in the program's code, which Compose resolves without any variable or `depends_on`.
-        unnamed = [server for server in self._project.having(Role.POSTGRESQL, Role.REDIS) if server not in own.servers]
+        unnamed = [
+            server
+            for server in self._project.having(ContainerRole.POSTGRESQL, ContainerRole.REDIS)
+            if server not in own.servers
+        ]
         keys = {
             "directory": own.directory != Path() and own.directory.as_posix(),
             "instances": self._instances[name] > 1 and self._instances[name],
@@ -237,7 +243,7 @@ def _topics_of(own: Wiring) -> list[tuple[str, str]]:
 def _dependency(container: Container, has_setup: bool) -> Iterator[str]:
     yield from heading("dependency", placeholder_of(container))
     server = server_of(container)
-    if server and container.role in (Role.POSTGRESQL, Role.REDIS):
+    if server and container.role in (ContainerRole.POSTGRESQL, ContainerRole.REDIS):
         yield from (setting(*pair) for pair in database_table(server, container, Path(), has_setup).items())
     else:
         instead = f'. Or write server = "{server}" in place of this line' if server else ""

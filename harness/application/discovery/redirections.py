@@ -10,7 +10,7 @@ from fencepost.harness.application.deployment.dependencies import read_dependenc
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.questions import WATCHED_KEYS, take_questions
 from fencepost.harness.application.discovery.beside_command import container_at
-from fencepost.harness.application.discovery.containers import Container, Role
+from fencepost.harness.application.discovery.containers import Container, ContainerRole
 from fencepost.harness.application.discovery.databases import database_table, server_of
 from fencepost.harness.application.discovery.findings import Discovery
 from fencepost.harness.application.discovery.hints import Hints
@@ -24,7 +24,7 @@ from fencepost.histories.errors import InputError
 #: The default of most clients. It is tried for a program that fails without showing an address.
 _USUAL_BROKER = "localhost:9092"
 _MOST_ATTEMPTS = 6
-_DATABASES = (Role.POSTGRESQL, Role.REDIS, Role.OTHER)
+_DATABASES = (ContainerRole.POSTGRESQL, ContainerRole.REDIS, ContainerRole.OTHER)
 
 
 class Redirections:
@@ -83,7 +83,11 @@ class Redirections:
             self._add_hosts({service.name: dict(new[: max(0, MOST_HOSTS // 2 - len(own))])})
 
     def _cluster_names(self) -> dict[str, str]:
-        roles = [Role.BROKER] if self.deployment.schema_registry else [Role.BROKER, Role.REGISTRY]
+        roles = (
+            [ContainerRole.BROKER]
+            if self.deployment.schema_registry
+            else [ContainerRole.BROKER, ContainerRole.REGISTRY]
+        )
         return compose_names(self._hints.project.having(*roles)) if self._hints.project else {}
 
     def learn(self, run_once: Callable[[Deployment], Discovery]) -> Discovery:
@@ -155,7 +159,7 @@ class Redirections:
     def _server_at(self, address: str) -> str | None:
         """Return the placeholder of the server that an address stands for, or None if that is not known."""
         container = container_at(self._hints.project, address) if self._hints.project else None
-        if container and container.role in (Role.BROKER, Role.REGISTRY):
+        if container and container.role in (ContainerRole.BROKER, ContainerRole.REGISTRY):
             return placeholder_of(container)
         server = server_of(container) if container else DATABASE_PORTS.get(port_of(address))
         if server is None:

@@ -14,7 +14,7 @@ from fencepost.harness.application.cluster.fed_input import ID_STEP, fed_record,
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.cluster.topic_access import read_client_records, topics_of
 from fencepost.harness.application.cluster.tracer import Tracer
-from fencepost.harness.application.cluster.waiting import State, Wait, awaited
+from fencepost.harness.application.cluster.waiting import Wait, WaitingState, awaited
 from fencepost.harness.application.cluster.watch import WATCH_S
 from fencepost.harness.application.dependencies.own_server import is_listening
 from fencepost.harness.application.deployment.addresses import Address
@@ -39,13 +39,13 @@ _RECORDS = 20
 _STEP_US = 3_000_000
 _END_US = 8_000_000
 #: The input waits for a service that has not begun, but a helper may never use Kafka.
-_SLOW_START = Wait(State.STARTING, 30_000_000)
+_SLOW_START = Wait(WaitingState.STARTING, 30_000_000)
 #: A group may wait for the session of a member of the last start.
-_OLD_SESSION = Wait(State.JOINING, 50_000_000)
+_OLD_SESSION = Wait(WaitingState.JOINING, 50_000_000)
 #: Kafka Streams commits every 30 s.
-NO_COMMIT = Wait(State.BEHIND, 30_000_000)
+NO_COMMIT = Wait(WaitingState.BEHIND, 30_000_000)
 #: The command may first have to build the program.
-_NO_WORK = Wait(State.STARTING, 120_000_000)
+_NO_WORK = Wait(WaitingState.STARTING, 120_000_000)
 #: Linux chooses free ports from here on.
 _FREE_PORTS = 32768
 
@@ -101,9 +101,9 @@ class Watcher(Observer):
                 return False
             if discovery.has_ended or discovery.requests:
                 break
-            if awaited(self._waits_before_input(), quiet_us).state is State.DONE and self._give_input():
+            if awaited(self._waits_before_input(), quiet_us).state is WaitingState.DONE and self._give_input():
                 news_s = self._server.monotonic_s()
-            elif awaited(self._waits_before_end(), quiet_us).state is State.DONE:
+            elif awaited(self._waits_before_end(), quiet_us).state is WaitingState.DONE:
                 break
         self._wrong_addresses = self._misdirected(is_sure=False)
         self._note_ports()
@@ -169,7 +169,7 @@ class Watcher(Observer):
             yield _SLOW_START
 
     def _waits_before_end(self) -> Iterator[Wait]:
-        yield Wait(State.SETTLING, _END_US)
+        yield Wait(WaitingState.SETTLING, _END_US)
         for wait in self._waits_before_input():  # the input must get its turn first
             yield wait._replace(patience_us=wait.patience_us + _END_US)
         if self._unsent or not (self._traffic.is_working or self._has_sent or self._are_all_waiting_for_requests()):

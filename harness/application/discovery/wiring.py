@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 
 from fencepost.harness.application.deployment.questions import MARK
-from fencepost.harness.application.discovery.containers import Container, Role
+from fencepost.harness.application.discovery.containers import Container, ContainerRole
 from fencepost.harness.application.discovery.dockerfile import words_of
 from fencepost.harness.application.discovery.project import HOST_NAME, Project
 from fencepost.harness.application.processes.command import PLACEHOLDERS
@@ -48,7 +48,7 @@ _ANY_PASSWORD = "unused"
 
 def placeholder_of(server: Container) -> str:
     """Return the name by which the file refers to a server."""
-    if own := {Role.BROKER: "kafka", Role.REGISTRY: "schema_registry"}.get(server.role):
+    if own := {ContainerRole.BROKER: "kafka", ContainerRole.REGISTRY: "schema_registry"}.get(server.role):
         return own
     name = re.sub(r"[^a-z0-9]", "_", server.name.lower())[:30]
     return name if name[:1].isalpha() and name not in PLACEHOLDERS else f"server_{name}"
@@ -64,7 +64,7 @@ def login_of(database: Container) -> tuple[str, str]:
     templates = database.templates.environment | {name: marked(name) for name in database.definition.file_variables}
     variables = database.stage.environment.items()
     own = {name: templates[name] for name, value in variables if value and not UNSET.search(value)}
-    if database.role is not Role.POSTGRESQL:
+    if database.role is not ContainerRole.POSTGRESQL:
         user = own.get("MYSQL_USER") or own.get("MARIADB_USER") or "root"
         return user, own.get("MYSQL_DATABASE") or own.get("MARIADB_DATABASE") or user
     user = own.get("POSTGRES_USER") or own.get("POSTGRESQL_USERNAME") or "postgres"
@@ -114,7 +114,7 @@ class Wiring:
         self.command = self._command()
         #: Containers can all have one port, but processes cannot.
         self._moved_port: dict[str, str] = {}
-        rivals = [one for one in project.having(Role.SERVICE) if self.port in one.ports]
+        rivals = [one for one in project.having(ContainerRole.SERVICE) if self.port in one.ports]
         if sum(rival.definition.replicas for rival in rivals) > 1 and self._can_redirect:
             self._moved_port, self.port = {f"localhost:{self.port}": "{port}"}, "{port}"
 
@@ -181,17 +181,19 @@ class Wiring:
 
     def hosts(self) -> dict[str, str]:
         """Return the addresses that must be fixed in the program, because its variables and its command lack them."""
-        servers = self._project.having(Role.REGISTRY, Role.POSTGRESQL, Role.REDIS)
+        servers = self._project.having(ContainerRole.REGISTRY, ContainerRole.POSTGRESQL, ContainerRole.REDIS)
         if self.container.is_on_host:
-            servers += self._project.having(Role.BROKER)
+            servers += self._project.having(ContainerRole.BROKER)
             return {
                 f"localhost:{port}": f"{{{placeholder_of(server)}}}" for server in servers for port in server.published
             }
         variables = self.container.stage.environment.items()
         named = {*self.container.definition.needs, *(value for name, value in variables if HOST_NAME.fullmatch(name))}
-        needed = [one for one in (*servers, *self._project.having(Role.OTHER)) if named.intersection(one.hosts)]
-        if all(server.role is not Role.BROKER for server in self.servers):
-            needed += self._project.having(Role.BROKER)
+        needed = [
+            one for one in (*servers, *self._project.having(ContainerRole.OTHER)) if named.intersection(one.hosts)
+        ]
+        if all(server.role is not ContainerRole.BROKER for server in self.servers):
+            needed += self._project.having(ContainerRole.BROKER)
         return self._moved_port | compose_names(server for server in needed if server not in self.servers)
 
     def _environment(self) -> dict[str, str]:
@@ -219,9 +221,9 @@ class Wiring:
                 continue
             for server in self._project.containers:
                 is_meant = host in server.hosts or (host == _DOCKER_HOST and given[port] in server.published)
-                if is_meant and server.role is Role.SERVICE and server is not self.container:
+                if is_meant and server.role is ContainerRole.SERVICE and server is not self.container:
                     found |= {name: LOOPBACK, port: _where_is(server)}
-                elif is_meant and server in self._others() and server.role is not Role.REGISTRY:
+                elif is_meant and server in self._others() and server.role is not ContainerRole.REGISTRY:
                     self.servers.append(server)
                     found |= {name: f"{{{placeholder_of(server)}_host}}", port: f"{{{placeholder_of(server)}_port}}"}
         return found
@@ -235,12 +237,12 @@ class Wiring:
             self.port = "{port}"
             return f"{LOOPBACK}:{self.port}"
         if re.search("BOOTSTRAP|BROKERS?$", name, re.IGNORECASE) and ":" in value and "//" not in value:
-            self.servers += self._project.having(Role.BROKER)
+            self.servers += self._project.having(ContainerRole.BROKER)
             return "{kafka}"
-        for server in self._project.having(Role.POSTGRESQL, Role.REDIS):
+        for server in self._project.having(ContainerRole.POSTGRESQL, ContainerRole.REDIS):
             is_its_own = value in (*server.stage.environment.values(), *server.stage.command)
             if is_its_own and value in _secrets_in(name, value):
-                return _ANY_PASSWORD if server.role is Role.POSTGRESQL else ""
+                return _ANY_PASSWORD if server.role is ContainerRole.POSTGRESQL else ""
         if other := self._service_in(value):
             return _where_is(other)
         if name in self.container.definition.file_variables:
@@ -296,7 +298,7 @@ class Wiring:
 
     def _service_in(self, text: str) -> Container | None:
         """Return the service of the user's whose address is in a text."""
-        for service in self._project.having(Role.SERVICE):
+        for service in self._project.having(ContainerRole.SERVICE):
             host = f"(?:{'|'.join(map(re.escape, service.hosts))})"
             if re.search(rf"(?<![\w.-]){host}:\d+\b(?![^\s/]*@)|//{host}(?![\w.:@-])", text):
                 return service
@@ -306,7 +308,7 @@ class Wiring:
         return [
             container
             for container in self._project.containers
-            if container.role not in (Role.SERVICE, Role.JOB, Role.KAFKA_TOOL)
+            if container.role not in (ContainerRole.SERVICE, ContainerRole.JOB, ContainerRole.KAFKA_TOOL)
         ]
 
     def _wired(self, text: str) -> str:
@@ -384,13 +386,13 @@ def _addresses_of(server: Container, text: str) -> dict[str, str]:
     """Return each spelling of a container's address in a text, with the text that leads to the server of a run."""
     host = f"(?:{'|'.join(map(re.escape, server.hosts))})"
     with_port = "|".join([rf"{host}:\d{{1,5}}", *(re.escape(f"{_DOCKER_HOST}:{port}") for port in server.published)])
-    if server.role is Role.REGISTRY:
+    if server.role is ContainerRole.REGISTRY:
         return dict.fromkeys(re.findall(rf"https?://(?:{with_port})(?![\w.@-])", text), "{schema_registry}")
     new_host, new_port = (f"{{{placeholder_of(server)}_{part}}}" for part in ("host", "port"))
-    address = "{kafka}" if server.role is Role.BROKER else f"{new_host}:{new_port}"
+    address = "{kafka}" if server.role is ContainerRole.BROKER else f"{new_host}:{new_port}"
     addresses = dict.fromkeys(re.findall(rf"(?<![\w.{{-])(?:{with_port})(?![\w.-]|[^\s/;,]*@)", text), address)
     addresses |= {url[0]: url[1] + address for url in re.finditer(rf"(//|@){host}(?=[/?]|$)", text)}
-    if server.role is Role.REDIS:  # the Redis of a run refuses a password
+    if server.role is ContainerRole.REDIS:  # the Redis of a run refuses a password
         behind_login = re.findall(rf"//[^\s/]*@({with_port}|{host})(?![\w.@-])", text)
         addresses |= {f"//{ANY_LOGIN}{old}": f"//{address}" for old in behind_login}
     if keyword := re.search(rf"(?i)(?<![\w.-])((?:[\w.-]*[.-])?(?:host|server))={host}(?=[; ]|$)", text):
@@ -413,7 +415,7 @@ def _where_is(service: Container) -> str:
 
 
 def _without_password(text: str, server: Container) -> str:
-    if server.role is not Role.POSTGRESQL:
+    if server.role is not ContainerRole.POSTGRESQL:
         return text
     return re.sub(r"(?i)(password=)[^\s;&]+", rf"\1{_ANY_PASSWORD}", re.sub(r"(://[^\s:/@]*):\S*@", r"\1@", text))
 

@@ -17,7 +17,14 @@ from fencepost.checkers.kafka.application.effects import (
     effects_line,
 )
 from fencepost.harness.application.effects.accounts import ConsumerAccounts, RunView
-from fencepost.harness.application.effects.expected import EACH, Effect, ServiceInput, State, column_of, values_in
+from fencepost.harness.application.effects.expected import (
+    EACH,
+    Effect,
+    ServiceInput,
+    UnkeyedPlace,
+    column_of,
+    values_in,
+)
 from fencepost.harness.application.effects.items import Item
 from fencepost.harness.application.effects.numbers import allowed_items, is_counted
 from fencepost.harness.application.effects.orders import in_same_order, order_of
@@ -27,7 +34,7 @@ from fencepost.harness.application.effects.values import usual_values
 from fencepost.histories.text.plurals import count
 
 
-class Comparison(RunView):
+class EffectComparison(RunView):
     """Decides whether each difference from the runs without faults is a violation, a question or a note."""
 
     def pipelines(self, hashed: Callable[[int], str], before_stop: Traces | None = None) -> Iterator[FoundPipeline]:
@@ -77,7 +84,7 @@ class Comparison(RunView):
         """Return the effects for whose missing inputs a run must wait."""
         return [effect for effect in self.expected.effects if self.counts(effect) or effect.place in self.declared]
 
-    def counts(self, expected: Effect | State) -> bool:
+    def counts(self, expected: Effect | UnkeyedPlace) -> bool:
         """Return whether a place matters for the verdict."""
         return expected.consumer.is_checked_in(expected.place, self.demands)
 
@@ -127,7 +134,7 @@ class Comparison(RunView):
                 skipped.add(field)
         return skipped
 
-    def can_compare(self, state: State) -> bool:
+    def can_compare(self, state: UnkeyedPlace) -> bool:
         """Return whether a run shows if a final state is right."""
         return state.holds_in(self.traces) or self._has_input_of(state)
 
@@ -221,7 +228,7 @@ class Comparison(RunView):
             usual
         )
 
-    def _has_input_of(self, state: State) -> bool:
+    def _has_input_of(self, state: UnkeyedPlace) -> bool:
         has_order = not state.order or (
             not self._out_of_turn and order_of(self.traces, state.consumer.source) == state.order
         )
@@ -424,7 +431,7 @@ class Comparison(RunView):
             if any(len(self.traces.owners(item)) > 1 for item in items)
         }
 
-    def _other_state(self, state: State) -> Difference:
+    def _other_state(self, state: UnkeyedPlace) -> Difference:
         what = f"{state.place} ends in another state than without faults"
         if not self.counts(state):
             return Difference(Severity.NOTE, what)

@@ -121,7 +121,7 @@ class Effect(NamedTuple):
         return bool(values) and all(values.get(field, {""}) == {old} for field, old in self.untouched.items())
 
 
-class State(NamedTuple):
+class UnkeyedPlace(NamedTuple):
     """A place that a consumer changes, but that has no ids of single inputs, such as a table of sums.
 
     fields: the fields that ended with the same values in both runs without faults.
@@ -168,7 +168,7 @@ class ExpectedEffects(NamedTuple):
 
     consumers: Sequence[ServiceInput] = ()
     effects: Sequence[Effect] = ()
-    states: Sequence[State] = ()
+    states: Sequence[UnkeyedPlace] = ()
     unchecked: Sequence[ServiceInput] = ()
     usual_places: Sequence[str] = ()
     inputs: Mapping[str, Sequence[int]] = {}
@@ -197,7 +197,7 @@ def effects_from_json(data: Sequence[Any]) -> ExpectedEffects:
     return plain._replace(
         consumers=[ServiceInput(*fields) for fields in plain.consumers],
         effects=list(map(_effect_from_json, plain.effects)),
-        states=[State(*fields)._replace(consumer=ServiceInput(*fields[0])) for fields in plain.states],
+        states=[UnkeyedPlace(*fields)._replace(consumer=ServiceInput(*fields[0])) for fields in plain.states],
         unchecked=[ServiceInput(*fields) for fields in plain.unchecked],
         doubts=[Doubt(_effect_from_json(effect), question) for effect, question in plain.doubts],
         rejected=[ServiceInput(*fields) for fields in plain.rejected],

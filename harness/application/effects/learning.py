@@ -21,7 +21,7 @@ from fencepost.harness.application.effects.expected import (
     Effect,
     ExpectedEffects,
     ServiceInput,
-    State,
+    UnkeyedPlace,
     column_of,
     digest_of,
     values_in,
@@ -111,7 +111,7 @@ class _Learner:
         self._both = (first.traces, second.traces)
         self._demands = demands
         self._effects: list[Effect] = []
-        self._states: list[State] = []
+        self._states: list[UnkeyedPlace] = []
         #: The places that a consumer changes in a way that cannot be predicted, each with the reason.
         self._unsteady: dict[tuple[ServiceInput, str], str] = {}
         #: The places with tokens for which no rule says which inputs they get.
@@ -211,7 +211,7 @@ class _Learner:
         """Learn a place that keeps only the last input of each key.
 
         A row may also have a number that is not from the last input, and so may be a sum over the earlier ones. The
-        final content of the place is then compared too, as a `State`. So it is if the user requires a field.
+        final content of the place is then compared too, as an `UnkeyedPlace`. So it is if the user requires a field.
         """
         traces, place = self._first.traces, effect.place
         detailed = self._with_details(effect)
@@ -473,7 +473,7 @@ class _Learner:
                 )
 
 
-def _agreed_state(stage: Stage, place: str, wanted: Sequence[str], first: Traces, other: Traces) -> State | None:
+def _agreed_state(stage: Stage, place: str, wanted: Sequence[str], first: Traces, other: Traces) -> UnkeyedPlace | None:
     """Return the final state of the wanted fields on which two runs agree; None if it shows nothing of their work."""
     items, other_items, before, after = (
         traces.dump.get(place, []) for traces in (first, other, stage.before, stage.after)
@@ -489,7 +489,7 @@ def _agreed_state(stage: Stage, place: str, wanted: Sequence[str], first: Traces
         or not (fields or len(items) > 1)
     ):
         return None
-    return State(stage.consumer, place, fields, digest, len(items) if len(items) == len(other_items) else 0)
+    return UnkeyedPlace(stage.consumer, place, fields, digest, len(items) if len(items) == len(other_items) else 0)
 
 
 def _has_changed(stage: Stage, place: str) -> bool:

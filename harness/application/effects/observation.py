@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
 
 from fencepost.checkers.kafka.application.effects import Difference, FoundEffects, Severity
-from fencepost.harness.application.effects.comparing import Comparison
+from fencepost.harness.application.effects.comparing import EffectComparison
 from fencepost.harness.application.effects.expected import ExpectedEffects
 from fencepost.harness.application.effects.items import Item, has_garbage
 from fencepost.harness.application.effects.learning import Control
@@ -39,8 +39,8 @@ class Observation:
     has_bad_record: bool
     after_odd_fault: frozenset[int]
 
-    def compared(self, expected: ExpectedEffects) -> Comparison:
-        return Comparison(
+    def compared(self, expected: ExpectedEffects) -> EffectComparison:
+        return EffectComparison(
             expected=expected,
             traces=self.control.traces,
             demands=self.demands,

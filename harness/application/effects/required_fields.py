@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from fencepost.checkers.kafka.application.effects import Difference, Severity, effects_line
-from fencepost.harness.application.effects.comparing import Comparison
+from fencepost.harness.application.effects.comparing import EffectComparison
 from fencepost.harness.application.effects.expected import column_of
 from fencepost.harness.application.effects.places import Demand, matches
 
@@ -17,7 +17,7 @@ _NOT_CHECKED = "its place is not checked, unless that is required too"
 _UNKNOWN = "no checked output has such a field"
 
 
-def uncompared_fields(comparison: Comparison) -> Iterator[Difference]:
+def uncompared_fields(comparison: EffectComparison) -> Iterator[Difference]:
     """Yield a question for each required field that was not compared."""
     if not comparison.demands.required_fields:
         return
@@ -32,7 +32,7 @@ def uncompared_fields(comparison: Comparison) -> Iterator[Difference]:
         yield Difference(Severity.QUESTION, f"{name} is required, but was not compared: {why}", advice)
 
 
-def _reasons(comparison: Comparison) -> dict[str, str]:
+def _reasons(comparison: EffectComparison) -> dict[str, str]:
     """Return each `PLACE#FIELD` of the outputs with why it was not compared; with nothing if it was."""
     reasons: dict[str, str] = {}
     for effect in comparison.expected.effects:

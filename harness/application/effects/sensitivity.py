@@ -5,12 +5,12 @@ same input cannot tell that row from a sum. A run with half of the input can.
 """
 
 from fencepost.checkers.kafka.application.effects import effects_line
-from fencepost.harness.application.effects.expected import ExpectedEffects, State, digest_of
+from fencepost.harness.application.effects.expected import ExpectedEffects, UnkeyedPlace, digest_of
 from fencepost.harness.application.effects.places import Demand, Demands
 from fencepost.harness.application.effects.traces import Traces
 
 
-def relied_on(expected: ExpectedEffects, demands: Demands) -> list[State]:
+def relied_on(expected: ExpectedEffects, demands: Demands) -> list[UnkeyedPlace]:
     """Return the places without tokens, such as sums, by which consumers without a pipeline are checked."""
     return [
         state

@@ -21,7 +21,7 @@ from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.text.plurals import count
 
 
-class State(StrEnum):
+class CaseState(StrEnum):
     """What has become of a case, the worst first."""
 
     FAILED = "failed"
@@ -66,21 +66,21 @@ class CaseResult:
         return NOT_RUN if self.outcome is None else self.outcome.verdict
 
     @property
-    def state(self) -> State:
+    def state(self) -> CaseState:
         """Like `verdict`, with the harmless reasons for UNKNOWN told apart."""
         if self.not_applicable:
-            return State.NOT_APPLICABLE
+            return CaseState.NOT_APPLICABLE
         if (outcome := self.outcome) is None:
-            return State.NOT_RUN
+            return CaseState.NOT_RUN
         if outcome.verdict != "unknown":
-            return State.PASSED if outcome.verdict == "valid" else State.FAILED
+            return CaseState.PASSED if outcome.verdict == "valid" else CaseState.FAILED
         # Two gaps are harmless: the fault was not triggered, or the run met a known bug of a client library that the
         # user accepts with `--accept`.
         if not is_by_chance(outcome.gaps, OF_SCENARIOS):
-            return State.UNKNOWN
+            return CaseState.UNKNOWN
         if self.is_only_noted:
-            return State.NOTED
-        return State.ACCEPTED if is_accepted(outcome.gaps) else State.NOT_REACHED
+            return CaseState.NOTED
+        return CaseState.ACCEPTED if is_accepted(outcome.gaps) else CaseState.NOT_REACHED
 
     @property
     def reason(self) -> str | None:
@@ -118,19 +118,19 @@ class ExecResult(Generic[Result]):
         """The outcomes of the cases that were run."""
         return [case.outcome for case in self.cases if case.outcome is not None]
 
-    def having(self, state: State) -> list[Result]:
+    def having(self, state: CaseState) -> list[Result]:
         """Return the cases in this state."""
         return [case for case in self.cases if case.state is state]
 
     def conclusion(self) -> Conclusion:
         """Return the verdict on all cases. One that cannot happen, or whose fault never hit, is no evidence."""
         series, whole = Series(OF_SCENARIOS, share=self.most_set_aside), Claim(ClaimKind.COMPLETE_RUN)
-        for case in [case for case in self.cases if case.state is not State.NOTED] or self.cases:
+        for case in [case for case in self.cases if case.state is not CaseState.NOTED] or self.cases:
             if (outcome := case.outcome) is not None and not case.not_applicable:
                 series.add(outcome.verdict, outcome.gaps, outcome.claims, case.name)
             elif case.is_missed:
                 series.add("unknown", [NOT_TRIGGERED])
-        if self.stopped is not None or (self.having(State.NOT_RUN) and not self.having(State.FAILED)):
+        if self.stopped is not None or (self.having(CaseState.NOT_RUN) and not self.having(CaseState.FAILED)):
             whole.leave_open(Gap(GapKind.UNFINISHED, self._why_unfinished()))
         for gap in self._own_gaps():
             whole.leave_open(gap)

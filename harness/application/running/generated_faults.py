@@ -23,7 +23,7 @@ from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators import groups, steps
 from fencepost.nemesis.generators.generator import Context, Generator, chain, mix, repeat, sometimes
-from fencepost.nemesis.generators.registry import Entry
+from fencepost.nemesis.generators.registry import GeneratorEntry
 from fencepost.nemesis.generators.selection import (
     ALL,
     GENERAL,
@@ -206,7 +206,7 @@ class _Episodes:
         timing = FaultTiming(0, self._longest_us, _SESSION_US // 2, _SESSION_US, _LAG_US, _LAG_US, partitions)
         timing = replace(timing, quorum="zookeepers" if self._profile.mode == "zk" else "controllers")
         entries = [
-            (Entry(episode.name, episode.weight, self._anchored(episode.generator)), episode.weight)
+            (GeneratorEntry(episode.name, episode.weight, self._anchored(episode.generator)), episode.weight)
             for episode in self._table()
         ]
         if not entries:

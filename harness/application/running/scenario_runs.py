@@ -18,7 +18,7 @@ from fencepost.harness.application.results.profile import profile_of
 from fencepost.harness.application.results.verdict import ApplicationResult, without_records
 from fencepost.harness.application.running.aims import Aimed
 from fencepost.harness.application.running.campaign import ApplicationSubject, outcome_of, with_faults_of
-from fencepost.harness.application.running.exec_result import CaseResult, ExecResult, State
+from fencepost.harness.application.running.exec_result import CaseResult, CaseState, ExecResult
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
 from fencepost.harness.application.running.series import (
     Watched,
@@ -125,10 +125,10 @@ class ScenarioResults(ExecResult[ScenarioResult]):
     def to_reduce(self) -> list[ScenarioResult]:
         """If runs repeat exactly, each failure is repeated to prove that."""
         is_interrupted = any(case.profile.is_interrupted for case in self.cases)
-        return self.having(State.FAILED) if self.is_exact and not is_interrupted else []
+        return self.having(CaseState.FAILED) if self.is_exact and not is_interrupted else []
 
     def _why_unfinished(self) -> str:
-        left = self.having(State.NOT_RUN)
+        left = self.having(CaseState.NOT_RUN)
         return f"{left[0].name} was not run: {left[0].stopped}" if left else super()._why_unfinished()
 
 
@@ -217,7 +217,7 @@ class ScenarioSubject(ApplicationSubject):
                 case.not_applicable = why or (scenario.why_not_applicable if may_not_apply else None)
                 case.is_missed = why is None
             cases.append(case)
-        is_unfinished = campaign.interrupted or any(case.state is State.NOT_RUN for case in cases)
+        is_unfinished = campaign.interrupted or any(case.state is CaseState.NOT_RUN for case in cases)
         return ScenarioResults(
             cases, campaign.stopped if is_unfinished else None, self.plan.is_exact, campaign=campaign
         )

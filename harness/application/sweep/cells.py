@@ -16,7 +16,7 @@ from fencepost.checkers.kafka.application.rules import harm_rank
 from fencepost.harness.application.results.load import was_only_late
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.campaign import outcome_of
-from fencepost.harness.application.running.exec_result import CaseResult, State
+from fencepost.harness.application.running.exec_result import CaseResult, CaseState
 from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, run_directory
 from fencepost.harness.application.sweep.cases import Area, SweepCase
 from fencepost.harness.application.sweep.observed import Observed
@@ -50,7 +50,7 @@ class Cell(CaseResult):
     @property
     def has_only_exited(self) -> bool:
         """Whether the case has passed only because the process exited, so that no error handling was tested."""
-        return self.state is State.PASSED and self.observed.exited
+        return self.state is CaseState.PASSED and self.observed.exited
 
     @property
     def provoked(self) -> Iterator[tuple[SweepCase, Request]]:
@@ -68,11 +68,13 @@ def run_case(plan: ApplicationPlan, case: SweepCase, store_policy: StorePolicy) 
         perform = _run_for_note if case.if_unstated else _run_with_one_error
         outcomes.append(outcome := perform(plan, variant, store_policy))
         cell = Cell(case, outcome)
-        if not (cell.has_only_exited or (case.needs_each_error and cell.state in (State.PASSED, State.ACCEPTED))):
+        if not (
+            cell.has_only_exited or (case.needs_each_error and cell.state in (CaseState.PASSED, CaseState.ACCEPTED))
+        ):
             break
-    if outcomes[1:] and cell.state is State.NOT_REACHED and not case.needs_each_error:
+    if outcomes[1:] and cell.state is CaseState.NOT_REACHED and not case.needs_each_error:
         outcomes.pop()
-    worst = min(outcomes, key=lambda outcome: list(State).index(Cell(case, outcome).state))
+    worst = min(outcomes, key=lambda outcome: list(CaseState).index(Cell(case, outcome).state))
     runs = list(map(Observed.of, outcomes))
     Observed.of(worst)._replace(
         exited=all(run.exited for run in runs),

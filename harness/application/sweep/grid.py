@@ -12,7 +12,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.application.rules import harm_rank
-from fencepost.harness.application.running.exec_result import ExecResult, State
+from fencepost.harness.application.running.exec_result import CaseState, ExecResult
 from fencepost.harness.application.sweep.cases import REFUSED, Area, Row, SweepCase
 from fencepost.harness.application.sweep.cells import Cell
 from fencepost.harness.application.sweep.steps import ServiceStep
@@ -61,20 +61,20 @@ class Grid(ExecResult[Cell]):
     untried: list[ServiceStep] = field(default_factory=list)
     doubts: list[str] = field(default_factory=list)
 
-    def having(self, state: State) -> list[Cell]:
+    def having(self, state: CaseState) -> list[Cell]:
         """Return the cases with this result. Those that are likeliest to find a bug come first."""
         return sorted(super().having(state), key=lambda cell: cell.case.likelihood)
 
     def totals_words(self) -> str:
         """Return "2 failed, 1 not reached, 140 passed"."""
         totals = Counter(cell.state for cell in self.cases)
-        return ", ".join(f"{totals[state]} {state.words}" for state in State if totals[state])
+        return ", ".join(f"{totals[state]} {state.words}" for state in CaseState if totals[state])
 
     def notes(self) -> list[str]:
         """Return what qualifies the cases that have passed: an exit, endless retries, or output that has no order."""
         notes = [
             f"{cell.case.name}: {note}" if note.kind in (NoteKind.HALTED, NoteKind.STILL_RETRYING) else note
-            for cell in self.having(State.PASSED)
+            for cell in self.having(CaseState.PASSED)
             if cell.outcome is not None
             for note in cell.outcome.notes
             if isinstance(note, Note) and note.kind in _SHOWN_NOTES
@@ -106,7 +106,7 @@ class Grid(ExecResult[Cell]):
 
     def causes(self) -> dict[CommonCause, list[Cell]]:
         """Return the failures by their cause: the most harmful first, and among equals the likeliest."""
-        failed, causes = self.having(State.FAILED), dict[CommonCause, list[Cell]]()
+        failed, causes = self.having(CaseState.FAILED), dict[CommonCause, list[Cell]]()
         direct = set(map(cause_of, failed))
         for cell in failed:
             cause = cause_of(cell)
@@ -123,7 +123,7 @@ class Grid(ExecResult[Cell]):
         return {cause: sorted(causes[cause], key=lambda cell: cell.case.area != cause.area) for cause in by_harm}
 
     def _own_gaps(self) -> list[Gap]:
-        missed = [cell for cell in self.having(State.NOT_REACHED) if cell.case.is_required]
+        missed = [cell for cell in self.having(CaseState.NOT_REACHED) if cell.case.is_required]
         gaps = [Gap(GapKind.FAULT_MISSED, f"{cell.name} was not reached: {cell.reason}") for cell in missed[:1]]
         return gaps + [Gap(GapKind.NOT_CHECKED, doubt) for doubt in self.doubts]
 

@@ -19,7 +19,7 @@ from fencepost.harness.application.deployment.script import Script
 from fencepost.harness.application.effects.places import Demand, Kind, is_for_failures
 from fencepost.harness.application.results.queues import growing_queue_notes
 from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.exec_result import State
+from fencepost.harness.application.running.exec_result import CaseState
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.series import Reference
 from fencepost.harness.application.sweep import (
@@ -114,7 +114,7 @@ class SweepPlanner:
         cells: those of the first round. A case that has not passed is no cause, because all under it would fail.
         """
         known = {request.key for request in self.requests if self._is_at_work(request)}
-        causes = [cell for cell in cells if cell.state is State.PASSED and cell.case.can_provoke]
+        causes = [cell for cell in cells if cell.state is CaseState.PASSED and cell.case.can_provoke]
         # Each request is covered once, in the first way that reaches it: a restart, the first start, or another fault.
         yield from self._provoked([cause for cause in causes if cause.case in self.restarts], known)
         for request in self.requests:
@@ -140,7 +140,7 @@ class SweepPlanner:
 
     def untried(self, cells: Sequence[Cell]) -> list[ServiceStep]:
         """Return the writes, commits and calls that any run has shown, and that no case has failed."""
-        tried = [cell.case for cell in cells if cell.state in (State.PASSED, State.FAILED)]
+        tried = [cell.case for cell in cells if cell.state in (CaseState.PASSED, CaseState.FAILED)]
         return untried_steps(self._usual_steps, (step for cell in cells for step in cell.observed.steps), tried)
 
     def doubts(self) -> list[str]:

@@ -7,18 +7,18 @@ input, are listed below it. A mark that stands for several cases shows the worst
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from fencepost.harness.application.running.exec_result import State
+from fencepost.harness.application.running.exec_result import CaseState
 from fencepost.harness.application.sweep.cases import COLUMNS, Row
 from fencepost.harness.application.sweep.cells import Cell
 
 _MARKS = {
-    State.FAILED: "X",
-    State.UNKNOWN: "?",
-    State.NOT_RUN: "_",
-    State.NOT_REACHED: "-",
-    State.ACCEPTED: "a",
-    State.NOTED: "n",
-    State.PASSED: "+",
+    CaseState.FAILED: "X",
+    CaseState.UNKNOWN: "?",
+    CaseState.NOT_RUN: "_",
+    CaseState.NOT_REACHED: "-",
+    CaseState.ACCEPTED: "a",
+    CaseState.NOTED: "n",
+    CaseState.PASSED: "+",
 }
 _EXITED = "e"
 #: The headings of `COLUMNS` in groups, each with what happens, and what its two marks stand for.
@@ -45,7 +45,7 @@ def grid_lines(rows: Mapping[Row, Sequence[Cell]], most: int | None) -> Iterator
     """
     has_services = len({row.service for row in rows}) > 1
     rows = {row: run for row, cells in rows.items() if (run := [cell for cell in cells if cell.outcome is not None])}
-    shown = sorted(rows, key=lambda row: list(State).index(_worst(rows[row])))
+    shown = sorted(rows, key=lambda row: list(CaseState).index(_worst(rows[row])))
     if most is not None and len(rows) > most:
         shown = shown[: most - 2]  # leaves room for "other requests" and "other cases"
 
@@ -70,7 +70,7 @@ def grid_lines(rows: Mapping[Row, Sequence[Cell]], most: int | None) -> Iterator
         yield from (_line(title, _in_columns(cells)) for title, cells in requests)
         marked = [cell for _, cells in requests for cell in cells]
         # Beside a failure, only what is needed to read its mark.
-        told = [cell for cell in marked if cell.state is State.FAILED] or marked
+        told = [cell for cell in marked if cell.state is CaseState.FAILED] or marked
         key = "; ".join([f"{legend(marked)}, blank: not tried", *explanations(told, is_short=True)])
         yield from textwrap.wrap(f"({key})", _TITLE_WIDTH + _MARKS_WIDTH, initial_indent="  ", subsequent_indent="   ")
     for title, cells in titled(False, "cases"):
@@ -82,7 +82,7 @@ def grid_lines(rows: Mapping[Row, Sequence[Cell]], most: int | None) -> Iterator
 def mark_of(cells: Sequence[Cell]) -> str:
     """Return the table's symbol for the worst result among these cases."""
     state = _worst(cells)
-    return _EXITED if state is State.PASSED and any(cell.has_only_exited for cell in cells) else _MARKS[state]
+    return _EXITED if state is CaseState.PASSED and any(cell.has_only_exited for cell in cells) else _MARKS[state]
 
 
 def legend(cells: Iterable[Cell]) -> str:
@@ -110,8 +110,8 @@ def explanations(cells: Sequence[Cell], is_short: bool = False) -> list[str]:
     return lines
 
 
-def _worst(cells: Iterable[Cell]) -> State:
-    return min((cell.state for cell in cells), key=list(State).index)
+def _worst(cells: Iterable[Cell]) -> CaseState:
+    return min((cell.state for cell in cells), key=list(CaseState).index)
 
 
 def _in_groups(texts: Iterable[str]) -> str:
@@ -139,9 +139,9 @@ def _in_words(cells: Sequence[Cell]) -> str:
     Symbols would seem to belong to the column headings above.
     """
     parts = []
-    for state in State:
+    for state in CaseState:
         if names := [cell.case.column for cell in cells if cell.state is state]:
-            parts.append(f"{len(names)} passed" if state is State.PASSED else f"{state.words}: {', '.join(names)}")
+            parts.append(f"{len(names)} passed" if state is CaseState.PASSED else f"{state.words}: {', '.join(names)}")
     if exited := [cell for cell in cells if cell.has_only_exited]:
         parts.append(f"{len(exited)} of them by exiting")
     return "; ".join(parts)

@@ -6,10 +6,9 @@ from typing import NamedTuple
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.checked_run.questions.controller_flaws import FlawSearch
 from fencepost.harness.checked_run.questions.patch_harm import unless_only_patch_harms
-from fencepost.harness.checked_run.questions.triggered_flaws import ask_about_triggers
 from fencepost.harness.checked_run.trials import Trials
-from fencepost.harness.checked_run.triggers import flaws_in_run, triggered_flaws
-from fencepost.harness.checked_run.variants import without_patch
+from fencepost.harness.checked_run.triggers import flaws_in_parts, flaws_in_run, triggered_flaws
+from fencepost.harness.checked_run.variants import timings_of, without_patch
 from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.kafka_code.findings import CodeFindings
@@ -80,7 +79,7 @@ def _by_repairs(run: CheckedExecution, trials: Trials, acts: Sequence[Act], unpa
         if unpatched is not None:
             harms = {one.rule for one in violations_of(run.results) if is_guarantee(one)}
             flaws = unless_only_patch_harms(run.spec, trials, flaws, harms)
-        for subject, found in ask_about_triggers(run, trials).items():
+        for subject, found in _by_triggers(run, trials).items():
             flaws[subject] = flaws[subject] or found
     unclear = [one for one in own if flaws[one] is None or (unpatched and unpatched.answer(one) is Answer.OPEN)]
     return _Causes(flaws, [one for one in own if one in usual or flaws[one]], unclear)
@@ -105,3 +104,30 @@ def _by_timings(run: EngineRun, trials: Trials, findings: CodeFindings) -> _Caus
 
 def _rules(subjects: Iterable[Subject]) -> list[str]:
     return sorted({rule for rule, _ in subjects})
+
+
+def _by_triggers(run: CheckedExecution, trials: Trials) -> FlawsBySubject:
+    """Return the flaws behind the violations that follow a trigger, and nothing about the others.
+
+    The history must show the flaw's trigger on the same object before the violation, and the unpatched build must break
+    the same rule on that object after the same trigger, in one of the timings. With the trigger alone, the cause is
+    open.
+    """
+    violations = violations_of(run.results)
+    triggered = triggered_flaws(
+        flaws_in_parts(run.spec.kafka_code), violations, run.header, run.execution.recorder.events
+    )
+    if not run.header.different_decisions:
+        return dict(triggered)
+
+    def is_usual(subject: Subject, flaw: str) -> bool:
+        unpatched = map(trials.of, timings_of(without_patch(run.spec)))
+        return any(flaw in one.triggered.get(subject, ()) for one in unpatched)
+
+    def is_listed_in_full(rule: str) -> bool:
+        return sum(one.rule == rule for one in violations) >= sum(one.counts.get(rule, 0) for one in run.results)
+
+    return {
+        subject: flaws if is_listed_in_full(subject[0]) and all(is_usual(subject, flaw) for flaw in flaws) else None
+        for subject, flaws in triggered.items()
+    }

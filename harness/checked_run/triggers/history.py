@@ -19,7 +19,7 @@ from fencepost.histories.partition_names import key_of, topic_of
 HANDLING_US = 1_000_000
 
 
-class Record(NamedTuple):
+class SeenMetadataRecord(NamedTuple):
     """A committed metadata record, with the event that first showed it. A removal has its `topic_name`."""
 
     event: Event
@@ -49,7 +49,7 @@ class Update(NamedTuple):
 
 class _Metadata(NamedTuple):
     view: MetadataView
-    records: list[Record]
+    records: list[SeenMetadataRecord]
     updates: dict[str, list[Update]]
     registrations: list[tuple[Event, BrokerChange]]
 
@@ -72,7 +72,7 @@ class History(EventIndex):
             for offset, kind, fields in view.new_records:
                 is_removal = kind == "RemoveTopicRecord" and fields["topic_id"] in view.created
                 named = {"topic_name": view.name_of(fields["topic_id"])} if is_removal else {}
-                found.records.append(Record(event, offset, kind, {"topic_name": "", **fields, **named}))
+                found.records.append(SeenMetadataRecord(event, offset, kind, {"topic_name": "", **fields, **named}))
             if view.changes is None:
                 continue
             for change in view.changes.partitions:
@@ -88,7 +88,7 @@ class History(EventIndex):
         merged = map(MergedMetadataLog(self.header), self.events)
         return (event for event in merged if isinstance(event, ev.MetadataApplied))
 
-    def records(self, *kinds: str) -> list[Record]:
+    def records(self, *kinds: str) -> list[SeenMetadataRecord]:
         """Return the committed records of these types."""
         return [record for record in self.metadata.records if record.kind in kinds]
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.metadata.served_metadata import outdated
 from fencepost.checkers.kafka.specification.settings import normalised
 from fencepost.checkers.state.admin_requests import AdminRequests
-from fencepost.harness.checked_run.triggers.history import History, Record, finds, index_of, only, time_of
+from fencepost.harness.checked_run.triggers.history import History, SeenMetadataRecord, finds, index_of, only, time_of
 from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -77,7 +77,7 @@ def _snapshot_end(history: History, start: ev.NodeStarted) -> int:
 
 
 def _of_deleted_topics(history: History) -> Iterator[_Stale]:
-    written = defaultdict[str, dict[str, Record]](dict)
+    written = defaultdict[str, dict[str, SeenMetadataRecord]](dict)
     records = history.records("ConfigRecord", "RemoveTopicRecord")
     for record in records:
         fields = record.fields
@@ -103,14 +103,14 @@ def _of_deleted_topics(history: History) -> Iterator[_Stale]:
                     yield _Stale(_DELETED, start.node, topic, name, value, start, end)
 
 
-def _applies_at_once(history: History, node: int, setting: Record, removal: Record) -> bool:
+def _applies_at_once(history: History, node: int, setting: SeenMetadataRecord, removal: SeenMetadataRecord) -> bool:
     """Return whether both are committed together, or a node has fetched nothing beyond the first before the second."""
     last = history.last(removal.event.index, ev.RaftAppend, node=node)
     has_missed = last is not None and last.end_offset <= setting.offset + 1 < removal.offset
     return setting.event is removal.event or has_missed
 
 
-def _removes(record: Record, topic: str) -> bool:
+def _removes(record: SeenMetadataRecord, topic: str) -> bool:
     return record.kind == "RemoveTopicRecord" and record.fields["topic_name"] == topic
 
 
@@ -137,7 +137,7 @@ def _revived(history: History) -> Iterator[_Stale]:
             yield from (_Stale(_REVIVED, start.node, None, *setting, start, end) for setting in in_snapshot.items())
 
 
-def _settings_after(records: list[Record]) -> dict[str, str]:
+def _settings_after(records: list[SeenMetadataRecord]) -> dict[str, str]:
     values = {record.fields["name"]: record.fields["value"] for record in records}
     return {name: value for name, value in values.items() if value is not None}
 

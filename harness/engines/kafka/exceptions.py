@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from fencepost.harness.kafka_code.coverage.changes import Change
+from fencepost.harness.kafka_code.coverage.changes import ChangedCode
 from fencepost.harness.kafka_code.coverage.hits import Place
 
 #: The JDK's exceptions for mistakes in a program. Faults cause others: those of I/O, of threads, and Kafka's own.
@@ -91,7 +91,7 @@ def logged_exceptions(node: int, log: Iterable[tuple[int, str]]) -> list[Logged]
     return [one for one in found if one.places]
 
 
-def new_exceptions(own: Iterable[Logged], usual: Iterable[Logged], changes: Sequence[Change]) -> Iterator[Logged]:
+def new_exceptions(own: Iterable[Logged], usual: Iterable[Logged], changes: Sequence[ChangedCode]) -> Iterator[Logged]:
     """Yield the first of each origin that the baseline's run lacks, if a changed class or line has caused it."""
     seen = {one.origin for one in usual}
     classes = {change.place.class_name for change in changes}

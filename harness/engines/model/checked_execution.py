@@ -6,9 +6,9 @@ from functools import cached_property, partial
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.engines.engine import EngineRun, downtime_of
-from fencepost.harness.engines.model.online_checker import OnlineChecker
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.runs.result import RunResult, check_events, finish, gap_of_crash
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -97,3 +97,38 @@ class CheckedExecution(EngineRun):
             stopped_at=len(events) if self.has_stopped else None,
         )
         return finish(make, self.header, events, gaps, results=results)
+
+
+class OnlineChecker:
+    """Feeds the checkers and stops the run at the first violation of one of `rules` (of any rule, if it is empty).
+
+    batch_events: how many events are buffered before the checkers get them.
+    """
+
+    def __init__(self, execution: Execution, rules: Collection[str], batch_events: int = 1) -> None:
+        self._execution = execution
+        self._rules = rules
+        self._checkers = CheckerSet(execution.header, user_rules=execution.spec.user_rules)
+        self._batch_events = batch_events
+        self._batch: list[Event] = list(execution.recorder.events)
+        self.failed = False
+        execution.recorder.subscribe(self._gather)
+
+    def results(self) -> list[Result]:
+        """Return the result of each checker. Call it after the run has ended."""
+        self._feed()
+        return self._checkers.finish()
+
+    def _gather(self, event: Event) -> None:
+        if self.failed:
+            return
+        self._batch.append(event)
+        if len(self._batch) >= self._batch_events:
+            self._feed()
+            if self._checkers.violated(self._rules):
+                self.failed = True
+                self._execution.stop()
+
+    def _feed(self) -> None:
+        self._checkers.feed_all(self._batch)
+        self._batch.clear()

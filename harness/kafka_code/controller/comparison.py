@@ -90,7 +90,7 @@ class Difference(NamedTuple):
 
 
 @dataclass
-class Comparison:
+class DecisionComparison:
     """The comparison of one run. It ends at the first difference that is not listed, because others follow from that.
 
     decisions, writing: by kind, how many were compared, and how many of those had records.
@@ -133,7 +133,7 @@ def choices_of(decision: Decision) -> Choices:
 class ComparedDecisions:
     """The `Decisions` of one controller process in a comparison. last_of_kafka: Kafka's latest decision."""
 
-    def __init__(self, model: ModelDecisions, comparison: Comparison) -> None:
+    def __init__(self, model: ModelDecisions, comparison: DecisionComparison) -> None:
         self.model, self._comparison = model, comparison
         self.kafka = KafkaDecisions(model, MeasuredJvm(comparison.jvm), comparison.release)
         self.last_of_kafka: Decision = Result()

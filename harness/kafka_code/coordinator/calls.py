@@ -18,7 +18,7 @@ class MarkerRequest(NamedTuple):
 
 
 @dataclass(slots=True, eq=False)
-class Call:
+class CoordinatorCall:
     """One request. It is None for ListGroups.
 
     partition: that of __consumer_offsets.

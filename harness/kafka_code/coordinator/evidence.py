@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from fencepost.harness.kafka_code.coordinator.calls import Call
+from fencepost.harness.kafka_code.coordinator.calls import CoordinatorCall
 from fencepost.harness.kafka_code.coordinator.memory import Copier
 from fencepost.harness.kafka_code.coordinator.requests import Commit
 from fencepost.harness.kafka_code.jvm import BridgeError
@@ -84,7 +84,7 @@ class Evidence:
         elif new.state != DEAD:
             self._classic_group(shard, old, new, cause)
 
-    def answered(self, shard: GroupPartition, call: Call, response: object, error: str | None) -> None:
+    def answered(self, shard: GroupPartition, call: CoordinatorCall, response: object, error: str | None) -> None:
         """Record a refusal, or the epoch that a member of a consumer group gets."""
         request = call.request
         if isinstance(request, Commit) and error in _REFUSALS:

@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 from itertools import groupby
 from typing import Any
 
-from fencepost.harness.kafka_code.coordinator.calls import Call
+from fencepost.harness.kafka_code.coordinator.calls import CoordinatorCall
 from fencepost.harness.kafka_code.coordinator.records import Encoded, Written
 from fencepost.harness.kafka_code.coordinator.requests import Commit, Deletion
 from fencepost.harness.kafka_code.coordinator.settings import Command
@@ -38,7 +38,9 @@ def _settle(error: str | None, base_offset: int, write: Write) -> None:
 class Appends:
     """Like Kafka's writer, it appends in any leader epoch and below min.insync.replicas. calls: the open ones."""
 
-    def __init__(self, node: Node, config: KafkaConfig, log: CoordinatorLog, calls: Mapping[int, Call]) -> None:
+    def __init__(
+        self, node: Node, config: KafkaConfig, log: CoordinatorLog, calls: Mapping[int, CoordinatorCall]
+    ) -> None:
         self._node, self._log, self._calls = node, log, calls
         self._timeout_us = config.offsets_commit_timeout_us
 
@@ -82,7 +84,7 @@ class Appends:
     def _note_commit(
         self,
         decision: Decision,
-        call: Call | None,
+        call: CoordinatorCall | None,
         records: Sequence[KeyValue],
         base_offset: int,
         transaction: TransactionalWrite | None,
@@ -97,7 +99,11 @@ class Appends:
         record_commits(self._node, decision, records, base_offset, groups.get, transaction)
 
     def _note_deletion(
-        self, decision: Decision, writer: Call | None, records: Sequence[tuple[Any, object]], base_offset: int
+        self,
+        decision: Decision,
+        writer: CoordinatorCall | None,
+        records: Sequence[tuple[Any, object]],
+        base_offset: int,
     ) -> None:
         """DeleteGroups can write in a later command than its own, so its tombstones are found by their group."""
         calls = [writer] if writer else []
@@ -116,7 +122,7 @@ class Appends:
             self._node.at_point("coordinator.assignment-appended")
 
 
-def _removal(operation: str, call: Call | None, records: Sequence[KeyValue]) -> Removal:
+def _removal(operation: str, call: CoordinatorCall | None, records: Sequence[KeyValue]) -> Removal:
     """Return the reason for an operation's tombstones. Raises BridgeError, because a guess could blame correct code."""
     if call is not None:
         return "group" if isinstance(call.request, DeleteGroupRequest) else "offsets"
@@ -131,7 +137,7 @@ def _of_committer(value: object, committer: Mapping[str, Any]) -> object:
     return value._replace(**committer) if isinstance(value, OffsetValue) else value
 
 
-def _place(call: Call, decision: Decision, offset: int) -> None:
+def _place(call: CoordinatorCall, decision: Decision, offset: int) -> None:
     partition = f"{OFFSETS_TOPIC}-{decision.partition}"
     call.place = call.place._replace(epoch=decision.epoch, record_offset=offset, partition=partition)
 

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from fencepost.harness.kafka_code.coordinator.calls import Call, MarkerRequest
+from fencepost.harness.kafka_code.coordinator.calls import CoordinatorCall, MarkerRequest
 from fencepost.harness.kafka_code.coordinator.evidence import Cause, Evidence, Expiry
 from fencepost.harness.kafka_code.coordinator.log import Appends, Loads
 from fencepost.harness.kafka_code.coordinator.memory import Copier, copy_offsets
@@ -53,7 +53,7 @@ class KafkaCoordinator(GroupService):
         self._node, self._config, self._log, self._image = node, config, log, image
         self._shards, self._announced, self.load_listeners = {}, {}, []
         self._ids = node.simulation.shared(TopicIds)
-        self._calls: dict[int, Call] = {}
+        self._calls: dict[int, CoordinatorCall] = {}
         self._last_call = 0
         #: partition -> its change of role that has not reached the coordinator
         self._roles: dict[int, Command] = {}
@@ -132,13 +132,13 @@ class KafkaCoordinator(GroupService):
 
     # --- requests ---------------------------------------------------------------------------------------------------
 
-    def _open(self, call: Call, command: Command) -> None:
+    def _open(self, call: CoordinatorCall, command: Command) -> None:
         self._last_call += 1
         self._calls[self._last_call] = call
         self._post({**command, "call": self._last_call})
 
-    def _ask(self, request: GroupRequest, answer: Callable[[Any], None], reply: Reply | None = None) -> Call:
-        call = Call(request, self.partition_of(request.group), answer, reply)
+    def _ask(self, request: GroupRequest, answer: Callable[[Any], None], reply: Reply | None = None) -> CoordinatorCall:
+        call = CoordinatorCall(request, self.partition_of(request.group), answer, reply)
         self._open(call, {"do": "request", **request_fields(request, self._image.topics, self._ids)})
         return call
 
@@ -162,7 +162,7 @@ class KafkaCoordinator(GroupService):
     def list_groups(self) -> ListGroupsResponse:
         responses: list[ListGroupsResponse] = []  # A read does not wait.
         fields = request_fields(ListGroupsRequest(), self._image.topics, self._ids)
-        self._open(Call(None, -1, responses.append), {"do": "request", **fields})
+        self._open(CoordinatorCall(None, -1, responses.append), {"do": "request", **fields})
         return responses[0]
 
     def commit_in_transaction(self, request: TxnOffsetCommitRequest, then: Callable[..., None], *args: Any) -> None:
@@ -180,7 +180,7 @@ class KafkaCoordinator(GroupService):
     ) -> None:
         command = {"do": "marker", "partition": partition, "producer": producer_id, "epoch": producer_epoch}
         command |= {"coordinatorEpoch": marker.coordinator_epoch, "commits": marker.committed}
-        call = Call(MarkerRequest(transaction_version), partition, partial(_call_back, then, args))
+        call = CoordinatorCall(MarkerRequest(transaction_version), partition, partial(_call_back, then, args))
         self._open(call, command | {"version": transaction_version})
 
     def _verify(self, partition: int, producer: list[Any], api_version: int) -> None:
@@ -194,7 +194,7 @@ class KafkaCoordinator(GroupService):
         self._calls[number].guard = guard
         self._post({"do": "verified", "call": number, "error": error})
 
-    def _respond(self, call: Call, body: Any) -> None:
+    def _respond(self, call: CoordinatorCall, body: Any) -> None:
         error, request = error_in(body), call.request
         if request is None or isinstance(request, MarkerRequest):
             call.answer(listed_groups(body) if request is None else error)

@@ -17,7 +17,7 @@ from fencepost.harness.kafka_code.coverage.tools import run_tool, tools_class_pa
 from fencepost.histories.errors import InputError
 
 
-class Change(NamedTuple):
+class ChangedCode(NamedTuple):
     """Changed code of one line that runs as a whole. A line with branches can have several.
 
     name: as results show it, such as "PartitionChangeBuilder.electAnyLeader:264".
@@ -95,7 +95,7 @@ def _is_in(build: Build, pattern: str) -> bool:
 
 
 @lru_cache(maxsize=4)
-def changes_of(build: Build, baseline: Build | None) -> Sequence[Change]:
+def changes_of(build: Build, baseline: Build | None) -> Sequence[ChangedCode]:
     """Return the changed code of a build's server classes; none without a baseline. Raises InputError."""
     if baseline is None or not (classes := different_files(build, baseline)):
         return ()
@@ -109,11 +109,11 @@ def changes_of(build: Build, baseline: Build | None) -> Sequence[Change]:
     return tuple(_changes_in((folder / "rows").read_text("utf-8").splitlines()))
 
 
-def _changes_in(rows: Iterable[str]) -> Iterator[Change]:
+def _changes_in(rows: Iterable[str]) -> Iterator[ChangedCode]:
     changes, parts = [], Counter[str]()
     for row in rows:
         side, class_name, method, frame_method, line, probes, *field = row.split("\t")
-        change = Change("", Place(class_name, frame_method, int(line)), method, side == "baseline", None)
+        change = ChangedCode("", Place(class_name, frame_method, int(line)), method, side == "baseline", None)
         if field:
             change = change._replace(name=f" (a read of {field[0]})", probes=0, elsewhere=_by_class(probes))
         elif probes == "sync":

@@ -40,7 +40,7 @@ from fencepost.harness.property.examples import defer, desire, note_run, note_te
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
 from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.baseline.words import more_loss_lines
 from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.result import RunResult
@@ -441,7 +441,7 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
             context.unmatched[subject] = None
         elif result.header.is_one_of_many:
             context.unmatched.setdefault(subject, f"UNKNOWN: {gap.message}")
-    for line in more_loss_lines(Comparison.of(spec.seed, result.figures)):
+    for line in more_loss_lines(BaselineComparison.of(spec.seed, result.figures)):
         warn(line)  # no note, because Hypothesis shows only the notes that all examples have
     note_run(result.verdict, result.claims)
     for claim in result.claims:

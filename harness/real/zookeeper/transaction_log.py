@@ -22,7 +22,7 @@ class ZnodeChange(NamedTuple):
     zxid: int
 
 
-class Transaction(NamedTuple):
+class ZkLogEntry(NamedTuple):
     """An entry of a log. `session` is that of the client which has asked for it."""
 
     zxid: int
@@ -50,7 +50,7 @@ def committed_changes(data_folders: Sequence[Path]) -> list[ZnodeChange]:
 
     data_folders: the dataDir of each server.
     """
-    holders: Counter[Transaction] = Counter()
+    holders: Counter[ZkLogEntry] = Counter()
     for folder in data_folders:
         files = folder.glob("version-2/log.*")
         holders.update({logged for file in files for _, logged in transactions_in(file.read_bytes())})
@@ -58,7 +58,7 @@ def committed_changes(data_folders: Sequence[Path]) -> list[ZnodeChange]:
     return [change for transaction in committed for change in transaction.changes()]
 
 
-def transactions_in(content: bytes | bytearray, at: int = FILE_HEADER_BYTES) -> Iterator[tuple[int, Transaction]]:
+def transactions_in(content: bytes | bytearray, at: int = FILE_HEADER_BYTES) -> Iterator[tuple[int, ZkLogEntry]]:
     """Yield each complete entry of a file from this position on, with its end. The file is padded with zeros."""
     while at + _ENTRY_HEADER <= len(content):
         # An entry has a checksum (8 bytes), a length (4), the transaction, and the end mark "B".
@@ -69,7 +69,7 @@ def transactions_in(content: bytes | bytearray, at: int = FILE_HEADER_BYTES) -> 
             return
         # The transaction's header: session (8 bytes), cxid (4), zxid (8), time (8), type (4).
         session, zxid, kind = struct.unpack_from(">q4xq8xi", content, begin)
-        yield at, Transaction(zxid, kind, bytes(content[begin + _TXN_HEADER : begin + size]), session)
+        yield at, ZkLogEntry(zxid, kind, bytes(content[begin + _TXN_HEADER : begin + size]), session)
 
 
 def _changes(zxid: int, kind: int, reader: "JuteReader") -> Iterator[ZnodeChange]:

@@ -13,7 +13,7 @@ from fencepost.harness.results.debugger.answers import Answers, node_differences
 from fencepost.harness.results.debugger.known_views import KnownViews
 from fencepost.harness.results.debugger.positions import Position, Positions, has_words
 from fencepost.harness.results.debugger.recorded_run import RecordedRun, log_lines_of
-from fencepost.harness.results.debugger.what_if import Change, WhatIfResult, first_different_events
+from fencepost.harness.results.debugger.what_if import WhatIfChange, WhatIfResult, first_different_events
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
@@ -143,7 +143,7 @@ class RecordedCommands:
 
     def what_if(self, _: Position, words: Sequence[str]) -> None:
         assert self._reruns is not None
-        change = Change.of(words, self._run.schedule)
+        change = WhatIfChange.of(words, self._run.schedule)
         with self._watching() as watch:
             if change.fault is None:
                 changed = self._reruns.with_setting(change.name, change.value, watch)

@@ -20,7 +20,7 @@ from fencepost.harness.results.debugger.recorded_run import RecordedRun
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.debugger.transactions import coordinated, print_transactions
 from fencepost.harness.results.debugger.views import print_cluster, print_node, print_partition
-from fencepost.harness.results.debugger.what_if import Change, with_setting, without_fault
+from fencepost.harness.results.debugger.what_if import WhatIfChange, with_setting, without_fault
 from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
@@ -436,7 +436,7 @@ class Session:
             self._printer.line(line, hang=4)
 
     def _what_if(self, words: Sequence[str]) -> None:
-        change, time_us = Change.of(words, self.run.schedule), self.position.time_us
+        change, time_us = WhatIfChange.of(words, self.run.schedule), self.position.time_us
         with self._watching() as watch:
             if change.fault is None:
                 outcome = with_setting(self._simulated, time_us, change.name, change.value, watch)

@@ -31,7 +31,7 @@ from fencepost.model.configuration.known import modelled_fields
 from fencepost.nemesis.core.faults import Fault
 
 
-class Change(NamedTuple):
+class WhatIfChange(NamedTuple):
     """What the user asks about: the index of a fault to leave out, or else a setting's name and value."""
 
     words: str

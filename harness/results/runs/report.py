@@ -13,7 +13,7 @@ from fencepost.checkers.core.gaps import Gap
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.kafka_code.findings import CodeFindings
-from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import Downtime
 from fencepost.harness.results.analysis.skips import SkippedFault
@@ -112,7 +112,7 @@ class RunReport:
     kafka_findings: CodeFindings | None = None
     run: RunFacts | None = None
     written_by: Writer | None = None
-    baseline: Comparison = field(default_factory=Comparison)
+    baseline: BaselineComparison = field(default_factory=BaselineComparison)
     stopped_at: int | None = None
     crash: Crash | None = None
     application: ApplicationFacts | None = None

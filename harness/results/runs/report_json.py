@@ -14,7 +14,7 @@ from fencepost.checkers.core.outcomes import OutcomeCount
 from fencepost.checkers.core.verdict import UNKNOWN, VERDICTS, verdict_word
 from fencepost.harness.kafka_code.choice import KafkaCode
 from fencepost.harness.kafka_code.findings import CodeFindings
-from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import Downtime
 from fencepost.harness.results.analysis.skips import SkippedFault
@@ -151,7 +151,7 @@ def report_from_data(data: object, where: str) -> RunReport:
         kafka_findings=CodeFindings.from_data(data.get("kafka_findings")),
         run=_run_facts(data) if "coverage" in data else None,
         written_by=_part(lambda writer: Writer(writer.get("fencepost"), writer["model"]), data.get("written_by")),
-        baseline=_part(Comparison.from_data, data.get("baseline")) or Comparison(),
+        baseline=_part(BaselineComparison.from_data, data.get("baseline")) or BaselineComparison(),
         stopped_at=stopped_at,
         crash=_part(_crash, data.get("crash")),
         test=_of_type(str, data.get("test")),

@@ -12,7 +12,7 @@ from fencepost.checkers.core.rule import Layer
 from fencepost.checkers.suite.layers import layer_of
 from fencepost.harness.kafka_code.choice import kafka_code_in
 from fencepost.harness.kafka_code.findings import CodeFindings
-from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.quotes import quotes
 from fencepost.harness.results.analysis.sentences import fenced_requests
@@ -108,7 +108,7 @@ def report_of(result: RunResult, not_modelled: "Sequence[str]" = ()) -> RunRepor
         seed=result.spec.seed,
         run=facts,
         written_by=written_by()._replace(model=result.fingerprint or written_by().model),
-        baseline=Comparison.of(result.spec.seed, result.figures),
+        baseline=BaselineComparison.of(result.spec.seed, result.figures),
         stopped_at=result.stopped_at,
         crash=result.crash,
     )

@@ -2,14 +2,14 @@
 
 from collections.abc import Callable
 
-from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.baseline.measures import LOSSES, Measure
 from fencepost.harness.results.analysis.baseline.words import figure_words, more_loss_lines, p_words
 from fencepost.harness.results.terminal.screen import Screen, Shown
 
 
 def add_comparison(
-    screen: Screen, comparison: Comparison, has_failed: bool, rerun: Callable[[int], str] | None = None
+    screen: Screen, comparison: BaselineComparison, has_failed: bool, rerun: Callable[[int], str] | None = None
 ) -> None:
     """Add any loss beyond the baseline's, and the table. Beside a violation, only --verbose has the table.
 

@@ -125,7 +125,7 @@ _FETCH_ERRORS = Errors(
 )
 
 
-class Commit:
+class OffsetsToCommit:
     """The offsets of an OffsetCommit or a TxnOffsetCommit.
 
     results: the error of each partition so far.
@@ -173,7 +173,7 @@ class Commit:
 @api(8, "OffsetCommit", versions=(2, 10), records=[COMMITS], errors=COMMIT_ERRORS)
 def handle_commit(call: Call) -> None:
     """Commit the offsets of the partitions that exist."""
-    request, commit = call.request, Commit(call)
+    request, commit = call.request, OffsetsToCommit(call)
     retention_ms = request.get("retention_time", -1)
     offsets = OffsetCommitRequest(
         group=request.group_id,

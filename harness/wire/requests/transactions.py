@@ -29,7 +29,7 @@ from fencepost.harness.wire.broker.partitions import Named, by_topic
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.harness.wire.requests.offsets import COMMIT_ERRORS, COMMITS, Commit
+from fencepost.harness.wire.requests.offsets import COMMIT_ERRORS, COMMITS, OffsetsToCommit
 from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import InitProducerIdRequest, InitProducerIdResponse
@@ -183,7 +183,7 @@ def _respond_end(call: Call, response: Any) -> None:
 @api(28, "TxnOffsetCommit", versions=(0, 5), records=[COMMITS], errors=_COMMIT_ERRORS)
 def handle_offset_commit(call: Call) -> None:
     """Commit offsets as a part of a transaction."""
-    request, commit = call.request, Commit(call)
+    request, commit = call.request, OffsetsToCommit(call)
     transactional_id, producer_id, producer_epoch = _producer(request)
     offsets = TxnOffsetCommitRequest(
         transactional_id=transactional_id,

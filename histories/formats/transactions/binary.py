@@ -18,7 +18,7 @@ from fencepost.histories.errors import HistoryError
 from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats.source import Lines
 from fencepost.histories.formats.transactions.dbcop import transactions_of
-from fencepost.histories.formats.transactions.sessions import READ, WRITE, Transaction, operations_of
+from fencepost.histories.formats.transactions.sessions import READ, WRITE, SessionTransaction, operations_of
 
 #: Five numbers below 2**40, and the length of a short string.
 _BINCODE = re.compile(rb"(?:.{5}\0{3}){5}..\0{6}", re.DOTALL)
@@ -72,7 +72,7 @@ def read_bincode(lines: Lines) -> Iterator[HistoryOp]:
     data.take(_PARAMETERS * _LENGTH.size)
     for _ in range(_STRINGS):
         data.take(data.length())
-    transactions: list[Transaction] = []
+    transactions: list[SessionTransaction] = []
     for session in range(1, data.length() + 1):
         for _ in range(data.length()):
             lines.pace()
@@ -87,7 +87,7 @@ def read_bincode(lines: Lines) -> Iterator[HistoryOp]:
 def read_cobra(lines: Lines) -> Iterator[HistoryOp]:
     """Yield the transactions of one session, which is named after the file. Raises HistoryError."""
     data, session = _Bytes(lines), Path(lines.name).name.partition(".")[0]
-    transactions: list[Transaction] = []
+    transactions: list[SessionTransaction] = []
     started = None
     while data:
         letter = data.take(1)
@@ -97,7 +97,7 @@ def read_cobra(lines: Lines) -> Iterator[HistoryOp]:
         if letter == b"S":
             lines.pace()
             started = numbers
-            transactions.append(Transaction(session, []))
+            transactions.append(SessionTransaction(session, []))
         elif letter == b"W":
             transactions[-1].steps.append([WRITE, numbers[1], numbers[0]])
         elif letter == b"R":

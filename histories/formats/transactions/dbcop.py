@@ -19,7 +19,7 @@ from typing import Any
 from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.source import Lines, is_comment
-from fencepost.histories.formats.transactions.sessions import READ, WRITE, Step, Transaction, operations_of
+from fencepost.histories.formats.transactions.sessions import READ, WRITE, SessionTransaction, Step, operations_of
 from fencepost.histories.text.notation import literal
 
 _JSON = re.compile(
@@ -45,19 +45,19 @@ def read_dbcop(lines: Lines) -> Iterator[HistoryOp]:
 
 def transactions_of(
     session: int, events: Iterable[tuple[Step, bool]], is_committed: bool, line: int = 1
-) -> Iterator[Transaction]:
+) -> Iterator[SessionTransaction]:
     """Yield a transaction with the events that succeeded. Its other writes form a second one, which is aborted."""
     steps: list[Step] = []
     refused: list[Step] = []
     for step, has_succeeded in events:
         if has_succeeded or step[0] == WRITE:
             (steps if has_succeeded or not is_committed else refused).append(step)
-    yield Transaction(session, steps, is_committed, line)
+    yield SessionTransaction(session, steps, is_committed, line)
     if refused:
-        yield Transaction(session, refused, False, line)
+        yield SessionTransaction(session, refused, False, line)
 
 
-def _from_json(lines: Lines) -> Iterator[Transaction]:
+def _from_json(lines: Lines) -> Iterator[SessionTransaction]:
     sessions = [*read_values(lines)]
     if sessions and isinstance(sessions[0][1], dict):
         line, whole = sessions[0]
@@ -108,7 +108,7 @@ def _event(data: Any) -> tuple[Step, bool]:
     return step, has_succeeded
 
 
-def _from_text(lines: Lines) -> Iterator[Transaction]:
+def _from_text(lines: Lines) -> Iterator[SessionTransaction]:
     session = 1
     for line in lines:
         text = line.partition("//")[0].strip()
@@ -122,7 +122,7 @@ def _from_text(lines: Lines) -> Iterator[Transaction]:
                 [WRITE, key, int(written)] if written else [READ, key, None if read == "?" else int(read)]
                 for key, written, read in _all_of(_EVENT, transaction[0].strip(), line, lines)
             ]
-            yield Transaction(session, steps, not transaction[1], lines.number)
+            yield SessionTransaction(session, steps, not transaction[1], lines.number)
 
 
 def _all_of(pattern: re.Pattern[str], text: str, line: str, lines: Lines) -> Iterator[tuple[str, ...]]:

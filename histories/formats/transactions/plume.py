@@ -18,7 +18,7 @@ from typing import Any
 
 from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.formats.source import Lines, is_comment
-from fencepost.histories.formats.transactions.sessions import READ, WRITE, Transaction, operations_of
+from fencepost.histories.formats.transactions.sessions import READ, WRITE, SessionTransaction, operations_of
 
 RENUMBERED = (
     "transactions are numbered in file order from 0, because the file's numbers repeat in other sessions or do not grow"
@@ -37,7 +37,7 @@ def is_plume(line: str) -> bool:
 
 def read_plume(lines: Lines) -> Iterator[HistoryOp]:
     """Yield the transactions, in the order of their first lines. Raises HistoryError."""
-    transactions: list[Transaction] = []
+    transactions: list[SessionTransaction] = []
     ids: list[int] = []
     known: dict[tuple[int, int], list[list[Any]]] = {}
     current_session = current_id = None
@@ -48,7 +48,7 @@ def read_plume(lines: Lines) -> Iterator[HistoryOp]:
                 current_session, current_id = session, id_
                 steps = known.setdefault((session, id_), []) if id_ != _ABORTED else []
                 if not steps:
-                    transactions.append(Transaction(session, steps, id_ != _ABORTED, number))
+                    transactions.append(SessionTransaction(session, steps, id_ != _ABORTED, number))
                     ids.append(id_)
             steps.append([WRITE if is_write else READ, key, value])
     return operations_of(transactions, lines, _numbers(transactions, ids, lines))
@@ -77,7 +77,7 @@ def _irregular_rows(lines: Lines, first: int, block: str) -> Iterator[tuple[int,
             )
 
 
-def _numbers(transactions: Sequence[Transaction], ids: Sequence[int], lines: Lines) -> list[int] | None:
+def _numbers(transactions: Sequence[SessionTransaction], ids: Sequence[int], lines: Lines) -> list[int] | None:
     """Return the number by which messages name each transaction, or None if the file's ids cannot be used.
 
     The ids must be distinct, and must grow within each session. Aborted transactions all have the id -1, so they get

@@ -15,7 +15,7 @@ ZERO_IS_INITIAL = "a read of 0 is a read of the initial state, unless a transact
 Step = list[Any]
 
 
-class Transaction(NamedTuple):
+class SessionTransaction(NamedTuple):
     """One transaction of a session. `line` is the line at which it begins, or 1 if the format has no lines."""
 
     session: Any
@@ -25,7 +25,7 @@ class Transaction(NamedTuple):
 
 
 def operations_of(
-    transactions: Sequence[Transaction],
+    transactions: Sequence[SessionTransaction],
     lines: Lines,
     numbers: Iterable[int] | None = None,
     has_initial_zero: bool = True,
@@ -50,7 +50,7 @@ def operations_of(
         yield new(SessionOp, (number, None, type_, session, UNNAMED, None, steps, None, nothing, line))
 
 
-def _resolve_initial_reads(transactions: Sequence[Transaction], lines: Lines, has_initial_zero: bool) -> None:
+def _resolve_initial_reads(transactions: Sequence[SessionTransaction], lines: Lines, has_initial_zero: bool) -> None:
     """Replace each read of 0 by a read of nil, unless a transaction writes 0 to that key. dbcop does the same.
 
     If the user gave an initial value, 0 is an ordinary value, and the reads of nil get the user's value.

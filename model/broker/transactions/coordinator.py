@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.broker.transactions.endings import FENCE, TransactionEndings
-from fencepost.model.broker.transactions.state import ONGOING, PREPARED, Transaction, TxnValue
+from fencepost.model.broker.transactions.state import ONGOING, PREPARED, TransactionalIdState, TxnValue
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import InitProducerIdRequest, InitProducerIdResponse
@@ -53,7 +53,7 @@ class TransactionCoordinator(TransactionEndings):
             self.append(transaction, value, "init" if request.producer_id < 0 else "bump", self._answer_init, reply)
             self._node.at_point("transaction.epoch-appended")
 
-    def _find_or_create(self, request: InitProducerIdRequest) -> Transaction | str:
+    def _find_or_create(self, request: InitProducerIdRequest) -> TransactionalIdState | str:
         """Return the id's state or an error. A new id has epoch -1, and is only in memory."""
         name = request.transactional_id
         if not name:
@@ -68,10 +68,10 @@ class TransactionCoordinator(TransactionEndings):
             if producer_id < 0:
                 return errors.COORDINATOR_LOAD_IN_PROGRESS
             value = TxnValue(producer_id, -1, request.transaction_timeout_us, update_us=self._node.wall_us)
-            shard.transactions[name] = Transaction(shard, name, value, False)
+            shard.transactions[name] = TransactionalIdState(shard, name, value, False)
         return shard.transactions[name]
 
-    def _init_error(self, transaction: Transaction, request: InitProducerIdRequest) -> str | None:
+    def _init_error(self, transaction: TransactionalIdState, request: InitProducerIdRequest) -> str | None:
         value = transaction.value
         if transaction.pending is not None:
             return errors.CONCURRENT_TRANSACTIONS
@@ -108,7 +108,7 @@ class TransactionCoordinator(TransactionEndings):
     def _answer_fence(error: str | None, following: TxnValue, reply: Reply) -> None:
         reply.send(InitProducerIdResponse(error or errors.CONCURRENT_TRANSACTIONS))
 
-    def _answer_init(self, error: str | None, transaction: Transaction, reply: Reply) -> None:
+    def _answer_init(self, error: str | None, transaction: TransactionalIdState, reply: Reply) -> None:
         if error is None:
             value = transaction.value
             reply.send(InitProducerIdResponse(None, value.producer_id, value.producer_epoch, self._version))
@@ -138,7 +138,7 @@ class TransactionCoordinator(TransactionEndings):
 
     @staticmethod
     def _answer_add(
-        error: str | None, transaction: Transaction, response: Callable[[str | None], Any], reply: Reply
+        error: str | None, transaction: TransactionalIdState, response: Callable[[str | None], Any], reply: Reply
     ) -> None:
         reply.send(response(error))
 

@@ -25,7 +25,7 @@ from fencepost.model.broker.transactions.state import (
     ONGOING,
     PREPARE_COMMIT,
     PREPARED,
-    Transaction,
+    TransactionalIdState,
     TransactionShard,
     TxnValue,
 )
@@ -53,7 +53,7 @@ class TransactionEndings(MarkerChannel):
 
     # --- checks that model/bugs overrides -------------------------------------------------------------------------
 
-    def is_busy_before_epoch_check(self, transaction: Transaction) -> bool:
+    def is_busy_before_epoch_check(self, transaction: TransactionalIdState) -> bool:
         """Return whether an EndTxn of version 2 must wait. It may have the epoch after a pending one (KAFKA-18464)."""
         return transaction.pending is not None
 
@@ -61,7 +61,7 @@ class TransactionEndings(MarkerChannel):
         """Return whether an abort of version 1 by the coordinator fences the producer (KAFKA-5231, KAFKA-6119)."""
         return True
 
-    def has_raised_epoch(self, transaction: Transaction) -> bool:
+    def has_raised_epoch(self, transaction: TransactionalIdState) -> bool:
         """Return whether an earlier, failed attempt to fence has already raised the epoch in memory (KAFKA-9666)."""
         return transaction.has_failed_fence
 
@@ -75,7 +75,7 @@ class TransactionEndings(MarkerChannel):
 
     # --- EndTxn ---------------------------------------------------------------------------------------------------
 
-    def find(self, transactional_id: str) -> Transaction | str:
+    def find(self, transactional_id: str) -> TransactionalIdState | str:
         """Return the state of a known id that is served here, else the error."""
         if not transactional_id:
             return errors.INVALID_REQUEST
@@ -104,7 +104,7 @@ class TransactionEndings(MarkerChannel):
             self.answer_from_memory(request.transactional_id, response, reply)
 
     @staticmethod
-    def _check_version_1(transaction: Transaction, request: EndTxnRequest) -> EndTxnResponse | None:
+    def _check_version_1(transaction: TransactionalIdState, request: EndTxnRequest) -> EndTxnResponse | None:
         """Return the response, or None if the request decides the transaction."""
         value = transaction.value
         if value.producer_id != request.producer_id:
@@ -115,7 +115,7 @@ class TransactionEndings(MarkerChannel):
             return EndTxnResponse(errors.CONCURRENT_TRANSACTIONS)
         return None if value.state == ONGOING else EndTxnResponse(_retry_error(value, request.commit))
 
-    def _check_version_2(self, transaction: Transaction, request: EndTxnRequest) -> EndTxnResponse | None:
+    def _check_version_2(self, transaction: TransactionalIdState, request: EndTxnRequest) -> EndTxnResponse | None:
         """Return the response, or None if the request decides the transaction, which may be empty."""
         value, epoch = transaction.value, request.producer_epoch
         if self.is_busy_before_epoch_check(transaction):
@@ -147,7 +147,13 @@ class TransactionEndings(MarkerChannel):
     # --- the decision ---------------------------------------------------------------------------------------------
 
     def _decide(
-        self, transaction: Transaction, commit: bool, version: int, why: str, then: Callable[..., None], *args: Any
+        self,
+        transaction: TransactionalIdState,
+        commit: bool,
+        version: int,
+        why: str,
+        then: Callable[..., None],
+        *args: Any,
     ) -> None:
         """Write Prepare* and start the markers. Call `then(error, the state after the transaction, *args)`."""
         value, next_id = transaction.value, -1
@@ -166,7 +172,7 @@ class TransactionEndings(MarkerChannel):
     def _on_decided(
         self,
         error: str | None,
-        transaction: Transaction,
+        transaction: TransactionalIdState,
         is_old_fence: bool,
         then: Callable[..., None],
         args: tuple[Any, ...],
@@ -178,7 +184,7 @@ class TransactionEndings(MarkerChannel):
             transaction.has_failed_fence |= is_old_fence
             then(error, transaction.value, *args)
 
-    def fence(self, transaction: Transaction, why: str, then: Callable[..., None], *args: Any) -> None:
+    def fence(self, transaction: TransactionalIdState, why: str, then: Callable[..., None], *args: Any) -> None:
         """Abort an ongoing transaction in the next epoch, and call `then` as `_decide` does.
 
         In protocol version 1 the epoch is raised in memory before the append, and stays raised if that fails.
@@ -217,7 +223,7 @@ class TransactionEndings(MarkerChannel):
                 self.append(transaction, transaction.value._replace(state=DEAD), "expired", _ignore)
                 self._node.at_point("transaction.expiring")
 
-    def _idle(self, states: tuple[str, ...]) -> list[Transaction]:
+    def _idle(self, states: tuple[str, ...]) -> list[TransactionalIdState]:
         return [one for one in self.served() if one.pending is None and one.value.state in states]
 
 

@@ -15,7 +15,7 @@ These differences from Kafka change only timing, or add duplicates:
 
 from typing import Any
 
-from fencepost.model.broker.transactions.state import PREPARE_COMMIT, PREPARED, Transaction, TransactionShard
+from fencepost.model.broker.transactions.state import PREPARE_COMMIT, PREPARED, TransactionalIdState, TransactionShard
 from fencepost.model.broker.transactions.state_manager import TransactionStateManager
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.metadata.records import NO_LEADER
@@ -37,7 +37,7 @@ class Completion:
 
     __slots__ = ("completed", "failures", "prepared", "remaining", "transaction")
 
-    def __init__(self, transaction: Transaction, now_us: int) -> None:
+    def __init__(self, transaction: TransactionalIdState, now_us: int) -> None:
         self.transaction = transaction
         self.prepared = transaction.value
         self.completed = self.prepared.completed(now_us)
@@ -104,14 +104,14 @@ class MarkerChannel(TransactionStateManager):
         for completion in [one for one in self.completions.values() if one.transaction.shard is shard]:
             self.cancel(completion)
 
-    def complete(self, transaction: Transaction) -> Completion:
+    def complete(self, transaction: TransactionalIdState) -> Completion:
         """Begin to complete a transaction in Prepare*. Complete* is pending from now on."""
         completion = self.completions[transaction.transactional_id] = Completion(transaction, self._node.wall_us)
         transaction.pending = completion.completed.state
         self._route(completion, list(completion.remaining))
         return completion
 
-    def is_in_progress(self, transaction: Transaction) -> bool:
+    def is_in_progress(self, transaction: TransactionalIdState) -> bool:
         return (
             super().is_in_progress(transaction)
             or transaction.is_marker_fenced
@@ -188,7 +188,7 @@ class MarkerChannel(TransactionStateManager):
             self.append(completion.transaction, completion.completed, "markers", self._on_written, completion)
             self._node.at_point("transaction.complete-appended")
 
-    def _on_written(self, error: str | None, transaction: Transaction, completion: Completion) -> None:
+    def _on_written(self, error: str | None, transaction: TransactionalIdState, completion: Completion) -> None:
         """Retry a failed append. Complete* stays pending, and it is the only append that the coordinator retries."""
         if error is None:
             self.cancel(completion)

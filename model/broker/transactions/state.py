@@ -119,7 +119,7 @@ class TxnValue(NamedTuple):
 
 
 @dataclass(slots=True, eq=False)
-class Transaction:
+class TransactionalIdState:
     """A transactional id in the coordinator's memory. `value` changes when the record of a change is committed.
 
     pending: the state of the change in progress. There is at most one, and others get CONCURRENT_TRANSACTIONS.
@@ -154,4 +154,4 @@ class TransactionShard:
         self.epoch = epoch
         self.loaded_offset = 0
         self.is_read = self.is_loaded = self.is_dropped = False
-        self.transactions: dict[str, Transaction] = {}
+        self.transactions: dict[str, TransactionalIdState] = {}

@@ -24,7 +24,7 @@ from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.transactions.state import (
     DEAD,
     OPTIONAL_FIELDS,
-    Transaction,
+    TransactionalIdState,
     TransactionShard,
     TxnKey,
     TxnValue,
@@ -80,7 +80,7 @@ class TransactionStateManager(LoadingCoordinator[TransactionShard]):
         """Return what a record holds of a state: all of it (KAFKA-20310, KAFKA-20357)."""
         return value
 
-    def on_failed_append(self, transaction: Transaction) -> None:
+    def on_failed_append(self, transaction: TransactionalIdState) -> None:
         """End the pending change, so that the id accepts another one (KAFKA-5351, KAFKA-7519)."""
         transaction.pending = None
 
@@ -119,7 +119,7 @@ class TransactionStateManager(LoadingCoordinator[TransactionShard]):
         assert isinstance(record.key, TxnKey)
         name = record.key.transactional_id
         if isinstance(record.value, TxnValue):
-            shard.transactions[name] = Transaction(shard, name, record.value, True)
+            shard.transactions[name] = TransactionalIdState(shard, name, record.value, True)
         else:
             shard.transactions.pop(name, None)
 
@@ -171,7 +171,7 @@ class TransactionStateManager(LoadingCoordinator[TransactionShard]):
             return errors.NOT_COORDINATOR
         return shard if shard.is_loaded else errors.COORDINATOR_LOAD_IN_PROGRESS
 
-    def served(self) -> list[Transaction]:
+    def served(self) -> list[TransactionalIdState]:
         """Return the ids of all loaded partitions."""
         return [one for shard in self._shards.values() if shard.is_loaded for one in shard.transactions.values()]
 
@@ -183,7 +183,7 @@ class TransactionStateManager(LoadingCoordinator[TransactionShard]):
     # --- appending ------------------------------------------------------------------------------------------------
 
     def append(
-        self, transaction: Transaction, value: TxnValue, why: str, callback: Callable[..., None], *context: Any
+        self, transaction: TransactionalIdState, value: TxnValue, why: str, callback: Callable[..., None], *context: Any
     ) -> None:
         """Mark the change as pending and write it; a tombstone if its state is Dead.
 
@@ -231,7 +231,7 @@ class TransactionStateManager(LoadingCoordinator[TransactionShard]):
     def _finish(
         self,
         error: str | None,
-        transaction: Transaction,
+        transaction: TransactionalIdState,
         value: TxnValue,
         callback: Callable[..., None],
         context: tuple[Any, ...],
@@ -312,7 +312,7 @@ class TransactionStateManager(LoadingCoordinator[TransactionShard]):
         stored = self.stored(value)
         return str(value._replace(**{name: getattr(stored, name) for name in OPTIONAL_FIELDS}))
 
-    def is_in_progress(self, transaction: Transaction) -> bool:
+    def is_in_progress(self, transaction: TransactionalIdState) -> bool:
         """Return whether some work will end the id's pending change. Otherwise that would block the id."""
         return transaction.is_appending
 

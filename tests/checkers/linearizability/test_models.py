@@ -9,7 +9,7 @@ from linearizability_cases import brute_force
 
 from fencepost.checkers.linearizability import Inconsistent, Model, Operation, linearizable, models
 from fencepost.checkers.linearizability.models import MODELS, make_model
-from fencepost.checkers.linearizability.models.s2_stream import Batch, chained
+from fencepost.checkers.linearizability.models.s2_stream import AppendArgument, chained
 from fencepost.histories.errors import HistoryError, InputError
 from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.pairing import pair
@@ -251,12 +251,12 @@ EXAMPLES: dict[str, tuple[Any, list[Step], list[Step], str]] = {
     "s2-stream": (
         None,
         [
-            ("append", Batch((7,), 0, None, "a"), 1),
-            ("append", Batch((8,), None, "b")),
+            ("append", AppendArgument((7,), 0, None, "a"), 1),
+            ("append", AppendArgument((8,), None, "b")),
             ("check-tail", None, 1),
             ("read", None, (1, chained(0, (7,)))),
         ],
-        [("append", Batch((7,)), 1), ("check-tail", None, 0)],
+        [("append", AppendArgument((7,)), 1), ("check-tail", None, 0)],
         "saw the tail 0 but it is 1",
     ),
 }

@@ -5,7 +5,7 @@ from collections import Counter
 from prerequisites import providing
 
 from fencepost.harness.java.distributions import kafka_class_path
-from fencepost.harness.kafka_code.controller.comparison import Comparison
+from fencepost.harness.kafka_code.controller.comparison import DecisionComparison
 from fencepost.harness.kafka_code.jvm import jvm_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.simulation.execution.execution import Execution, make_cluster
@@ -19,11 +19,11 @@ from fencepost.model.configuration.releases import ELR_FEATURE, TABLE, named_rel
 RELEASES = tuple(f"{name}.0" for name, release in TABLE.items() if ELR_FEATURE in release.features)
 
 
-def new_comparison(version: str) -> Comparison:
+def new_comparison(version: str) -> DecisionComparison:
     """Return a comparison with that release's jars. Skips the test if they cannot be fetched."""
     with providing("kafka"):
         class_path = kafka_class_path(version=version)
-    return Comparison(jvm_of(class_path), named_release(version, "kraft"))
+    return DecisionComparison(jvm_of(class_path), named_release(version, "kraft"))
 
 
 def execution_with(spec: RunSpec, variants: dict[type, type]) -> Execution:
@@ -41,7 +41,7 @@ def execution_with(spec: RunSpec, variants: dict[type, type]) -> Execution:
     return execution
 
 
-def compared(spec: RunSpec) -> Comparison:
+def compared(spec: RunSpec) -> DecisionComparison:
     """Run the spec beside the classes of its release."""
     comparison = new_comparison(exact_release(spec))
     execution_with(spec, comparison.variants())

@@ -18,7 +18,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
 
 from fencepost.harness.kafka_code.controller.comparison import (
     ComparedDecisions,
-    Comparison,
+    DecisionComparison,
     has_arbitrary_size,
     outcome_of,
 )
@@ -68,7 +68,9 @@ _minimums = st.sampled_from(("2", "3", "1", None))
 class LoneController:
     """A controller process that has replayed a log. Its `kafka_log` is that log in Kafka's records."""
 
-    def __init__(self, config: KafkaConfig, composer: Composer, comparison: Comparison, log: list[RaftBatch]) -> None:
+    def __init__(
+        self, config: KafkaConfig, composer: Composer, comparison: DecisionComparison, log: list[RaftBatch]
+    ) -> None:
         simulation = Simulation(len(log), Latencies(), Recorder())  # another seed, so that no topic id recurs
         self.clock, self.state = simulation.scheduler, OptimisticState()
         node = Node(101, "controller", simulation, Network(simulation))

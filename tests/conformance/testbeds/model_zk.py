@@ -50,7 +50,7 @@ class ModelZkTestbed(ModelTestbed, ZkTestbed):
         server.on_committed = self._on_committed
         self.begin(cluster)
 
-    def _on_committed(self, node: Node, transaction: zk.Transaction) -> None:
+    def _on_committed(self, node: Node, transaction: zk.ZkTransaction) -> None:
         self._notify_cluster(node, transaction)
         if transaction.zxid <= self._read_to:
             return

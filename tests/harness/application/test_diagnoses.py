@@ -15,7 +15,7 @@ from fencepost.checkers.kafka.application.header import ApplicationHeader
 from fencepost.harness.application.cluster.scripted_services import ScriptedServices
 from fencepost.harness.application.deployment.building import describe
 from fencepost.harness.application.running import real_time
-from fencepost.harness.application.running.exec_result import State
+from fencepost.harness.application.running.exec_result import CaseState
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.series import run_without_faults
 from fencepost.harness.application.sweep.cases import SweepCase
@@ -80,7 +80,7 @@ def planned(*command: str, seed: int = 1) -> tuple[ApplicationPlan, dict[str, Sw
 def test_a_case_waits_for_an_instance_that_is_restarting() -> None:
     plan, cases = planned("copier.py")
     case = cases["partition/returned-backlog"]
-    assert Cell(case, run_case(plan, case, StorePolicy())).state is State.PASSED
+    assert Cell(case, run_case(plan, case, StorePolicy())).state is CaseState.PASSED
 
 
 def test_a_case_whose_fault_finds_no_process_is_not_reached(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -88,7 +88,7 @@ def test_a_case_whose_fault_finds_no_process_is_not_reached(monkeypatch: pytest.
     plan, cases = planned("copier.py")
     case = cases["partition/returned-backlog"]
     cell = Cell(case, run_case(plan, case, StorePolicy()))
-    assert (cell.state, "no running client" in cell.reason) == (State.NOT_REACHED, True)
+    assert (cell.state, "no running client" in cell.reason) == (CaseState.NOT_REACHED, True)
     passed = Cell(case, run_case(plan, cases["instance/restart"], StorePolicy()))
     required = Cell(replace(case, is_required=True), cell.outcome)
     grids = [cell, passed, passed], [cell, passed], [required, passed, passed]

@@ -30,7 +30,7 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.deployment.script import script_from_json, script_to_json
 from fencepost.harness.application.results.client_bugs import BUG_IDS
 from fencepost.harness.application.running import real_time
-from fencepost.harness.application.running.exec_result import State
+from fencepost.harness.application.running.exec_result import CaseState
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.series import run_without_faults
 from fencepost.harness.application.sweep.cases import Area, Proof, Row, SweepCase
@@ -106,7 +106,7 @@ def planned(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Planned]:
 
 def test_a_commit_after_the_rebalance_is_not_one_for_revoked_partitions(planned: Planned) -> None:
     cell = planned.run(planned.cases["revoke:numbering/commit-fails"])
-    assert (cell.state, cell.reason) == (State.NOT_REACHED, "the service did not take that step")
+    assert (cell.state, cell.reason) == (CaseState.NOT_REACHED, "the service did not take that step")
 
 
 def test_the_cases_follow_from_the_requests(planned: Planned) -> None:
@@ -245,7 +245,7 @@ def test_each_script_has_the_same_input_and_can_be_stored(planned: Planned) -> N
 )
 def test_a_service_may_exit_and_may_drop_what_is_no_input(planned: Planned, name: str) -> None:
     cell = planned.run(planned.cases[name])
-    assert (cell.state, cell.observed.restarts) == (State.PASSED, 1 if "final" in name else 0)
+    assert (cell.state, cell.observed.restarts) == (CaseState.PASSED, 1 if "final" in name else 0)
     assert cell.has_only_exited == ("final" in name)
 
 
@@ -276,7 +276,7 @@ def test_a_case_counts_only_if_it_has_happened(planned: Planned) -> None:
     case = planned.cases["input:orders/repeated"]
     never = Fault("kill", target="peer", duration="1s", at_point=Trigger("application:sending:EndTxn"))
     for changed in (replace(case, proofs=(Proof.MOVE,)), replace(case, run=case.run._replace(faults=[never]))):
-        assert planned.run(changed).state is State.NOT_REACHED
+        assert planned.run(changed).state is CaseState.NOT_REACHED
 
 
 def test_what_keeps_a_sweep_from_valid(planned: Planned) -> None:

@@ -9,7 +9,7 @@ from prerequisites import providing
 from fencepost.harness.java.distributions import java_command
 from fencepost.harness.java.programs import compile_java
 from fencepost.harness.kafka_code.class_files import build_of
-from fencepost.harness.kafka_code.coverage.changes import Change, changes_of, check_exclusions
+from fencepost.harness.kafka_code.coverage.changes import ChangedCode, changes_of, check_exclusions
 from fencepost.harness.kafka_code.coverage.hits import Accounts, Hits, Place
 from fencepost.harness.kafka_code.coverage.tools import agent_option, tools_class_path
 from fencepost.histories.errors import InputError
@@ -253,5 +253,5 @@ def test_what_only_an_extra_run_has_run_does_not_count():
     ],
 )
 def test_an_exclusion_names_a_class_or_a_method(pattern, is_excluded):
-    change = Change("", Place("a/b/Outer$Inner", "lambda$0", 1), "updateMetrics", is_removed=False, probes=1)
+    change = ChangedCode("", Place("a/b/Outer$Inner", "lambda$0", 1), "updateMetrics", is_removed=False, probes=1)
     assert change.is_excluded([pattern]) == is_excluded

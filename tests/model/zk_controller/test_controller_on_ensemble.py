@@ -25,7 +25,7 @@ from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient
 from fencepost.model.zk_controller.persistent_paths import create_persistent_paths
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 from fencepost.model.zookeeper.peer import QuorumPeer
-from fencepost.model.zookeeper.transactions import Transaction
+from fencepost.model.zookeeper.transactions import ZkTransaction
 
 FIRST_BROKER = 11
 
@@ -48,7 +48,7 @@ class EnsembleBroker(ZkBrokerNode):
 class ReportingPeer(QuorumPeer):
     """A server that reports what its transactions do to Kafka's metadata."""
 
-    def apply(self, transaction: Transaction) -> None:
+    def apply(self, transaction: ZkTransaction) -> None:
         """Resynchronize with the tree if necessary, then report the transaction."""
         metadata = self.__dict__.setdefault("metadata", ClusterMetadata(self.node))
         if metadata.last_zxid != self.tree.last_zxid:

@@ -25,7 +25,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("entry", "mode"), CASES, ids=[f"{entry.name}-{mode}" for entry, mode in CASES])
-def test_episodes_are_valid_and_differ(entry: registry.Entry, mode: str) -> None:
+def test_episodes_are_valid_and_differ(entry: registry.GeneratorEntry, mode: str) -> None:
     topology = Topology(mode, (101, 102, 103), (1, 2, 3), (201, 202, 203), (1001,))
     shapes = set()
     for seed in range(6):
@@ -39,7 +39,7 @@ def test_episodes_are_valid_and_differ(entry: registry.Entry, mode: str) -> None
 
 
 @pytest.mark.parametrize("entry", registry.AT_COORDINATORS, ids=lambda entry: entry.name)
-def test_episodes_for_coordinators_are_valid_in_each_of_their_groups(entry: registry.Entry) -> None:
+def test_episodes_for_coordinators_are_valid_in_each_of_their_groups(entry: registry.GeneratorEntry) -> None:
     timing = replace(KRAFT, partitions=(*KRAFT.partitions, "__transaction_state-0"), group_protocol="consumer")
     for seed, group in enumerate(coordinator_groups(timing)):
         swarm = Swarm.of_all(Stream(seed, "test"), timing, (entry,), kinds_of("kraft"))

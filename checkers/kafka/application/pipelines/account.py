@@ -29,7 +29,7 @@ from fencepost.histories.text.durations import rough_duration
 from fencepost.histories.text.plurals import count
 
 
-class Entry(NamedTuple):
+class AccountedInput(NamedTuple):
     """One input of a pipeline, and what became of it.
 
     name: the input's hashed id; empty if it has none.
@@ -82,12 +82,12 @@ class Account:
         """Whether an input that was delivered, and lacks its output, counts as skipped."""
         return self.is_traced and (self._is_each or self._due is not None)
 
-    def having(self, outcome: Outcome) -> list[Entry]:
+    def having(self, outcome: Outcome) -> list[AccountedInput]:
         """Return the inputs with this outcome."""
         return [entry for entry in self.entries if entry.outcome is outcome]
 
     @property
-    def overdue(self) -> list[Entry]:
+    def overdue(self) -> list[AccountedInput]:
         """The inputs that had no output after the recovery timeout, and got one when the application was stopped."""
         progress, sides = self.progress, self.sides
         if progress.stalls or not sides.reader.app_header.was_stopped or sides.reader.app_header.ended_us is None:
@@ -153,46 +153,50 @@ class Account:
                     offsets[record.send.sent.key] = max(offsets[record.send.sent.key], record.offset)
         return offsets
 
-    def _untraced(self) -> Iterator[Entry]:
+    def _untraced(self) -> Iterator[AccountedInput]:
         """Yield each input's outcome from the fetches and commits alone, because the outputs have no usable ids."""
         by_id: dict[str, Sequence[Stored | None]] = {**self.sides.inputs, "": self.sides.nameless}
         for name, inputs in by_id.items():
             for record in inputs:
                 if record is not None and not self.position_at(record).deliveries(record.offset):
-                    yield Entry(name, record, self._without_output(name, record))
+                    yield AccountedInput(name, record, self._without_output(name, record))
                 else:
                     is_done = record is None or self.position_at(record).has_passed(record.offset)
                     is_done = is_done or not self.sides.reader.commit_attempts
-                    yield Entry(name, record, Outcome.PROCESSED if is_done else Outcome.PENDING)
+                    yield AccountedInput(name, record, Outcome.PROCESSED if is_done else Outcome.PENDING)
 
-    def _traced(self) -> Iterator[Entry]:
+    def _traced(self) -> Iterator[AccountedInput]:
         sides = self.sides
         for name, (first, *copies) in sides.inputs.items():
             entry = self._entry(name, first, 1 + len(copies))
             yield entry
             shared = Outcome.PROCESSED if entry.outcome is Outcome.REPEATED else entry.outcome
-            yield from (Entry(name, copy, shared, entry.outputs, topic=entry.topic) for copy in copies)
+            yield from (AccountedInput(name, copy, shared, entry.outputs, topic=entry.topic) for copy in copies)
         for position, record in enumerate(sides.nameless):
-            yield Entry(
+            yield AccountedInput(
                 "", record, Outcome.DROPPED if position < len(sides.reader.app_header.droppable) else Outcome.PENDING
             )
-        yield from [Entry("", None, Outcome.REFUSED)] * sides.refused_requests
+        yield from [AccountedInput("", None, Outcome.REFUSED)] * sides.refused_requests
 
-    def _entry(self, name: str, record: Stored | None, copies: int) -> Entry:
+    def _entry(self, name: str, record: Stored | None, copies: int) -> AccountedInput:
         sides = self.sides
         if name in sides.doubtful:
-            return Entry(name, record, Outcome.PENDING)
+            return AccountedInput(name, record, Outcome.PENDING)
         if not (outputs := sides.outputs.get(name)):
             outcome = self._without_output(name, record)
             if outcome is Outcome.DROPPED and sides.keeps_last and name not in sides.exempt:  # it was overwritten
-                return Entry(name, record, Outcome.PROCESSED, topic=sides.sink)
-            return Entry(name, record, outcome)
+                return AccountedInput(name, record, Outcome.PROCESSED, topic=sides.sink)
+            return AccountedInput(name, record, outcome)
         topic = sides.place_of(name)
         due = sides.most if self._is_each else (self._due or Counter())[name] or len(outputs)
         if len(outputs) > sides.most_by_input.get(name, copies * due) and name not in sides.exempt:
-            return Entry(name, record, Outcome.REPEATED, outputs, not self._follows_failure(record, outputs), topic)
+            return AccountedInput(
+                name, record, Outcome.REPEATED, outputs, not self._follows_failure(record, outputs), topic
+            )
         is_diverted = topic in sides.pipeline.dead_letters
-        return Entry(name, record, Outcome.DIVERTED if is_diverted else Outcome.PROCESSED, outputs, topic=topic)
+        return AccountedInput(
+            name, record, Outcome.DIVERTED if is_diverted else Outcome.PROCESSED, outputs, topic=topic
+        )
 
     def _follows_failure(self, record: Stored | None, outputs: Sequence[Stored | None]) -> bool:
         reads = () if record is None else self.position_at(record).deliveries(record.offset)
@@ -295,7 +299,7 @@ class Account:
             if entry.outcome is Outcome.SKIPPED:
                 self.entries[position] = entry._replace(outcome=outcome, is_unexplained=outcome is Outcome.DROPPED)
 
-    def _why_unproven(self, missing: Sequence[Entry]) -> str | None:
+    def _why_unproven(self, missing: Sequence[AccountedInput]) -> str | None:
         why = incomplete_output(self.sides.reader, self.sides.pipeline.outputs)
         if why or not missing or not self._is_each:
             return why

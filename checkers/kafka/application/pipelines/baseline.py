@@ -39,7 +39,7 @@ def by_key(pairs: Iterable[tuple[T, T]]) -> dict[T, list[T]]:
     return values
 
 
-class Comparison:
+class OutputComparison:
     """Compares the outputs of one pipeline with those of a run without faults.
 
     gaps: why the absence of damage proves nothing.

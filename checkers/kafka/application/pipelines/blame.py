@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from fencepost.checkers.kafka.application.input_steps import InputSteps
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
-from fencepost.checkers.kafka.guarantees.traffic import Read, Send, Stored
+from fencepost.checkers.kafka.guarantees.traffic import PolledRecords, Send, Stored
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.text import flags
 from fencepost.histories.text.durations import seconds
@@ -96,7 +96,7 @@ def _read_once(steps: InputSteps | None) -> str:
     return "it read the record once, and " if steps and len(steps.deliveries) == 1 else ""
 
 
-def _was_read_again(reader: ApplicationReader, deliveries: Sequence[Read], first: Send, second: Send) -> bool:
+def _was_read_again(reader: ApplicationReader, deliveries: Sequence[PolledRecords], first: Send, second: Send) -> bool:
     """Whether another delivery of the input can have caused the second output."""
     if len(deliveries) < 2:
         return False

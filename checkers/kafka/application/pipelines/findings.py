@@ -9,7 +9,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.identities import change_of_group
 from fencepost.checkers.kafka.application.input_steps import InputSteps
 from fencepost.checkers.kafka.application.pipelines import blame, losses, share_groups
-from fencepost.checkers.kafka.application.pipelines.account import Account, Entry
+from fencepost.checkers.kafka.application.pipelines.account import Account, AccountedInput
 from fencepost.checkers.kafka.application.pipelines.members import MixedGroup
 from fencepost.checkers.kafka.application.pipelines.sides import IDS, stored_topic
 from fencepost.checkers.kafka.application.rules import (
@@ -78,7 +78,7 @@ def findings_in(account: Account, mixed_groups: Sequence[MixedGroup] = ()) -> It
         yield PipelineDamage(EARLY_ACCEPT, damage, pipeline.sources + pipeline.sinks)
     if sides.aborted and account.is_traced:
         yield PipelineDamage(ABORTED, _processed_aborted(account), pipeline.sources)
-    alike: dict[tuple[str, bool], list[Entry]] = {}
+    alike: dict[tuple[str, bool], list[AccountedInput]] = {}
     for entry in account.having(Outcome.REPEATED):
         alike.setdefault((entry.topic, entry.is_unexplained), []).append(entry)
     for (topic, is_unexplained), entries in alike.items():
@@ -100,7 +100,7 @@ def _lost_with_group(account: Account, record: Stored | None) -> tuple[Blame, tu
     return change.blame, (change.new.index,)
 
 
-def _why_stale(account: Account, entry: Entry, general: Blame) -> Blame:
+def _why_stale(account: Account, entry: AccountedInput, general: Blame) -> Blame:
     """Explain why a table or file lacks the latest input of a key. `general` explains any missing output."""
     sides, record = account.sides, entry.record
     lead = "That place keeps the last input of each key, and did not have this one"
@@ -117,7 +117,12 @@ def _why_stale(account: Account, entry: Entry, general: Blame) -> Blame:
 
 
 def damage_to(
-    account: Account, entries: Sequence[Entry], verb: str, explanation: Blame, events: Sequence[int], how: str = ""
+    account: Account,
+    entries: Sequence[AccountedInput],
+    verb: str,
+    explanation: Blame,
+    events: Sequence[int],
+    how: str = "",
 ) -> Damage:
     """Describe a finding about these inputs. `events` are the indexes of further events to show."""
     sides, record = account.sides, entries[0].record
@@ -155,7 +160,7 @@ def about_input(record: Stored) -> Details:
     return Details(keys=(partition,), input=(partition, record.offset))
 
 
-def _repeated(account: Account, entries: Sequence[Entry]) -> Damage:
+def _repeated(account: Account, entries: Sequence[AccountedInput]) -> Damage:
     first, inputs = entries[0], account.sides.inputs
     written = sorted(filter(None, first.outputs), key=lambda record: record.send.number)
     is_each = account.sides.reader.app_header.expect == "each" and account.sides.most == 1

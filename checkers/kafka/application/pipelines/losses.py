@@ -18,7 +18,7 @@ from fencepost.checkers.kafka.application.pipelines.blame import call_words, if_
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.reset_policy import began_at_end
 from fencepost.checkers.kafka.guarantees.damage import Blame, Party
-from fencepost.checkers.kafka.guarantees.traffic import Read, Send, Stored
+from fencepost.checkers.kafka.guarantees.traffic import PolledRecords, Send, Stored
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK
 from fencepost.histories.text import flags
@@ -142,7 +142,7 @@ def _outside_kafka(reader: ApplicationReader, name: str, writes: Sequence[Send],
     return _of_application("no record with this id reached the output topic", advice)
 
 
-def _after_jump(reader: ApplicationReader, steps: InputSteps, jump: Read) -> Diagnosis:
+def _after_jump(reader: ApplicationReader, steps: InputSteps, jump: PolledRecords) -> Diagnosis:
     """Explain a loss by the offset at which a consumer went on.
 
     `auto.offset.reset` applies only without a valid committed offset. A consumer that passes one has moved by itself.
@@ -274,7 +274,7 @@ def _interruption(reader: ApplicationReader, steps: InputSteps) -> str | None:
     return None
 
 
-def _unread_state(reader: ApplicationReader, delivery: Read) -> str | None:
+def _unread_state(reader: ApplicationReader, delivery: PolledRecords) -> str | None:
     """Return a partition with state, such as prices, that the service had not loaded yet at this fetch."""
     app_header = reader.app_header
     life = range(reader.ends.lifetime(delivery.instance, delivery.answer.index).start, delivery.answer.index)

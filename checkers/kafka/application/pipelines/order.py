@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application.pipelines import blame
-from fencepost.checkers.kafka.application.pipelines.account import Account, Entry
+from fencepost.checkers.kafka.application.pipelines.account import Account, AccountedInput
 from fencepost.checkers.kafka.application.pipelines.findings import PipelineDamage, damage_to
 from fencepost.checkers.kafka.application.pipelines.sides import Sides, stored_in, stored_topic
 from fencepost.checkers.kafka.application.rules import KEY_ORDER
@@ -58,7 +58,7 @@ def keyless_notes(account: Account) -> list[str]:
     ]
 
 
-def _keyed(account: Account) -> Iterator[tuple[Entry, Stored, str, list[Stored]]]:
+def _keyed(account: Account) -> Iterator[tuple[AccountedInput, Stored, str, list[Stored]]]:
     """Yield (entry, input record, key, outputs in Kafka) for each input whose order within its key is checked.
 
     An input whose key is also its id is left out, because no other input has that key. So are the inputs of share
@@ -76,11 +76,11 @@ def _keyed(account: Account) -> Iterator[tuple[Entry, Stored, str, list[Stored]]
             yield entry, record, key, outputs
 
 
-def _overtaking(account: Account) -> dict[str, list[tuple[Entry, Stored, Stored]]]:
+def _overtaking(account: Account) -> dict[str, list[tuple[AccountedInput, Stored, Stored]]]:
     """Return by output topic each reordered input, its output, and the output that it has overtaken."""
     # A lane is (input partition, key, output partition). Lane -> its last output that was in order.
     last: dict[tuple[object, ...], Stored] = {}
-    late: dict[str, list[tuple[Entry, Stored, Stored]]] = {}
+    late: dict[str, list[tuple[AccountedInput, Stored, Stored]]] = {}
     for entry, record, key, copies in _keyed(account):
         sink = copies[0].send.sent.key
         lane = (record.send.sent.key, key, sink)

@@ -6,7 +6,7 @@ from fencepost.checkers.kafka.application import expiry
 from fencepost.checkers.kafka.application.group_fetches import start_at_end
 from fencepost.checkers.kafka.application.groups import fetch_position
 from fencepost.checkers.kafka.application.progress import ApplicationProgress
-from fencepost.checkers.kafka.guarantees.traffic import Partition, Read
+from fencepost.checkers.kafka.guarantees.traffic import Partition, PolledRecords
 
 #: A consumer that has got no record for this long is not about to go back, and a relay is not about to retry.
 QUIET_US = 5_000_000
@@ -44,14 +44,14 @@ class Position:
             name for name, group in reader.groups.items() if not instance_reads or set(group.instances) & set(instances)
         }
         self.shares = [share for name, share in reader.shared.get(partition.key, {}).items() if name in joined]
-        self._deliveries: dict[int, list[Read]] = {}
+        self._deliveries: dict[int, list[PolledRecords]] = {}
         for read in self._reads:
             for offset in read.offsets:
                 self._deliveries.setdefault(offset, []).append(read)
         fetched_us = max((read.answer.time_us for read in self._reads if read.offsets), default=0)
         self._idle_us = progress.now_us - max(fetched_us, progress.healed_us)
 
-    def deliveries(self, offset: int) -> Sequence[Read]:
+    def deliveries(self, offset: int) -> Sequence[PolledRecords]:
         """Return the fetches that had this record."""
         return self._deliveries.get(offset, ())
 

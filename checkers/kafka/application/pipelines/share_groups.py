@@ -12,7 +12,7 @@ broker drops it. In a pipeline that is traced by ids, such a record is a skipped
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from fencepost.checkers.kafka.application.pipelines.account import Account, Entry
+from fencepost.checkers.kafka.application.pipelines.account import Account, AccountedInput
 from fencepost.checkers.kafka.application.queries import ApplicationReader
 from fencepost.checkers.kafka.application.share_outcomes import EXHAUSTED, SharedPartition
 from fencepost.checkers.kafka.guarantees.damage import Blame, Damage, Party
@@ -75,7 +75,7 @@ class Accepts:
 
     compared: int = 0
     unchecked: int = 0
-    early: list[tuple[Entry, ev.AppAcknowledge]] = field(default_factory=list)
+    early: list[tuple[AccountedInput, ev.AppAcknowledge]] = field(default_factory=list)
 
 
 def accepts_of(account: Account) -> Accepts:

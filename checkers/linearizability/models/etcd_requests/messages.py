@@ -132,7 +132,7 @@ class Answer(NamedTuple):
         return f"{body} at revision {self.revision}" if self.revision else body
 
 
-class Change(NamedTuple):
+class KeyChange(NamedTuple):
     """What a revision did to a key. The value is None if it was deleted, or is not known."""
 
     revision: int

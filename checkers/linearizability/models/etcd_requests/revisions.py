@@ -23,8 +23,8 @@ from fencepost.checkers.linearizability.models.etcd_requests.messages import (
     FUTURE,
     OLD_RANGE,
     WATCH,
-    Change,
     Found,
+    KeyChange,
     Range,
     StepResult,
     Txn,
@@ -59,7 +59,7 @@ class _Times:
         """Return the time by which the revision was made."""
         return self._returns[bisect_left(self._revisions, revision)]
 
-    def seen(self, f: str, argument: Change | Range, result: object, process: object) -> Operation:
+    def seen(self, f: str, argument: KeyChange | Range, result: object, process: object) -> Operation:
         """Turn what a watch or a read saw of an old revision into an operation.
 
         Its interval covers the time in which that revision was made, so that the search can place it directly after.
@@ -104,10 +104,10 @@ def use_revisions(operations: Recorded, reading: ReadContext) -> None:
 
 
 def _changes_seen_at(
-    revisions: Iterable[int], watched: dict[Change, str], results: Sequence[Found | StepResult]
-) -> dict[int, dict[Change, None]]:
+    revisions: Iterable[int], watched: dict[KeyChange, str], results: Sequence[Found | StepResult]
+) -> dict[int, dict[KeyChange, None]]:
     """Return what watches and reads have seen of each of these revisions, as an ordered set of changes."""
-    seen: dict[int, dict[Change, None]] = {revision: {} for revision in revisions}
+    seen: dict[int, dict[KeyChange, None]] = {revision: {} for revision in revisions}
     # A wrong read would rule out the right write, and another operation would be blamed. So watches come first.
     in_watches = {change.revision for change in watched}
     only_read = [change for change in _read_changes(results) if change.revision not in in_watches]
@@ -117,21 +117,21 @@ def _changes_seen_at(
     return seen
 
 
-def _watched(last: int, reading: ReadContext) -> dict[Change, str]:
+def _watched(last: int, reading: ReadContext) -> dict[KeyChange, str]:
     """Return the changes up to this revision that watches have reported, each with its first client."""
     del reading.left_out[WATCH_FILES]
-    watched: dict[Change, str] = {}
+    watched: dict[KeyChange, str] = {}
     for event in paced(reading.watch_events, reading.spend):
         if event.revision > last:
             reading.left_out["watch events after the last response"] += 1
         else:
             value = None if event.is_deletion else value_of(event.value)
-            watched.setdefault(Change(event.revision, event.key, event.is_deletion, value), event.client)
+            watched.setdefault(KeyChange(event.revision, event.key, event.is_deletion, value), event.client)
     return watched
 
 
 def _narrowed(
-    failed: Operation, unexplained: dict[int, dict[Change, None]], times: _Times, refused: Sequence[int]
+    failed: Operation, unexplained: dict[int, dict[KeyChange, None]], times: _Times, refused: Sequence[int]
 ) -> Operation | None:
     """Return the failed operation with the revisions that it may have made, or None if no answer can depend on it.
 
@@ -152,13 +152,13 @@ def _narrowed(
     return failed._replace(argument=request._replace(may_make=tuple(possible))) if possible else None
 
 
-def _can_make(steps: Sequence[TxnStep], changes: Iterable[Change]) -> bool:
+def _can_make(steps: Sequence[TxnStep], changes: Iterable[KeyChange]) -> bool:
     """Whether one branch of a transaction writes, and has a step for each of these changes."""
     writes = [step for step in steps if step[0] != "range"]
     return bool(writes) and all(any(_is_step(change, step) for step in writes) for change in changes)
 
 
-def _is_step(change: Change, step: TxnStep) -> bool:
+def _is_step(change: KeyChange, step: TxnStep) -> bool:
     match step:
         case ("put", change.key, value, _):
             return not change.is_deletion and change.value in (None, value)
@@ -173,7 +173,7 @@ def _asked_revision(operation: Operation) -> int:
     return int(request) if operation.f == "compact" else 0
 
 
-def _changes(operation: Operation) -> Iterator[Change]:
+def _changes(operation: Operation) -> Iterator[KeyChange]:
     """Yield what the operation has certainly changed. A put with a lease does nothing if the lease has gone."""
     revision, body = operation.result
     if isinstance(body, TxnResult):
@@ -181,9 +181,9 @@ def _changes(operation: Operation) -> Iterator[Change]:
         for step, result in zip(steps, body.results, strict=False):
             match step:
                 case ("put", key, value, 0):
-                    yield Change(revision, key, False, value)
+                    yield KeyChange(revision, key, False, value)
                 case ("delete", key) if result.deleted:
-                    yield Change(revision, key, True)
+                    yield KeyChange(revision, key, True)
 
 
 def _results(operation: Operation) -> Sequence[Found | StepResult]:
@@ -193,10 +193,10 @@ def _results(operation: Operation) -> Sequence[Found | StepResult]:
     return [body] if isinstance(body, Found) else []
 
 
-def _read_changes(results: Iterable[Found | StepResult]) -> Iterator[Change]:
+def _read_changes(results: Iterable[Found | StepResult]) -> Iterator[KeyChange]:
     for one in dict.fromkeys(entry for found in results for entry in found.kvs):
         if one.mod_revision is not None:
-            yield Change(one.mod_revision, one.key, False, one.value)
+            yield KeyChange(one.mod_revision, one.key, False, one.value)
 
 
 def _old_ranges(returned: Sequence[Operation], times: _Times) -> Iterator[Operation]:

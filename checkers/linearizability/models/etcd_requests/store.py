@@ -22,9 +22,9 @@ from fencepost.checkers.linearizability.models.etcd_requests.messages import (
     OLD_RANGE,
     WATCH,
     Answer,
-    Change,
     Condition,
     Found,
+    KeyChange,
     KeyValue,
     Range,
     StepResult,
@@ -122,7 +122,7 @@ class EtcdRequests(SequentialModel):
 
 def _why_not_seen(state: Store, operation: Operation) -> str | None:
     """Return why the store contradicts what a watch or a read saw of a revision, or None."""
-    seen: Change | Range = operation.argument
+    seen: KeyChange | Range = operation.argument
     if seen.revision != state.revision:
         return f"the store is at revision {state.revision}"
     if isinstance(seen, Range):

@@ -32,7 +32,7 @@ from fencepost.harness.runtime.text.plain import remark, say
 from fencepost.histories.errors import EXIT_UNKNOWN, InputError
 
 if TYPE_CHECKING:
-    from fencepost.checkers.kafka.client_library.rules import Role
+    from fencepost.checkers.kafka.client_library.rules import DriverRole
     from fencepost.harness.application.client.protocol import Library
     from fencepost.harness.results.terminal.screen import Screen
     from fencepost.harness.search.results import Campaign
@@ -173,14 +173,14 @@ def _properties(texts: Sequence[str]) -> dict[str, str]:
     return {name.strip(): value for name, _, value in pairs}
 
 
-def _roles(names: Sequence[str], library: "Library") -> "tuple[Role, ...]":
+def _roles(names: Sequence[str], library: "Library") -> "tuple[DriverRole, ...]":
     """Return the roles that --role names, or all. Raises InputError."""
-    from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, Role
+    from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, DriverRole
 
     for name in names:
-        if missing := [feature for feature in ROLE_NEEDS[Role(name)] if feature in library.unsupported]:
+        if missing := [feature for feature in ROLE_NEEDS[DriverRole(name)] if feature in library.unsupported]:
             raise InputError(f"--role {name}: the driver lists {missing[0]} as unsupported; choose another role")
-    return tuple(role for role in Role if role in names or not names)
+    return tuple(role for role in DriverRole if role in names or not names)
 
 
 def _has_sweep(options: ClientOptions) -> bool:

@@ -20,7 +20,7 @@ from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
-from fencepost.harness.application.running.exec_result import State
+from fencepost.harness.application.running.exec_result import CaseState
 from fencepost.harness.application.running.scenario_runs import ScenarioResult, ScenarioResults
 from fencepost.harness.cli.commands.common.ending import Writers
 from fencepost.harness.cli.commands.common.reduced_output import add_reduced, shrunk_report
@@ -43,7 +43,7 @@ def scenario_writers(result: ScenarioResults, is_table: bool = False, has_progra
     """
     cases, conclusion, done = result.cases, result.conclusion(), result.campaign
     is_table, resumed = is_table or len(cases) > 1, done.resumed if done else 0
-    failed = result.having(State.FAILED) if has_program else []
+    failed = result.having(CaseState.FAILED) if has_program else []
 
     def retests() -> Iterator[Retest]:
         for case in failed:
@@ -107,9 +107,9 @@ def _add_scenarios(screen: Screen, cases: Sequence[ScenarioResult], conclusion: 
         NOT_RUN: [],
     }
     for case in cases:
-        if case.state is not State.ACCEPTED:
+        if case.state is not CaseState.ACCEPTED:
             by_verdict[case.verdict].append(case)
-    accepted = ", ".join(case.name for case in cases if case.state is State.ACCEPTED)
+    accepted = ", ".join(case.name for case in cases if case.state is CaseState.ACCEPTED)
     screen.listed("accepted", [f"{accepted} (a known bug of a client)"] if accepted else [])
     for label, name in (("failed", "invalid"), ("unknown", "unknown")):
         causes = _by_reason(by_verdict[name])
@@ -267,7 +267,7 @@ def _junit_cases(cases: Sequence[ScenarioResult], conclusion: Conclusion) -> Ite
             yield junit.JunitCase(
                 case.name, junit.SKIPPED, f"{case.verdict.replace('-', ' ')}: {_why(case)}", seconds=seconds
             )
-        elif case.state is State.ACCEPTED and conclusion.verdict != "unknown":
+        elif case.state is CaseState.ACCEPTED and conclusion.verdict != "unknown":
             yield junit.JunitCase(case.name, junit.SKIPPED, "not counted because of --accept", seconds=seconds)
         elif case.report is None:
             yield junit.JunitCase(case.name, case.outcome.verdict, report.gaps[0].message)

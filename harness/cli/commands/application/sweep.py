@@ -17,7 +17,7 @@ from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.application.results import summary
 from fencepost.harness.application.results.durations import add_durations
 from fencepost.harness.application.results.outcome_rows import add_outcomes
-from fencepost.harness.application.running.exec_result import State
+from fencepost.harness.application.running.exec_result import CaseState
 from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.application.running.run_summary import RunSummary, facts_of
 from fencepost.harness.application.running.series import Watched
@@ -182,12 +182,12 @@ def _add_open_cases(screen: Screen, grid: Grid, conclusion: Conclusion) -> None:
     """Add the cases that neither passed nor failed: unknown, set aside by --accept, or never triggered."""
     decides_verdict = conclusion.verdict == "unknown"
     screen.listed("unknown", [gap.message for gap in conclusion.gaps])
-    unknown = next((cell for cell in grid.cases if cell.state is State.UNKNOWN), None)
+    unknown = next((cell for cell in grid.cases if cell.state is CaseState.UNKNOWN), None)
     if decides_verdict and unknown is not None and unknown.outcome is not None:
         add_details(screen, unknown.outcome.details)
         screen.command("repeat", _repeat_line(unknown))
-    screen.listed("note", [f"{cell.case.name}: {cell.reason}" for cell in grid.having(State.NOTED)])
-    for state in (State.ACCEPTED, State.NOT_REACHED):
+    screen.listed("note", [f"{cell.case.name}: {cell.reason}" for cell in grid.having(CaseState.NOTED)])
+    for state in (CaseState.ACCEPTED, CaseState.NOT_REACHED):
         by_reason: dict[str | None, list[str]] = {}
         for cell in grid.having(state):
             by_reason.setdefault(cell.reason, []).append(cell.case.cell)
@@ -237,7 +237,7 @@ def _data(done: Campaign, grid: Grid, conclusion: Conclusion) -> dict[str, Any]:
 def _junit_cases(grid: Grid, conclusion: Conclusion) -> Iterator[junit.JunitCase]:
     for cell in grid.cases:
         name, outcome = cell.case.name, cell.outcome
-        if outcome is None or cell.state in (State.NOT_REACHED, State.ACCEPTED, State.NOTED):
+        if outcome is None or cell.state in (CaseState.NOT_REACHED, CaseState.ACCEPTED, CaseState.NOTED):
             yield junit.JunitCase(
                 name, junit.SKIPPED, f"{cell.state.words}: {cell.reason or grid.stopped or 'a failure was found'}"
             )

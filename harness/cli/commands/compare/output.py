@@ -13,7 +13,7 @@ from typing import Any
 
 from fencepost.harness.advice.compare import assumptions
 from fencepost.harness.advice.compare.benchmark import modes_of
-from fencepost.harness.advice.compare.comparison import Comparison, ComparisonConfig
+from fencepost.harness.advice.compare.comparison import ClusterComparison, ComparisonConfig
 from fencepost.harness.advice.compare.published import CLAIMS, growth_us
 from fencepost.harness.advice.compare.tables import MODE_NAMES, TABLES, growth_lines
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -25,16 +25,16 @@ from fencepost.model.bugs.released import missing_fixes
 BAR = 50
 
 
-def progress_callback(watch: ProgressListener, config: ComparisonConfig) -> Callable[[Comparison], None]:
+def progress_callback(watch: ProgressListener, config: ComparisonConfig) -> Callable[[ClusterComparison], None]:
     """Start the progress display, and return the callback that updates it."""
-    watch.begin("measuring", "partitions", Comparison(config).work()[1])
+    watch.begin("measuring", "partitions", ClusterComparison(config).work()[1])
     return lambda comparison: watch.at(comparison.work()[0])
 
 
 # --- text -------------------------------------------------------------------------------------------------------------
 
 
-def print_comparison(comparison: Comparison, plot: Path | None) -> None:
+def print_comparison(comparison: ClusterComparison, plot: Path | None) -> None:
     """Print the comparison as text."""
     page = Printer()
     for what in comparison.config.what:
@@ -52,7 +52,7 @@ def print_comparison(comparison: Comparison, plot: Path | None) -> None:
     )
 
 
-def _print_measurement(page: Printer, comparison: Comparison, what: str) -> None:
+def _print_measurement(page: Printer, comparison: ClusterComparison, what: str) -> None:
     table = TABLES[what]
     page.line((what, "bold"), f"  {table.title}")
     rows = []
@@ -76,7 +76,7 @@ def _print_measurement(page: Printer, comparison: Comparison, what: str) -> None
     page.line()
 
 
-def bars(comparison: Comparison, what: str, page: Printer) -> list[str]:
+def bars(comparison: ClusterComparison, what: str, page: Printer) -> list[str]:
     """Return a bar chart of the measurement's main figure."""
     headline = TABLES[what].headline
     values = [
@@ -99,7 +99,7 @@ def bars(comparison: Comparison, what: str, page: Printer) -> list[str]:
 # --- JSON -------------------------------------------------------------------------------------------------------------
 
 
-def comparison_data(comparison: Comparison) -> dict[str, Any]:
+def comparison_data(comparison: ClusterComparison) -> dict[str, Any]:
     """Return the comparison as JSON data. Everything except `wall_seconds` is deterministic."""
     config = comparison.config
     return {

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from fencepost.checkers.state.metadata_view import MetadataView, identity
-from fencepost.harness.engines.kafka.evidence.coordinator_records import CONSUMER_GROUP, Record
+from fencepost.harness.engines.kafka.evidence.coordinator_records import CONSUMER_GROUP, CoordinatorRecord
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import split_partition
 
@@ -31,7 +31,7 @@ class ConsumerGroup:
         #: (kind, member id or regular expression) -> the value
         self._rows: dict[tuple[str, str], Mapping[str, Any]] = {}
 
-    def take(self, record: Record) -> None:
+    def take(self, record: CoordinatorRecord) -> None:
         row = record.kind, "".join(list(record.key.values())[1:])
         if record.fields is None:
             self._rows.pop(row, None)

@@ -11,7 +11,7 @@ from typing import Any
 
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.harness.engines.kafka.evidence.journal import Journal
-from fencepost.harness.engines.kafka.evidence.log_files import Batch
+from fencepost.harness.engines.kafka.evidence.log_files import SegmentBatch
 from fencepost.harness.engines.kafka.evidence.messages import (
     Exchange,
     Moment,
@@ -82,7 +82,7 @@ class KraftControllers:
     def _renounce(self, node: int, term: _Term) -> None:
         self._journal.add(ev.ControllerRenounced, node, None, {"reverted_to": None}, controller_epoch=term.epoch)
 
-    def _take_write(self, replica: RaftReplica, batch: Batch) -> None:
+    def _take_write(self, replica: RaftReplica, batch: SegmentBatch) -> None:
         self._claim(replica.node, self._terms[replica.node])
         if records := self._quorum.records_of(batch):
             offsets = range(batch.base_offset, batch.end_offset)

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from fencepost.harness.engines.kafka.evidence.log_files import Batch
+from fencepost.harness.engines.kafka.evidence.log_files import SegmentBatch
 from fencepost.harness.real.kafka.observation.schemas import Schema, schemas_in, within
 from fencepost.harness.wire.codec.batches import CONTROL
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, escaped
@@ -16,7 +16,7 @@ CONSUMER_GROUP = "ConsumerGroup"
 _MESSAGES = "common/message/"
 
 
-class Record(NamedTuple):
+class CoordinatorRecord(NamedTuple):
     """A coordinator's record, with Kafka's names. `fields` are those of its value, and None in a tombstone."""
 
     offset: int
@@ -46,9 +46,9 @@ class CoordinatorSchemas:
         }
         self._protocol = {one.name: one for one in schemas_in(of_clients, f"{_MESSAGES}ConsumerProtocol")}
         self._keys: dict[tuple[str, int], Schema | None] = {}
-        self._decoded: dict[bytes, list[Record]] = {}
+        self._decoded: dict[bytes, list[CoordinatorRecord]] = {}
 
-    def records_of(self, topic: str, batch: Batch) -> list[Record]:
+    def records_of(self, topic: str, batch: SegmentBatch) -> list[CoordinatorRecord]:
         """Return the records of a batch. A marker has none."""
         if batch.header.attributes & CONTROL:
             return []
@@ -59,18 +59,18 @@ class CoordinatorSchemas:
             ]
         return self._decoded[batch.data]
 
-    def _record(self, topic: str, offset: int, key: bytes, value: bytes | None) -> Record:
+    def _record(self, topic: str, offset: int, key: bytes, value: bytes | None) -> CoordinatorRecord:
         number, checksum = int.from_bytes(key[:2]), zlib.crc32(value or b"", zlib.crc32(key))
         if (topic, number) not in self._keys:
             self._keys[topic, number] = next(
                 (one for one in self._schemas[topic].values() if _is_key(one, number)), None
             )
         if (schema := self._keys[topic, number]) is None:
-            return Record(offset, f"type {number}", {}, {}, checksum)
+            return CoordinatorRecord(offset, f"type {number}", {}, {}, checksum)
         kind = schema.name.removesuffix("Key")
         fields = schema.decode(0 if "apiKey" in schema.definition else number, key[2:])
         of_value = self._schemas[topic][f"{kind}Value"]
-        return Record(offset, kind, fields, None if value is None else _versioned(of_value, value), checksum)
+        return CoordinatorRecord(offset, kind, fields, None if value is None else _versioned(of_value, value), checksum)
 
     def subscription(self, metadata: bytes) -> tuple[list[str], list[str]]:
         """Return the topics of a classic consumer, and the partitions that it says it owns."""
@@ -86,7 +86,7 @@ class CoordinatorSchemas:
         """Return the partitions of each member in the value of a classic group's record."""
         return {member["memberId"]: self.assignment(member["assignment"]) for member in group["members"]}
 
-    def id_of(self, record: Record) -> str:
+    def id_of(self, record: CoordinatorRecord) -> str:
         """Return a record as the text `key=value`, in the simulation's form, such as `billing/orders-0=7`."""
         owner, *rest = (escaped(str(part)) for part in record.key.values()) if record.key else ("",)
         value, text = record.fields, f"#{record.checksum:08x}"

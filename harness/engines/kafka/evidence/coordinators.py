@@ -8,9 +8,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from typing import ClassVar, Generic, NamedTuple, TypeVar
 
-from fencepost.harness.engines.kafka.evidence.coordinator_records import CoordinatorSchemas, Record
+from fencepost.harness.engines.kafka.evidence.coordinator_records import CoordinatorRecord, CoordinatorSchemas
 from fencepost.harness.engines.kafka.evidence.journal import Journal
-from fencepost.harness.engines.kafka.evidence.log_files import Batch
+from fencepost.harness.engines.kafka.evidence.log_files import SegmentBatch
 from fencepost.harness.engines.kafka.evidence.replica_logs import Replica
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.vocabulary.declaration import Declared
@@ -35,7 +35,7 @@ class Write(NamedTuple):
     """A batch that a coordinator has appended."""
 
     replica: Replica
-    batch: Batch
+    batch: SegmentBatch
 
 
 class Coordinators(ABC, Generic[S]):
@@ -62,17 +62,17 @@ class Coordinators(ABC, Generic[S]):
         self._acknowledged: set[tuple[int, str, int, int]] = set()
 
     @abstractmethod
-    def _replayed(self, records: Iterator[Record]) -> S:
+    def _replayed(self, records: Iterator[CoordinatorRecord]) -> S:
         """Return the state that a coordinator loads from these records."""
 
     def _loaded(self, load: Load[S]) -> None:
         """Record what a coordinator has loaded, if the rules need that."""
 
     @abstractmethod
-    def _written(self, load: Load[S], write: Write, records: Sequence[Record]) -> None:
+    def _written(self, load: Load[S], write: Write, records: Sequence[CoordinatorRecord]) -> None:
         """Record what a leader's batch shows, and apply it to the load's state."""
 
-    def ids_of(self, batch: Batch) -> dict[int, str]:
+    def ids_of(self, batch: SegmentBatch) -> dict[int, str]:
         return {one.offset: self._schemas.id_of(one) for one in self._schemas.records_of(self.TOPIC, batch)}
 
     def load(self, replica: Replica) -> Load[S] | None:
@@ -95,7 +95,7 @@ class Coordinators(ABC, Generic[S]):
         if (load := self._loads.pop(replica, None)) is not None:
             self._add(self.UNLOADED, load, replica.partition.key, {})
 
-    def written(self, replica: Replica, batch: Batch) -> None:
+    def written(self, replica: Replica, batch: SegmentBatch) -> None:
         if (load := self._loads.get(replica)) is not None:
             self._written(load, Write(replica, batch), self._schemas.records_of(self.TOPIC, batch))
 

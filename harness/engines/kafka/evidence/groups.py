@@ -14,8 +14,8 @@ from fencepost.harness.engines.kafka.evidence.coordinator_records import (
     CLASSIC_GROUP,
     CONSUMER_GROUP,
     OFFSET,
+    CoordinatorRecord,
     CoordinatorSchemas,
-    Record,
 )
 from fencepost.harness.engines.kafka.evidence.coordinators import Coordinators, Load, Write
 from fencepost.harness.engines.kafka.evidence.group_messages import APIS, GroupMessages, attached_to
@@ -168,7 +168,7 @@ class GroupCoordinators(Coordinators[_Groups]):
 
     # --- records ------------------------------------------------------------------------------------------------------
 
-    def _replayed(self, records: Iterator[Record]) -> _Groups:
+    def _replayed(self, records: Iterator[CoordinatorRecord]) -> _Groups:
         groups: _Groups = {}
         for record in records:
             if record.kind == CLASSIC_GROUP or record.kind.startswith(CONSUMER_GROUP):
@@ -180,8 +180,8 @@ class GroupCoordinators(Coordinators[_Groups]):
             if group.consumer is not None:
                 self._describe(load, name, "load")
 
-    def _written(self, load: Load[_Groups], write: Write, records: Sequence[Record]) -> None:
-        def run_of(record: Record) -> tuple[str, bool, bool]:
+    def _written(self, load: Load[_Groups], write: Write, records: Sequence[CoordinatorRecord]) -> None:
+        def run_of(record: CoordinatorRecord) -> tuple[str, bool, bool]:
             return record.owner, record.kind == OFFSET, record.kind == OFFSET and record.fields is None
 
         for (name, is_offset, is_deleted), run in groupby(records, run_of):
@@ -194,11 +194,11 @@ class GroupCoordinators(Coordinators[_Groups]):
             else:
                 self._take_changes(load, write, name, list(run))
 
-    def _take_commits(self, load: Load[_Groups], write: Write, name: str, records: Sequence[Record]) -> None:
+    def _take_commits(self, load: Load[_Groups], write: Write, name: str, records: Sequence[CoordinatorRecord]) -> None:
         header = write.batch.header
         producer = (header.producer_id, header.producer_epoch) if header.attributes & TRANSACTIONAL else None
         waiting = self._waiting(load, name, "txn-commit" if producer else "commit")
-        commits: list[tuple[list[_Open], dict[str, Record]]] = []
+        commits: list[tuple[list[_Open], dict[str, CoordinatorRecord]]] = []
         for record in records:
             requests = [one for one in waiting if _asks_for(one, record, producer)]
             for one in requests:
@@ -216,7 +216,7 @@ class GroupCoordinators(Coordinators[_Groups]):
         load: Load[_Groups],
         name: str,
         requests: Sequence[_Open],
-        records: dict[str, Record],
+        records: dict[str, CoordinatorRecord],
         producer: tuple[int, int] | None,
     ) -> None:
         value: dict[str, Any] = {
@@ -239,7 +239,7 @@ class GroupCoordinators(Coordinators[_Groups]):
                 epochs["current_generation"] = shown[1]
         self._add(ev.TxnOffsetsAccepted if producer else ev.OffsetCommitAccepted, load, name, value, **epochs)
 
-    def _delete(self, load: Load[_Groups], write: Write, record: Record, partition: str | None) -> None:
+    def _delete(self, load: Load[_Groups], write: Write, record: CoordinatorRecord, partition: str | None) -> None:
         """Record a tombstone. If no request and no deleted topic can be its reason, it is an expiry."""
         value = {"of": partition, "partition": load.replica.partition.key, "record_offset": record.offset}
         requests = self._waiting(load, record.owner, "delete-group") or [
@@ -257,7 +257,7 @@ class GroupCoordinators(Coordinators[_Groups]):
         else:
             self._add(ev.OffsetExpired, load, record.owner, value)
 
-    def _take_changes(self, load: Load[_Groups], write: Write, name: str, records: Sequence[Record]) -> None:
+    def _take_changes(self, load: Load[_Groups], write: Write, name: str, records: Sequence[CoordinatorRecord]) -> None:
         """Record a group after each change in a batch, which ends with a member's assignment or with its removal.
 
         An upgrade first copies the classic members with their assignments. The join that has caused it ends the change.
@@ -294,7 +294,7 @@ class GroupCoordinators(Coordinators[_Groups]):
         value |= {"why": why, "member": member, "partition": load.replica.partition.key}
         group.described = self._add(ev.ConsumerGroupChanged, load, name, value, **epochs)
 
-    def _drop(self, load: Load[_Groups], write: Write, record: Record, is_converted: bool) -> None:
+    def _drop(self, load: Load[_Groups], write: Write, record: CoordinatorRecord, is_converted: bool) -> None:
         if (last := load.state[record.owner].described) is not None:
             value = {**last.value, "why": "downgrade" if is_converted else "deletion", "member": None, "state": "Dead"}
             epochs = {"group_epoch": last.group_epoch, "assignment_epoch": last.assignment_epoch}
@@ -305,7 +305,9 @@ class GroupCoordinators(Coordinators[_Groups]):
         if is_converted:  # The classic group's first record is no result of a rebalance.
             load.state[record.owner].stored = _CONVERTED
 
-    def _take_classic_record(self, load: Load[_Groups], write: Write, record: Record, is_converted: bool) -> None:
+    def _take_classic_record(
+        self, load: Load[_Groups], write: Write, record: CoordinatorRecord, is_converted: bool
+    ) -> None:
         name, value = record.owner, record.fields
         group = load.state[name]
         if value is None and not is_converted:
@@ -332,7 +334,7 @@ class GroupCoordinators(Coordinators[_Groups]):
         self._add(ev.GroupMemberRemoved, load, name, value, generation=group.generation)
 
 
-def _apply(group: _Group, record: Record) -> None:
+def _apply(group: _Group, record: CoordinatorRecord) -> None:
     """Apply a record of either protocol. A group's own tombstone comes after those of its members."""
     if record.kind in (CLASSIC_GROUP, EPOCH) and record.fields is None:
         group.generation, group.members, group.stored, group.assigned = 0, {}, 0, None
@@ -351,12 +353,12 @@ def _members_in(value: Any) -> dict[str, str | None]:
     return {member["memberId"]: member["groupInstanceId"] or None for member in value["members"]}
 
 
-def _attached(record: Record) -> list[int] | None:
+def _attached(record: CoordinatorRecord) -> list[int] | None:
     assert record.fields is not None
     return attached_to(record.fields["leaderEpoch"], record.fields["metadata"])
 
 
-def _asks_for(one: _Open, record: Record, producer: tuple[int, int] | None) -> bool:
+def _asks_for(one: _Open, record: CoordinatorRecord, producer: tuple[int, int] | None) -> bool:
     request, body, partition = one.event, one.exchange.request, record.partition
     if partition in one.taken or (producer and producer != (body["producerId"], body["producerEpoch"])):
         return False

@@ -24,7 +24,7 @@ _LIVE, _CLEANED, _SWAP = ".log", ".log.cleaned", ".log.swap"
 _MOST_BATCH_BYTES = 1 << 30
 
 
-class Batch(NamedTuple):
+class SegmentBatch(NamedTuple):
     """A record batch, which ends at the position `end_bytes` of its segment."""
 
     header: BatchHeader
@@ -43,7 +43,7 @@ class Batch(NamedTuple):
         return read_records(self.data, _MOST_BATCH_BYTES)
 
 
-def _position(batch: Batch) -> tuple[int, int]:
+def _position(batch: SegmentBatch) -> tuple[int, int]:
     """Return what identifies a batch, also after a compaction has rewritten it."""
     return batch.base_offset, batch.header.leader_epoch
 
@@ -51,7 +51,7 @@ def _position(batch: Batch) -> tuple[int, int]:
 @dataclass(slots=True)
 class _Segment:
     base_offset: int
-    batches: list[Batch] = field(default_factory=list)
+    batches: list[SegmentBatch] = field(default_factory=list)
     synced_bytes: int = 0
     #: The beginning of a batch whose rest has not been written.
     partial: bytes = b""
@@ -60,7 +60,7 @@ class _Segment:
     def end_offset(self) -> int:
         return self.batches[-1].end_offset if self.batches else self.base_offset
 
-    def write(self, data: bytes) -> list[Batch]:
+    def write(self, data: bytes) -> list[SegmentBatch]:
         """Append bytes, and return the batches that they complete."""
         data, first, position = self.partial + data, len(self.batches), 0
         begin_bytes = self.batches[-1].end_bytes if self.batches else 0
@@ -71,7 +71,7 @@ class _Segment:
             end = position + LOG_OVERHEAD_BYTES + header.length
             if header.length <= 0 or end > len(data):
                 break
-            self.batches.append(Batch(header, data[position:end], begin_bytes + end))
+            self.batches.append(SegmentBatch(header, data[position:end], begin_bytes + end))
             position = end
         self.partial = data[position:]
         return self.batches[first:]
@@ -80,7 +80,7 @@ class _Segment:
         """Remove the first batch with a wrong checksum and all later ones, as Kafka's recovery will."""
         self.batches, self.partial = list(takewhile(lambda batch: has_valid_checksum(batch.data), self.batches)), b""
 
-    def truncate(self, length_bytes: int) -> list[Batch]:
+    def truncate(self, length_bytes: int) -> list[SegmentBatch]:
         """Remove and return the batches that end beyond this length."""
         dropped = [batch for batch in self.batches if batch.end_bytes > length_bytes]
         del self.batches[len(self.batches) - len(dropped) :]
@@ -88,7 +88,7 @@ class _Segment:
         return dropped
 
 
-def batches_in(content: bytes) -> list[Batch]:
+def batches_in(content: bytes) -> list[SegmentBatch]:
     """Return the batches of a whole file."""
     return _Segment(0).write(content)
 
@@ -96,7 +96,7 @@ def batches_in(content: bytes) -> list[Batch]:
 class LogListener(Protocol):
     """Learns what happens to a log. `LogFiles` already shows the state after the change."""
 
-    def appended(self, batches: Sequence[Batch]) -> None:
+    def appended(self, batches: Sequence[SegmentBatch]) -> None:
         """Take note of new batches at the end."""
 
     def truncated(self, old_end_offset: int) -> None:
@@ -105,19 +105,19 @@ class LogListener(Protocol):
     def lost(self, old_end_offset: int) -> None:
         """Take note that a power loss has lowered the end."""
 
-    def restored(self, batches: Sequence[Batch]) -> None:
+    def restored(self, batches: Sequence[SegmentBatch]) -> None:
         """Take note that a power loss has brought back batches at the end."""
 
     def synced(self) -> None:
         """Take note that more of the log may be durable."""
 
-    def start_raised(self, deleted: Sequence[Batch]) -> None:
+    def start_raised(self, deleted: Sequence[SegmentBatch]) -> None:
         """Take note that the first segment was deleted, with these batches."""
 
     def restarted(self, old_end_offset: int) -> None:
         """Take note that the log is empty, and begins beyond its former end."""
 
-    def compacted(self, old: Sequence[Batch], new: Sequence[Batch]) -> None:
+    def compacted(self, old: Sequence[SegmentBatch], new: Sequence[SegmentBatch]) -> None:
         """Take note that some batches have replaced others."""
 
 
@@ -130,7 +130,7 @@ class LogFiles:
         #: By the names of their files, which sort as their offsets do.
         self._segments: dict[str, _Segment] = {}
         #: The batches of the segments that a `.swap` is replacing.
-        self._replaced: list[Batch] = []
+        self._replaced: list[SegmentBatch] = []
 
     def _live(self) -> list[_Segment]:
         return [self._segments[name] for name in sorted(self._segments) if name.endswith(_LIVE)]
@@ -152,7 +152,7 @@ class LogFiles:
         """Return the base offset of the first segment that begins beyond an offset."""
         return next((segment.base_offset for segment in self._live() if segment.base_offset > offset), None)
 
-    def backwards(self) -> Iterator[Batch]:
+    def backwards(self) -> Iterator[SegmentBatch]:
         """Yield the batches, the last one first."""
         return (batch for segment in reversed(self._live()) for batch in reversed(segment.batches))
 

@@ -95,10 +95,10 @@ class TopicPartitions(TypedDict, total=False):
     name: str
     topicId: str
     partitions: list[int]
-    resultsByPartition: list["Entry"]
+    resultsByPartition: list["MessageEntry"]
 
 
-class Entry(TypedDict, total=False):
+class MessageEntry(TypedDict, total=False):
     """What a message to or from a coordinator says of one member, protocol, group or transaction."""
 
     errorCode: str | None
@@ -138,16 +138,16 @@ class Body(TypedDict, total=False):
     generationIdOrMemberEpoch: int
     groupsNames: list[str]
     groups: list["Body"]
-    results: list[Entry]
+    results: list[MessageEntry]
     memberId: str
     memberEpoch: int
     groupInstanceId: str | None
     instanceId: str | None
     leader: str
-    members: list[Entry]
-    protocols: list[Entry]
-    assignments: list[Entry]
-    assignment: str | Entry | None
+    members: list[MessageEntry]
+    protocols: list[MessageEntry]
+    assignments: list[MessageEntry]
+    assignment: str | MessageEntry | None
     subscribedTopicNames: list[str] | None
     subscribedTopicRegex: str | None
     topicPartitions: list[TopicPartitions] | None
@@ -158,8 +158,8 @@ class Body(TypedDict, total=False):
     producerId: int
     producerEpoch: int
     committed: bool
-    transactions: list[Entry]
-    resultsByTransaction: list[Entry]
+    transactions: list[MessageEntry]
+    resultsByTransaction: list[MessageEntry]
     v3AndBelowTransactionalId: str
     v3AndBelowProducerId: int
     v3AndBelowProducerEpoch: int
@@ -167,7 +167,7 @@ class Body(TypedDict, total=False):
     resultsByTopicV3AndBelow: list[TopicPartitions]
 
 
-_KINDS = (Body, Topic, Part, Member, Entry, TopicPartitions, Acquired)
+_KINDS = (Body, Topic, Part, Member, MessageEntry, TopicPartitions, Acquired)
 #: The fields that the tap reports.
 FIELDS = tuple(dict.fromkeys(name for kind in _KINDS for name in kind.__annotations__))
 

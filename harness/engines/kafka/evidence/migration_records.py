@@ -7,7 +7,7 @@ or never. That includes those which brokers have caused in the meantime.
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.engines.kafka.evidence.log_files import Batch
+from fencepost.harness.engines.kafka.evidence.log_files import SegmentBatch
 from fencepost.harness.real.kafka.observation.metadata_records import OF_CLUSTER, MetadataSchemas, RecordKinds
 from fencepost.harness.real.kafka.observation.metadata_znodes import quota_text
 from fencepost.harness.wire.codec.batches import CONTROL
@@ -37,11 +37,11 @@ class MigrationRecords:
         #: The committed records of the open transaction.
         self._held: list[list[Any]] | None = None
 
-    def of(self, batch: Batch) -> list[list[Any]]:
+    def of(self, batch: SegmentBatch) -> list[list[Any]]:
         """Return the records of a batch that a rule reads."""
         return [record for record in self._decoded(batch) if record[1] not in _MARKERS]
 
-    def committed(self, batch: Batch) -> list[list[Any]]:
+    def committed(self, batch: SegmentBatch) -> list[list[Any]]:
         """Take the next committed batch, and return the records that take effect with it."""
         effective: list[list[Any]] = []
         for record in self._decoded(batch):
@@ -52,7 +52,7 @@ class MigrationRecords:
                 (effective if self._held is None else self._held).append(record)
         return effective
 
-    def _decoded(self, batch: Batch) -> Iterator[list[Any]]:
+    def _decoded(self, batch: SegmentBatch) -> Iterator[list[Any]]:
         if batch.header.attributes & CONTROL:
             return
         for one in batch.records():

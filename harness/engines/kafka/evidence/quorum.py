@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.harness.engines.kafka.evidence.images import Image
 from fencepost.harness.engines.kafka.evidence.journal import Journal
-from fencepost.harness.engines.kafka.evidence.log_files import Batch, LogFiles, batches_in
+from fencepost.harness.engines.kafka.evidence.log_files import LogFiles, SegmentBatch, batches_in
 from fencepost.harness.engines.kafka.evidence.messages import (
     Exchange,
     Moment,
@@ -146,10 +146,10 @@ class RaftReplica:
     def _record(self, kind: type[ev.RaftEvent], **value: Any) -> None:
         self._journal.add(kind, self.node, None, value, leader_epoch=self.epoch)
 
-    def restored(self, batches: Sequence[Batch]) -> None:
+    def restored(self, batches: Sequence[SegmentBatch]) -> None:
         self.appended(batches, restored=True)
 
-    def appended(self, batches: Sequence[Batch], **further: bool) -> None:
+    def appended(self, batches: Sequence[SegmentBatch], **further: bool) -> None:
         entries = [
             [one.base_offset, one.header.leader_epoch, f"{zlib.crc32(one.data):08x}", one.end_offset - one.base_offset]
             for one in batches
@@ -162,7 +162,7 @@ class RaftReplica:
             elif self.leads:
                 self._quorum.on_write(self, batch)
 
-    def _take_voters(self, batch: Batch) -> None:
+    def _take_voters(self, batch: SegmentBatch) -> None:
         for record in batch.records():
             if record.key == _VOTERS_KEY:
                 voters = [(node, in_base64(folder), host) for node, folder, host in voters_in(record.value or b"")]
@@ -188,7 +188,7 @@ class RaftReplica:
     def synced(self) -> None:
         self._quorum.commit_majority(self)
 
-    def start_raised(self, deleted: Sequence[Batch]) -> None:
+    def start_raised(self, deleted: Sequence[SegmentBatch]) -> None:
         # Kafka deletes the segments before the older snapshots, so only those count that the log still follows.
         start, ends = self.files.start_offset, self.snapshots.values()
         earliest = min((end for end in ends if end >= start), default=max(ends, default=None))
@@ -208,7 +208,7 @@ class RaftReplica:
     def restarted(self, old_end_offset: int) -> None:
         self.start_raised(())
 
-    def compacted(self, old: Sequence[Batch], new: Sequence[Batch]) -> None:
+    def compacted(self, old: Sequence[SegmentBatch], new: Sequence[SegmentBatch]) -> None:
         raise AssertionError("Kafka never compacts its metadata log")
 
     def synced_in(self, epoch: int) -> int:
@@ -236,7 +236,7 @@ class Quorum:
         is_migration: bool = False,
     ) -> None:
         self.replicas: dict[int, RaftReplica] = {}
-        self.on_write: Callable[[RaftReplica, Batch], None] = lambda *_: None
+        self.on_write: Callable[[RaftReplica, SegmentBatch], None] = lambda *_: None
         self.is_dynamic = False
         self._journal, self._schemas, self._voters, self._identity_of = journal, schemas, tuple(voters), identity_of
         self._committed_end, self._image = 0, Image()
@@ -263,7 +263,7 @@ class Quorum:
         replica = self.replica(node)
         return replica.leads and all(other.epoch <= replica.epoch for other in self.replicas.values())
 
-    def records_of(self, batch: Batch) -> list[list[Any]]:
+    def records_of(self, batch: SegmentBatch) -> list[list[Any]]:
         """Return [offset, type, fields] of each record that a rule reads."""
         if batch.header.attributes & CONTROL:
             return []

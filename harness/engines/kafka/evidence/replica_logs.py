@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, Protocol
 
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.harness.engines.kafka.evidence.journal import Journal
-from fencepost.harness.engines.kafka.evidence.log_files import Batch, LogFiles
+from fencepost.harness.engines.kafka.evidence.log_files import LogFiles, SegmentBatch
 from fencepost.harness.engines.kafka.evidence.watermarks import SentWatermarks
 from fencepost.harness.wire.codec.batches import CONTROL, TRANSACTIONAL, ClientRecord
 from fencepost.histories import vocabulary as ev
@@ -24,13 +24,13 @@ from fencepost.histories.vocabulary.declaration import Declared
 class Coordinator(Protocol):
     """Follows what the leaders of an internal topic do as coordinators."""
 
-    def ids_of(self, batch: Batch) -> dict[int, str]:
+    def ids_of(self, batch: SegmentBatch) -> dict[int, str]:
         """Return the id of the record at each offset of a batch that is no marker."""
 
     def load(self, replica: "Replica") -> object:
         """Take note that a leader is about to write, and so has loaded its log."""
 
-    def written(self, replica: "Replica", batch: Batch) -> None:
+    def written(self, replica: "Replica", batch: SegmentBatch) -> None:
         """Take note of a leader's batch, after its `log-append`."""
 
     def unload(self, replica: "Replica") -> None:
@@ -191,11 +191,11 @@ class Replica:
             return None
         return batch.header.leader_epoch, self.ids_in(batch)
 
-    def ids_in(self, batch: Batch) -> list[str]:
+    def ids_in(self, batch: SegmentBatch) -> list[str]:
         """Return the ids of the records that a batch had when it was written."""
         return self.partition.batches[_identity(batch)]
 
-    def appended(self, batches: Sequence[Batch]) -> None:
+    def appended(self, batches: Sequence[SegmentBatch]) -> None:
         coordinator = self.partition.coordinator
         for batch in batches:
             header, known = batch.header, self.partition.batches
@@ -218,7 +218,7 @@ class Replica:
         self.record(ev.LogAppend, {"base_offset": base_offset, "records": records, **value}, leader_epoch=epoch)
         self._end_offset = base_offset + len(records)
 
-    def _skip_to(self, batch: Batch, is_leader: bool) -> dict[str, int]:
+    def _skip_to(self, batch: SegmentBatch, is_leader: bool) -> dict[str, int]:
         """Explain the offsets between the log's end and a batch. Return the fields for that batch's event.
 
         A follower may skip only what the leader that has sent the batch had compacted or deleted by then.
@@ -255,7 +255,7 @@ class Replica:
         value = {"from_offset": self._end_offset, "end_offset": old_end_offset}
         self._journal.add(ev.DiskLost, self.node, self.partition.name, value)
 
-    def restored(self, batches: Sequence[Batch]) -> None:
+    def restored(self, batches: Sequence[SegmentBatch]) -> None:
         for batch in batches:
             records = self.partition.batches.setdefault(_identity(batch), _record_ids(self.partition, batch))
             value = {"restored": True, **self._skip_to(batch, is_leader=False), **_of_producer(batch)}
@@ -271,10 +271,10 @@ class Replica:
     def synced(self) -> None:
         """Do nothing: a power loss shows what was not synced."""
 
-    def start_raised(self, deleted: Sequence[Batch]) -> None:
+    def start_raised(self, deleted: Sequence[SegmentBatch]) -> None:
         self.raise_start(self.files.start_offset, deleted)
 
-    def raise_start(self, offset: int, deleted: Sequence[Batch] = ()) -> None:
+    def raise_start(self, offset: int, deleted: Sequence[SegmentBatch] = ()) -> None:
         """Record the log start offset that its files or a response have shown, if that is new.
 
         deleted: the batches below it that the files have no longer.
@@ -297,28 +297,28 @@ class Replica:
         value = {"leader": self.partition.log_start[1], "log_start_offset": self._start_offset}
         self.record(ev.LogReset, {**value, "old_end_offset": old_end_offset}, leader_epoch=self.epoch)
 
-    def compacted(self, old: Sequence[Batch], new: Sequence[Batch]) -> None:
+    def compacted(self, old: Sequence[SegmentBatch], new: Sequence[SegmentBatch]) -> None:
         originals = {batch.base_offset: self.partition.batches[_identity(batch)] for batch in old}
         for batch in new:
             if batch.base_offset in originals:
                 self.partition.batches.setdefault(_identity(batch), originals[batch.base_offset])
         self._record_compaction(_offsets_in(old), new)
 
-    def _record_compaction(self, offsets: Iterable[int], kept: Sequence[Batch]) -> None:
+    def _record_compaction(self, offsets: Iterable[int], kept: Sequence[SegmentBatch]) -> None:
         if removed := sorted(set(offsets).difference(_offsets_in(kept))):
             self.compacted_at.update(dict.fromkeys(removed, self._journal.next_index))
             self.record(ev.LogCompacted, {"end_offset": removed[-1] + 1, "removed": removed})
 
 
-def _identity(batch: Batch) -> tuple[int, int, int]:
+def _identity(batch: SegmentBatch) -> tuple[int, int, int]:
     return batch.base_offset, batch.header.leader_epoch, batch.header.checksum
 
 
-def _offsets_in(batches: Sequence[Batch]) -> list[int]:
+def _offsets_in(batches: Sequence[SegmentBatch]) -> list[int]:
     return [one.base_offset + record.offset_delta for one in batches for record in one.records()]
 
 
-def _of_producer(batch: Batch) -> dict[str, Any]:
+def _of_producer(batch: SegmentBatch) -> dict[str, Any]:
     """Return the fields of an append that describe its producer and its transaction."""
     header = batch.header
     if header.producer_id < 0:
@@ -333,7 +333,7 @@ def _of_producer(batch: Batch) -> dict[str, Any]:
     return fields
 
 
-def _record_ids(partition: Partition, batch: Batch) -> list[str]:
+def _record_ids(partition: Partition, batch: SegmentBatch) -> list[str]:
     """Return the id of each offset's record: the beginning of a client's value, or a text that describes the record."""
     ids, topic = [ev.NO_RECORD] * (batch.end_offset - batch.base_offset), topic_of(partition.key)
     of_coordinator = {} if partition.coordinator is None else partition.coordinator.ids_of(batch)

@@ -8,7 +8,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.state.transaction_logs import COMPLETED, DEAD, EMPTY, ONGOING
-from fencepost.harness.engines.kafka.evidence.coordinator_records import TRANSACTION, CoordinatorSchemas, Record
+from fencepost.harness.engines.kafka.evidence.coordinator_records import (
+    TRANSACTION,
+    CoordinatorRecord,
+    CoordinatorSchemas,
+)
 from fencepost.harness.engines.kafka.evidence.coordinators import Coordinators, Load, Write
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.messages import Exchange, Moment, Subscription, TopicPartitions
@@ -86,11 +90,11 @@ class TransactionCoordinators(Coordinators[_Values]):
                 self._acknowledge(one.write)
             self._journal.add(ev.TxnResponse, request.node, request.key, value, error)
 
-    def _replayed(self, records: Iterator[Record]) -> _Values:
+    def _replayed(self, records: Iterator[CoordinatorRecord]) -> _Values:
         last = {record.owner: record.fields for record in records if record.kind == TRANSACTION}
         return {key: value for key, value in last.items() if value is not None}
 
-    def _written(self, load: Load[_Values], write: Write, records: Sequence[Record]) -> None:
+    def _written(self, load: Load[_Values], write: Write, records: Sequence[CoordinatorRecord]) -> None:
         for record in (one for one in records if one.kind == TRANSACTION):
             key, before = record.owner, load.state.pop(record.owner, {})
             if record.fields is not None:

@@ -16,7 +16,7 @@ from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.migration import MigrationEvidence
 from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
 from fencepost.harness.real.kafka.observation.metadata_znodes import ZnodeRecords, partition_state
-from fencepost.harness.real.zookeeper.transaction_log import FILE_HEADER_BYTES, Transaction, transactions_in
+from fencepost.harness.real.zookeeper.transaction_log import FILE_HEADER_BYTES, ZkLogEntry, transactions_in
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import is_stand_in_id
 from fencepost.model.zk_controller import znodes
@@ -28,7 +28,7 @@ class _LogFile:
     """One file of a server's log: its bytes, and each transaction with the position of its end."""
 
     content: bytearray = field(default_factory=bytearray)
-    entries: list[tuple[int, Transaction]] = field(default_factory=list)
+    entries: list[tuple[int, ZkLogEntry]] = field(default_factory=list)
 
 
 class Ensemble:
@@ -45,7 +45,7 @@ class Ensemble:
         self.registrations: dict[int, int] = {}
         self._journal, self._size = journal, len(servers)
         self._files: dict[tuple[int, str], _LogFile] = {}
-        self._uncommitted: dict[int, Transaction] = {}
+        self._uncommitted: dict[int, ZkLogEntry] = {}
         self._committed_zxid = 0
         self._newest_claim: ev.ControllerClaimed | None = None
         self._migration, self._records = migration, ZnodeRecords(has_all=migration is not None)
@@ -104,7 +104,7 @@ class Ensemble:
         holders = Counter(node for (node, _), file in files if any(one.zxid == zxid for _, one in file.entries))
         return 2 * len(holders) > self._size
 
-    def _record(self, server: int, transaction: Transaction) -> None:
+    def _record(self, server: int, transaction: ZkLogEntry) -> None:
         changes, zxid = list(transaction.changes()), transaction.zxid
         if not changes:
             return
@@ -123,7 +123,7 @@ class Ensemble:
             self._migration.take_transaction(server, changes, bool(records))
 
     def _take_leaders_write(
-        self, sender: int | None, transaction: Transaction, records: Sequence[Sequence[Any]]
+        self, sender: int | None, transaction: ZkLogEntry, records: Sequence[Sequence[Any]]
     ) -> bool:
         """Record the proposal if a partition's leader has written its own ISR, as it does before KIP-497.
 
@@ -145,7 +145,7 @@ class Ensemble:
         return True
 
     def _record_sender(
-        self, sender: int, transaction: Transaction, written: dict[str, bytes], records: Sequence[Sequence[object]]
+        self, sender: int, transaction: ZkLogEntry, written: dict[str, bytes], records: Sequence[Sequence[object]]
     ) -> None:
         """Record a broker's registration, or what it has done as the controller."""
         first, end = offset_of(transaction.zxid), offset_of(transaction.zxid + 1)

@@ -14,7 +14,13 @@ from itertools import count
 from fencepost.harness.real.kafka.clients.share_workload import write
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.managed.directed import StepFailed
-from fencepost.harness.real.kafka.reproductions.slow_loads import LONG_LOGS, Role, connect, hand_over, role_in
+from fencepost.harness.real.kafka.reproductions.slow_loads import (
+    LONG_LOGS,
+    CoordinatorRole,
+    connect,
+    hand_over,
+    role_in,
+)
 from fencepost.harness.real.kafka.reproductions.stage import FIRST, TOPIC, Stage
 from fencepost.harness.simulation.workload.clients import GROUPS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
@@ -45,20 +51,22 @@ def elected_twice(stage: Stage) -> None:
 
         def move(index: int, leader: int) -> None:
             def has_noticed() -> bool:
-                return (_role(second, fillers[index]) is Role.NONE) == (leader == 1)
+                return (_role(second, fillers[index]) is CoordinatorRole.NONE) == (leader == 1)
 
             hand_over(stage, f"{OFFSETS_TOPIC}-{index}", (leader, 3 - leader), has_noticed)
 
-        stage.wait("broker 1 serves the groups", lambda: all(_role(first, one) is Role.SERVING for one in fillers))
+        stage.wait(
+            "broker 1 serves the groups", lambda: all(_role(first, one) is CoordinatorRole.SERVING for one in fillers)
+        )
         for filler in fillers:
             _fill(first, filler)
         _consume(stage, group)
         move(other, 2)
         for leader in (2,) if stage.is_control else (2, 1, 2):
             move(own, leader)
-        if _role(second, fillers[other]) is not Role.LOADING:
+        if _role(second, fillers[other]) is not CoordinatorRole.LOADING:
             raise StepFailed("broker 2 had ended its first load before the last election")
-        stage.wait("broker 2 serves the group", lambda: _role(second, group) is Role.SERVING)
+        stage.wait("broker 2 serves the group", lambda: _role(second, group) is CoordinatorRole.SERVING)
     stage.must(_ADMINISTRATOR, fetch)
     stage.heal()
     stage.must(_ADMINISTRATOR, fetch | Op("final-offsets"))
@@ -69,7 +77,7 @@ def _name_in(index: int) -> str:
     return next(name for n in count() if group_partition(name := f"filler-{n}", _PARTITIONS) == index)
 
 
-def _role(broker: Connection, group: str) -> Role:
+def _role(broker: Connection, group: str) -> CoordinatorRole:
     api = schema("offset_fetch", 5)
     topics = (api.OffsetFetchRequestTopic(name=TOPIC, partition_indexes=(0,)),)
     return role_in(broker.ask(api.OffsetFetchRequest(group_id=group, topics=topics)).error_code)

@@ -19,7 +19,13 @@ from typing import Any
 from fencepost.harness.real.kafka.connection.consumer_settings import READ_UNCOMMITTED
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.managed.directed import StepFailed
-from fencepost.harness.real.kafka.reproductions.slow_loads import LONG_LOGS, Role, connect, hand_over, role_in
+from fencepost.harness.real.kafka.reproductions.slow_loads import (
+    LONG_LOGS,
+    CoordinatorRole,
+    connect,
+    hand_over,
+    role_in,
+)
 from fencepost.harness.real.kafka.reproductions.stage import FIRST, SECOND, Stage
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.model.client.operation import READ_COMMITTED
@@ -55,15 +61,15 @@ def partial_load(stage: Stage) -> None:
     transaction = stage.begin(producer, FIRST)
     with connect(stage, 1) as first, connect(stage, 2) as second:
         for _ in range(1 if stage.is_control else _ATTEMPTS):
-            hand_over(stage, _STATE, (2, 1), lambda: _role(second) is not Role.NONE)
+            hand_over(stage, _STATE, (2, 1), lambda: _role(second) is not CoordinatorRole.NONE)
             if stage.is_control:
-                stage.wait("broker 2 has loaded the log", lambda: _role(second) is Role.SERVING)
-            elif stage.happens(lambda: _role(second) is Role.SERVING, _HEAD_START_S):
+                stage.wait("broker 2 has loaded the log", lambda: _role(second) is CoordinatorRole.SERVING)
+            elif stage.happens(lambda: _role(second) is CoordinatorRole.SERVING, _HEAD_START_S):
                 raise StepFailed("broker 2 had ended its load before the second election")
-            hand_over(stage, _STATE, (1, 2), lambda: _role(first) is not Role.NONE)
+            hand_over(stage, _STATE, (1, 2), lambda: _role(first) is not CoordinatorRole.NONE)
             if stage.happens(lambda: stage.end_offset(FIRST, READ_UNCOMMITTED) > _BEFORE_SECOND_MARKER, _MARKER_S):
                 break
-        stage.wait("broker 1 has loaded the log", lambda: _role(first) is Role.SERVING)
+        stage.wait("broker 1 has loaded the log", lambda: _role(first) is CoordinatorRole.SERVING)
     transaction.send(SECOND)
     transaction.end("commit")
     stage.heal()
@@ -75,7 +81,7 @@ def _initialisation(filler: int) -> Any:
     return kind(transactional_id=f"filler-{filler}", transaction_timeout=timedelta(minutes=1))
 
 
-def _role(broker: Connection) -> Role:
+def _role(broker: Connection) -> CoordinatorRole:
     return role_in(broker.ask(_initialisation(0)).error_code)
 
 

@@ -17,7 +17,7 @@ LONG_LOGS = {"log.roll.ms": "604800000", "auto.leader.rebalance.enable": "false"
 _LOAD_IN_PROGRESS, _NOT_AVAILABLE, _NOT_COORDINATOR = 14, 15, 16
 
 
-class Role(Enum):
+class CoordinatorRole(Enum):
     """What a broker is for a group or a transactional id."""
 
     NONE = auto()
@@ -25,11 +25,11 @@ class Role(Enum):
     SERVING = auto()
 
 
-def role_in(error_code: int) -> Role:
+def role_in(error_code: int) -> CoordinatorRole:
     """Return the role that a coordinator's answer shows."""
     if error_code in (_NOT_AVAILABLE, _NOT_COORDINATOR):
-        return Role.NONE
-    return Role.LOADING if error_code == _LOAD_IN_PROGRESS else Role.SERVING
+        return CoordinatorRole.NONE
+    return CoordinatorRole.LOADING if error_code == _LOAD_IN_PROGRESS else CoordinatorRole.SERVING
 
 
 def connect(stage: Stage, broker: int) -> Connection:

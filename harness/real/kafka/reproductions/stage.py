@@ -10,7 +10,7 @@ from typing import Any
 
 from fencepost.harness.real.kafka.clients.consumer import parse_partition
 from fencepost.harness.real.kafka.clients.librdkafka.reads import offset_range
-from fencepost.harness.real.kafka.clients.librdkafka.transactions import Transaction, Transactions
+from fencepost.harness.real.kafka.clients.librdkafka.transactions import ProducerTransaction, Transactions
 from fencepost.harness.real.kafka.clients.transactions_workload import committed_reads
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.harness.real.kafka.managed.directed import PATIENCE_S, DirectedClients, StepFailed
@@ -71,9 +71,9 @@ class Stage(DirectedClients):
         self.must(client, Op("init-transactions", key=_ID, insist=True))
         return transactions
 
-    def begin(self, producer: Transactions, *partitions: str) -> Transaction:
+    def begin(self, producer: Transactions, *partitions: str) -> ProducerTransaction:
         """Begin a transaction, write a record to each partition, and wait for the acknowledgements."""
-        transaction = Transaction(producer, Op("txn", key=_ID))
+        transaction = ProducerTransaction(producer, Op("txn", key=_ID))
         for partition in partitions:
             transaction.send(partition)
         transaction.flush()

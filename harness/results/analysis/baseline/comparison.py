@@ -111,7 +111,7 @@ _COUNTS = ("seeds", "baseline", "changed", "better", "worse")
 
 
 @dataclass(slots=True)
-class Comparison:
+class BaselineComparison:
     """The changed runs of a command beside their baselines. It is false until it has a pair.
 
     cases: in a sweep, the names of the cases by the numbers that stand for their seeds.

@@ -1,6 +1,6 @@
 """Puts a comparison with the baseline into words, for the terminal and for the campaign's page."""
 
-from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.baseline.measures import LOSSES, Measure
 from fencepost.histories.text.plurals import count
 
@@ -20,7 +20,7 @@ def p_words(p_value: float) -> str:
     return "<0.001" if p_value < 0.001 else f"{p_value:.3f}"
 
 
-def greater_loss_words(comparison: Comparison) -> str:
+def greater_loss_words(comparison: BaselineComparison) -> str:
     """Return the clause for a first line if the change loses more than its baseline beyond chance, or else nothing."""
     losses = [
         f"more {LOSSES[measure]}s than Kafka in {totals.worse:,} of {count(totals.seeds, 'seed')}"
@@ -29,7 +29,7 @@ def greater_loss_words(comparison: Comparison) -> str:
     return f"the change loses {', and '.join(losses)}" if losses else ""
 
 
-def more_loss_lines(comparison: Comparison) -> list[str]:
+def more_loss_lines(comparison: BaselineComparison) -> list[str]:
     """Return a sentence on each kind of data of which a changed run has lost more than its baseline."""
     lines = []
     for measure, totals in comparison.in_order():

@@ -3,13 +3,13 @@
 from functools import partial
 from typing import Any
 
-from fencepost.harness.results.analysis.baseline.comparison import SIGNIFICANCE, Comparison, MeasureTotals
+from fencepost.harness.results.analysis.baseline.comparison import SIGNIFICANCE, BaselineComparison, MeasureTotals
 from fencepost.harness.results.analysis.baseline.measures import Measure
 from fencepost.harness.results.analysis.baseline.words import figure_words, more_loss_lines, p_words
 from fencepost.histories.text.plurals import count
 
 
-def baseline_section(comparison: Comparison) -> dict[str, Any] | None:
+def baseline_section(comparison: BaselineComparison) -> dict[str, Any] | None:
     """Return the table and the plots, or None if the campaign has no change."""
     if not comparison:
         return None
@@ -35,7 +35,7 @@ def baseline_section(comparison: Comparison) -> dict[str, Any] | None:
     }
 
 
-def _plot(comparison: Comparison, measure: Measure, totals: MeasureTotals) -> dict[str, Any]:
+def _plot(comparison: BaselineComparison, measure: Measure, totals: MeasureTotals) -> dict[str, Any]:
     shown = list(dict.fromkeys([*totals.points, *filter(None, [totals.worst])]))
     words = partial(figure_words, measure)
     largest = max([1, *(max(point.baseline, point.changed) for point in shown)])

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, Self
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.decision import verdict_of
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
-from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.report.campaign.sweep_grid import SweepGrid
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.violations.order import lowest_first
@@ -111,7 +111,7 @@ class Overview:
     not_checked: list[str] = field(default_factory=list)
     statements: dict[str, str] = field(default_factory=dict)
     sweep: SweepGrid | None = None
-    baseline: Comparison = field(default_factory=Comparison)
+    baseline: BaselineComparison = field(default_factory=BaselineComparison)
 
     def to_data(self) -> dict[str, Any]:
         """Return the overview as the summary stores it."""
@@ -125,7 +125,7 @@ class Overview:
         """Read the result of `to_data`. Fields that a later release has added are ignored."""
         overview = cls(**{name: data[name] for name in cls.__slots__ if name in data})
         overview.failures = list(map(FailureGroup.from_data, data["failures"]))
-        overview.baseline = Comparison.from_data(data.get("baseline"))
+        overview.baseline = BaselineComparison.from_data(data.get("baseline"))
         overview.sweep = SweepGrid.from_data(data["sweep"]) if data.get("sweep") else None
         return overview
 

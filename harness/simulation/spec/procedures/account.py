@@ -19,7 +19,7 @@ from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.startup import PROTOCOL_VERSION
 from fencepost.model.configuration.values import STANDARD_AUTHORIZER, whole_number
 from fencepost.model.procedures.settings import MEMBERSHIP, ROLES, SERVERS
-from fencepost.model.procedures.steps import RELEASE, REMOVALS, Action, Changes, Group, ProcedureStep, Role
+from fencepost.model.procedures.steps import RELEASE, REMOVALS, Action, Changes, Group, NodeRole, ProcedureStep
 
 AUTO_JOIN, AUTHORIZER = "controller.quorum.auto.join.enable", "authorizer.class.name"
 #: Besides its role, a broker needs these changes to start in KRaft mode, if it has such lines.
@@ -135,7 +135,7 @@ def _bears(item: Property, spec: RunSpec) -> bool:
         assumed, affected = _BEARING[item.name]
         return value != assumed and not actions.isdisjoint(affected)
     if item.name in _OF_RECONFIG and value not in ("", "false"):
-        return any(SERVERS in step.settings or step.role is Role.ZOOKEEPER for step in _steps(spec))
+        return any(SERVERS in step.settings or step.role is NodeRole.ZOOKEEPER for step in _steps(spec))
     if not is_unmodelled(item) or (spec.mode == "kraft" and item.name in (TIERED_BROKERS, TIERED_TOPIC)):
         return False
     reach = UNMODELLED[item.name].reach

@@ -40,9 +40,9 @@ from fencepost.model.procedures.steps import (
     Condition,
     Files,
     Group,
+    NodeRole,
     Procedure,
     ProcedureStep,
-    Role,
 )
 from fencepost.model.zk_controller import znodes
 from fencepost.nemesis.core.spellings import stored_times
@@ -58,7 +58,7 @@ _SYNONYMS: dict[str, dict[str, str]] = {
     "add-controller": {"do": Action.ADD_VOTER},
     "remove-controller": {"do": Action.REMOVE_VOTER},
     "unregister": {"do": Action.UNREGISTER_BROKER},
-    "add-broker": {"do": Action.ADD, "as": Role.BROKER},
+    "add-broker": {"do": Action.ADD, "as": NodeRole.BROKER},
 }
 #: An action -> the fields that it needs, and those that it may have.
 _FIELDS: dict[Action, tuple[tuple[str, ...], tuple[str, ...]]] = {
@@ -184,7 +184,7 @@ class StepReader:
             nodes=nodes or (),
             target=data["node"] if nodes is None else "",
             settings=settings,
-            role=_named(Role, data["as"], f"{where}: as") if "as" in data else None,
+            role=_named(NodeRole, data["as"], f"{where}: as") if "as" in data else None,
             until=_named(Condition, data["until"], f"{where}: until") if "until" in data else None,
             duration_us=reader.take("for_us", whole(1), 0),
             initial_voters=tuple(reader.take("initial_voters", WHOLE_NUMBERS, [])),

@@ -23,7 +23,16 @@ from fencepost.model.procedures.settings import (
     listed_ids,
     settings_of_new,
 )
-from fencepost.model.procedures.steps import RELEASE, REMOVALS, Action, Changes, Condition, Group, ProcedureStep, Role
+from fencepost.model.procedures.steps import (
+    RELEASE,
+    REMOVALS,
+    Action,
+    Changes,
+    Condition,
+    Group,
+    NodeRole,
+    ProcedureStep,
+)
 from fencepost.nemesis.kinds import KINDS
 
 _MOST_NODES = 60
@@ -147,7 +156,7 @@ def _check_mode(step: ProcedureStep, mode: Mode, where: str) -> None:
         modes = ["migration"]
     elif step.action in (Action.ADD_VOTER, Action.REMOVE_VOTER, Action.MOVE_CONTROLLER) or step.initial_voters:
         modes = ["kraft"]
-    elif step.path or step.role is Role.ZOOKEEPER or step.nodes in (Group.ZOOKEEPERS, Group.ZOOKEEPER_LEADER):
+    elif step.path or step.role is NodeRole.ZOOKEEPER or step.nodes in (Group.ZOOKEEPERS, Group.ZOOKEEPER_LEADER):
         modes = ["zk", "migration"]
     elif step.nodes in (Group.CONTROLLERS, Group.STANDBY_CONTROLLERS) or step.action is Action.UNREGISTER_BROKER:
         modes = ["kraft", "migration"]

@@ -11,7 +11,7 @@ from locations import ROOT
 from soak_cases import soak_after
 
 from fencepost.harness.advice.compare.benchmark import Benchmark
-from fencepost.harness.advice.compare.comparison import Comparison, ComparisonConfig, Measured, WorkItem, measure
+from fencepost.harness.advice.compare.comparison import ClusterComparison, ComparisonConfig, Measured, WorkItem, measure
 from fencepost.harness.advice.compare.measurements import MEASUREMENTS, failover
 from fencepost.harness.advice.compare.published import CLAIMS, extrapolated_us, growth_us
 from fencepost.harness.advice.compare.tables import growth_lines
@@ -126,7 +126,7 @@ def test_the_documented_results_are_what_compare_measures():
 def comparison_of(*recovered_us):
     """A comparison of one measurement, with each of (partitions, ZooKeeper, KRaft) recovered after a second."""
     config = ComparisonConfig(tuple(count for count, _, _ in recovered_us), ("broker-crash",), 0, 1)
-    return Comparison(
+    return ClusterComparison(
         config,
         [
             Measured("broker-crash", mode, count, ({"detected": SECOND_US, "recovered": SECOND_US + after_us},))

@@ -15,7 +15,7 @@ from command_line import Command, in_process
 from locations import ROOT
 from prerequisites import require_program
 
-from fencepost.checkers.kafka.client_library.rules import GUARANTEES, Role
+from fencepost.checkers.kafka.client_library.rules import GUARANTEES, DriverRole
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.harness.application.client import conductor, perform
 from fencepost.harness.application.client.driver import describe, shipped_driver
@@ -180,7 +180,7 @@ def test_an_example_driver_builds_as_its_page_says(
 
 def assert_renews_its_tokens(words: list[str]) -> None:
     plan = plan_of(words, oauth=True, token_lifetime="8s")
-    result = replace(plan, roles=[Role.PRODUCER]).run(RunCase(NO_FAULTS, 1), NO_PROGRESS)
+    result = replace(plan, roles=[DriverRole.PRODUCER]).run(RunCase(NO_FAULTS, 1), NO_PROGRESS)
     assert result.verdict == "valid", result.words()
     expiries_us = [event.time_us + event.left_us for event in result.events if event.f == "app-login"]
     assert max(expiries_us) - min(expiries_us) > 4_000_000

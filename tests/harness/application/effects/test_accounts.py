@@ -8,7 +8,7 @@ from collections.abc import Iterable
 import pytest
 
 from fencepost.checkers.kafka.application.effects import FoundEffects
-from fencepost.harness.application.effects.comparing import Comparison
+from fencepost.harness.application.effects.comparing import EffectComparison
 from fencepost.harness.application.effects.databases import location_of, names_of
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput, effects_from_json
 from fencepost.harness.application.effects.items import GARBAGE, Item, fields_of
@@ -51,9 +51,9 @@ def learnt(first: Places, second: Places, *demands: str, source: str = "in") -> 
     return effects_from_json(json.loads(json.dumps(learn(*controls, demands_of(*demands)))))
 
 
-def compared(usual: Places, changed: Places, *demands: str, source: str = "in") -> Comparison:
+def compared(usual: Places, changed: Places, *demands: str, source: str = "in") -> EffectComparison:
     expected = learnt(usual, usual, *demands, source=source)
-    return Comparison(expected, traces_of(usual | changed, source), demands_of(*demands))
+    return EffectComparison(expected, traces_of(usual | changed, source), demands_of(*demands))
 
 
 @pytest.mark.parametrize(
@@ -118,7 +118,7 @@ def test_places_that_together_get_each_input_once_are_one_output() -> None:
     first: Places = {"topic:a": IDS[:9], "topic:b": IDS[9:]}
     expected = learnt(first, {"topic:a": IDS[14:], "topic:b": IDS[:14]})
     [effect] = expected.effects
-    lossy = Comparison(expected, traces_of({"topic:a": IDS[:3], "topic:b": IDS[4:]}), Demands())
+    lossy = EffectComparison(expected, traces_of({"topic:a": IDS[:3], "topic:b": IDS[4:]}), Demands())
     assert (expected.questions, lossy.missing(effect)) == ([], {IDS[3]})
     for second in (IDS[:13], IDS[:15]):
         assert "9 of 24, then 10 of 24" in learnt(first, {"topic:a": IDS[14:], "topic:b": second}).questions[0]
@@ -133,7 +133,7 @@ def test_a_place_that_the_partition_decides_is_a_question(second: str) -> None:
 def test_a_place_with_the_last_input_of_each_key_must_have_that() -> None:
     stale: Places = {"table:a": [*IDS[-8:-1], IDS[-9]]}
     expected = learnt({"table:a": IDS[-8:]}, stale)
-    assert Comparison(expected, traces_of(stale), Demands()).missing(expected.effects[0]) == {IDS[-1]}
+    assert EffectComparison(expected, traces_of(stale), Demands()).missing(expected.effects[0]) == {IDS[-1]}
     assert expected.questions == expected.states == []
     assert not any(effect.keeps_last for effect in learnt({"table:a": IDS[:8]}, {"table:a": IDS[:8]}).effects)
 
@@ -256,7 +256,7 @@ def test_a_true_statement_never_hides_a_difference_from_the_reference(stated: li
 
 def test_only_a_field_that_differs_without_faults_is_left_out() -> None:
     first, second, third = ({"table:a": [row | {"pid": pid} for row in LINES]} for pid in range(3))
-    comparison = Comparison(learnt(first, second), traces_of(third), demands_of())
+    comparison = EffectComparison(learnt(first, second), traces_of(third), demands_of())
     assert not list(comparison.differences())
     assert list(comparison.left_out()) == ["the values of pid in table:a, which differ between runs without faults"]
 
@@ -267,6 +267,6 @@ def test_stored_effects_of_format_3_keep_their_range() -> None:
     expected = effects_from_json(
         [[consumer], [effect], [], [], ["table:a"], {"in": IDS}, None, [], [], [], {}, [], [], []]
     )
-    comparison = Comparison(expected, traces_of({"table:a": LINES}), demands_of())
+    comparison = EffectComparison(expected, traces_of({"table:a": LINES}), demands_of())
     [pipeline] = comparison.pipelines(str)
     assert (pipeline.most, pipeline.most_by_input, list(comparison.differences())) == (3, {}, [])

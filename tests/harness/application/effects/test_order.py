@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.application.effects.comparing import Comparison
+from fencepost.harness.application.effects.comparing import EffectComparison
 from fencepost.harness.application.effects.expected import ExpectedEffects, ServiceInput, effects_from_json
 from fencepost.harness.application.effects.items import Item, fields_of
 from fencepost.harness.application.effects.learning import Control, Stage, learn
@@ -65,7 +65,7 @@ def learnt(service: Service, *demands: str, partitions: int = 1, again: Traces |
     return effects_from_json(json.loads(json.dumps(learn(*controls, demands_of(*demands), lambda: repeated))))
 
 
-def severities(comparison: Comparison) -> list[str]:
+def severities(comparison: EffectComparison) -> list[str]:
     return [found.severity for found in (*comparison.differences(), *uncompared_fields(comparison))]
 
 
@@ -76,7 +76,8 @@ def test_a_value_is_compared_where_its_order_is_fixed(
 ) -> None:
     expected = learnt(service, *demands, partitions=partitions)
     right, wrong = (
-        Comparison(expected, run(own, IDS, partitions), demands_of(*demands)) for own in (service, restarted(service))
+        EffectComparison(expected, run(own, IDS, partitions), demands_of(*demands))
+        for own in (service, restarted(service))
     )
     assert (severities(right), list(right.left_out()), severities(wrong)) == ([], [], [severity])
 
@@ -111,7 +112,7 @@ def test_any_other_value_is_noted_and_unknown_if_it_is_required(
     service: Service, partitions: int, again: Traces | None, demands: list[str]
 ) -> None:
     expected = learnt(service, *demands, partitions=partitions, again=again)
-    comparison = Comparison(expected, run(restarted(service), IDS, partitions), demands_of(*demands))
+    comparison = EffectComparison(expected, run(restarted(service), IDS, partitions), demands_of(*demands))
     assert severities(comparison) == ["question"] * len(demands)
     assert any("the values of balance in table:t" in phrase for phrase in comparison.left_out())
 
@@ -125,7 +126,7 @@ def test_any_other_value_is_noted_and_unknown_if_it_is_required(
     ],
 )
 def test_a_counter_of_the_service_is_compared(service: Service, is_compared: bool) -> None:
-    assert bool(severities(Comparison(learnt(service), run(restarted(service), IDS), Demands()))) == is_compared
+    assert bool(severities(EffectComparison(learnt(service), run(restarted(service), IDS), Demands()))) == is_compared
 
 
 @pytest.mark.parametrize(("service", "demands"), [(numbered("n", ["n"]), []), (ledger, ["table:t#balance=ignored"])])
@@ -139,13 +140,13 @@ def test_no_run_is_repeated_for_a_value_that_is_not_compared_anyway(service: Ser
 @pytest.mark.parametrize("changed", [run(ledger, [*IDS[:9], *IDS[:8:-1]]), run(ledger, IDS, skipped=[IDS[9]])])
 @pytest.mark.parametrize("demands", [[], [REQUIRED]])
 def test_input_after_a_change_of_the_order_is_not_blamed(changed: Traces, demands: list[str]) -> None:
-    comparison = Comparison(learnt(ledger, *demands), changed, demands_of(*demands))
+    comparison = EffectComparison(learnt(ledger, *demands), changed, demands_of(*demands))
     assert severities(comparison) == ["question"] * len(demands)
     assert any(comparison.left_out())
 
 
 def test_input_before_a_change_of_the_order_is_compared() -> None:
-    comparison = Comparison(learnt(ledger), run(restarted(ledger), IDS, skipped=[IDS[9]]), Demands())
+    comparison = EffectComparison(learnt(ledger), run(restarted(ledger), IDS, skipped=[IDS[9]]), Demands())
     assert "for 5 inputs" in next(comparison.differences()).what
 
 
@@ -155,7 +156,9 @@ def test_input_before_a_change_of_the_order_is_compared() -> None:
 def test_beside_unusual_input_a_required_field_needs_the_input_before_it(
     service: Service, spoilt: int, found: list[str]
 ) -> None:
-    comparison = Comparison(learnt(ledger, REQUIRED), run(service, IDS, skipped=[IDS[spoilt]]), demands_of(REQUIRED))
+    comparison = EffectComparison(
+        learnt(ledger, REQUIRED), run(service, IDS, skipped=[IDS[spoilt]]), demands_of(REQUIRED)
+    )
     assert severities(replace(comparison, has_odd_input=True, spoilt=frozenset({IDS[spoilt]}))) == found
 
 
@@ -167,7 +170,7 @@ def test_beside_unusual_input_a_required_field_needs_the_input_before_it(
     ],
 )
 def test_a_required_field_that_nothing_checks_is_a_question(demands: list[str], words: str) -> None:
-    [question] = uncompared_fields(Comparison(learnt(ledger, *demands), run(ledger, IDS), demands_of(*demands)))
+    [question] = uncompared_fields(EffectComparison(learnt(ledger, *demands), run(ledger, IDS), demands_of(*demands)))
     assert words in question.what
 
 
@@ -175,7 +178,9 @@ def test_a_longer_run_extends_the_order() -> None:
     longer = [*IDS, IDS[-1] + 1]
     expected = learnt(ledger, REQUIRED)
     extended = expected._replace(effects=[with_later_values(expected.effects[0], run(ledger, longer), IDS)])
-    found = [severities(Comparison(own, run(ledger, longer), demands_of(REQUIRED))) for own in (expected, extended)]
+    found = [
+        severities(EffectComparison(own, run(ledger, longer), demands_of(REQUIRED))) for own in (expected, extended)
+    ]
     assert found == [["question"], []]
 
 
@@ -195,7 +200,7 @@ def average(order: Sequence[int], factor: int = 2) -> dict[str, list[Item]]:
     ],
 )
 def test_a_final_state_is_compared_for_the_same_order(changed: Traces, demands: list[str], found: list[str]) -> None:
-    assert severities(Comparison(learnt(average, *demands), changed, demands_of(*demands))) == found
+    assert severities(EffectComparison(learnt(average, *demands), changed, demands_of(*demands))) == found
 
 
 def test_a_dump_says_which_columns_are_generated() -> None:

@@ -17,7 +17,7 @@ from fencepost.harness.application.deployment.feeds import WHOLE_SAMPLE, Feed
 from fencepost.harness.application.deployment.samples import Sample, Samples
 from fencepost.harness.application.discovery.sample import read_input
 from fencepost.harness.application.effects import files
-from fencepost.harness.application.effects.comparing import Comparison
+from fencepost.harness.application.effects.comparing import EffectComparison
 from fencepost.harness.application.effects.databases import names_of
 from fencepost.harness.application.effects.expected import ServiceInput, effects_from_json
 from fencepost.harness.application.effects.items import Item, fields_of
@@ -39,10 +39,10 @@ def traces_of(places: Places) -> Traces:
     return Traces(inputs, {"topic:in": [fed.item for fed in inputs], **dump}, {})
 
 
-def compared(usual: Places, run: Places) -> Comparison:
+def compared(usual: Places, run: Places) -> EffectComparison:
     control = Control(traces_of(usual), [CONSUMER], stages=[Stage(CONSUMER, traces_of({}), traces_of(usual))])
     expected = effects_from_json(json.loads(json.dumps(learn(control, control, Demands()))))
-    return Comparison(expected, traces_of(run), Demands(), frozenset({"in", "in.retry"}))
+    return EffectComparison(expected, traces_of(run), Demands(), frozenset({"in", "in.retry"}))
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 from partition_history import INFO, PartitionHistory
 
-from fencepost.harness.checked_run.questions import triggered_flaws as question
+from fencepost.harness.checked_run.questions import kafka_code as question
 from fencepost.harness.checked_run.triggers import explained_by
 from fencepost.harness.kafka_code.part import Act
 from fencepost.harness.results.runs.trial import Trial
@@ -96,4 +96,4 @@ def test_with_a_patch_the_baseline_must_fail_in_the_same_way(monkeypatch, differ
     header, execution = Header(different_decisions=differences), SimpleNamespace(recorder=SimpleNamespace(events=[]))
     run = SimpleNamespace(spec=RunSpec(1), results=[], header=header, execution=execution)
     trials = SimpleNamespace(of=lambda spec: Trial(spec, triggered=of_last_timing if spec.seed == 4 else {}))
-    assert question.ask_about_triggers(run, trials) == {(RULE, "billing"): found}
+    assert question._by_triggers(run, trials) == {(RULE, "billing"): found}

@@ -17,7 +17,7 @@ from fencepost.harness.real.kafka.observation.metadata_records import MetadataSc
 from fencepost.harness.real.kafka.observation.metadata_znodes import ZnodeRecords
 from fencepost.harness.real.run.clock import RunClock
 from fencepost.harness.real.run.recorder import RunRecorder
-from fencepost.harness.real.zookeeper.transaction_log import Transaction, ZnodeChange
+from fencepost.harness.real.zookeeper.transaction_log import ZkLogEntry, ZnodeChange
 from fencepost.harness.results.analysis.causes.messages import error_of, words_of
 from fencepost.harness.results.analysis.sentences import records_words
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded
@@ -201,7 +201,7 @@ def test_only_the_leader_of_a_topic_without_an_id_writes_its_own_isr(
     def commits(zxid: int, path: str, held: dict[str, Any], version: int = 0) -> None:
         change = ZnodeChange(zxid=zxid, path=path, data=json.dumps(held).encode(), version=version)
         transaction = SimpleNamespace(zxid=zxid, session=zxid, changes=lambda: [change], checked_paths=list)
-        ensemble._record(201, cast(Transaction, transaction))
+        ensemble._record(201, cast(ZkLogEntry, transaction))
 
     state = {"leader": 1, "leader_epoch": 0, "controller_epoch": 1, "isr": [1, 2]}
     ensemble.sessions[3] = sender

@@ -18,7 +18,7 @@ from fencepost.checkers.core.plugin_claims import plugin_claims
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.engines.kafka.exceptions import logged_exceptions, new_exceptions
 from fencepost.harness.jvm.trace import first_difference
-from fencepost.harness.kafka_code.coverage.changes import Change
+from fencepost.harness.kafka_code.coverage.changes import ChangedCode
 from fencepost.harness.kafka_code.coverage.hits import Place
 from fencepost.histories.header import Header
 
@@ -97,7 +97,7 @@ def logged(first: str, *frames: str):
 def test_a_logged_exception_is_new_if_the_patch_causes_it_and_the_baseline_lacks_it(
     first: str, frames: list[str], is_new: bool
 ) -> None:
-    changes = [Change("", Place("kafka/log/Changed", "write", 5), "write", False, 1)]
+    changes = [ChangedCode("", Place("kafka/log/Changed", "write", 5), "write", False, 1)]
     usual = logged("java.lang.IllegalStateException", "kafka.log.Changed.write(C:4)")
     assert len(list(new_exceptions(logged(first, *frames) * 2, usual, changes))) == is_new
 

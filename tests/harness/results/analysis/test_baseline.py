@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from fencepost.harness.results.analysis.baseline.comparison import Comparison
+from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.baseline.measures import Measure, write_downtime_us, write_latency_us
 from fencepost.harness.results.analysis.baseline.words import more_loss_lines
 from fencepost.histories.event import Event
@@ -40,16 +40,16 @@ def test_write_downtime_is_the_time_without_an_acknowledgement(operations: tuple
     [(0, 0, 1, "same"), (7, 0, 0.0156, "may be chance"), (8, 0, 0.00781, "better"), (3, 17, 0.00258, "worse")],
 )
 def test_the_sign_test_ignores_equal_seeds(better: int, worse: int, p_value: float, result: str) -> None:
-    comparison = Comparison()
+    comparison = BaselineComparison()
     for seed, changed in enumerate([5] * 9 + [4] * better + [6] * worse):
         comparison.add(seed, {Measure.ISR_CHANGES: (5, changed)})
     data = comparison.to_data()
     assert (data["measures"]["isr_changes"]["p_value"], data["measures"]["isr_changes"]["result"]) == (p_value, result)
-    assert Comparison.from_data(json.loads(json.dumps(data))) == comparison
+    assert BaselineComparison.from_data(json.loads(json.dumps(data))) == comparison
 
 
 def test_more_loss_in_one_seed_is_shown_even_if_the_total_is_less() -> None:
-    comparison = Comparison.of(1, {Measure.LOST_RECORDS: (50, 0)})
+    comparison = BaselineComparison.of(1, {Measure.LOST_RECORDS: (50, 0)})
     assert more_loss_lines(comparison) == []
     comparison.add(2, {Measure.LOST_RECORDS: (1, 3)})
     assert more_loss_lines(comparison) == [
@@ -58,10 +58,10 @@ def test_more_loss_in_one_seed_is_shown_even_if_the_total_is_less() -> None:
 
 
 def test_the_cases_of_a_sweep_count_as_one_seed() -> None:
-    comparison = Comparison()
+    comparison = BaselineComparison()
     for number in range(40):
         comparison.add(number, {Measure.LOST_RECORDS: (0, 1)}, f"case {number}")
-    stored = Comparison.from_data(comparison.to_data())
+    stored = BaselineComparison.from_data(comparison.to_data())
     assert (stored, stored.measures[Measure.LOST_RECORDS].result) == (comparison, "may be chance")
 
 

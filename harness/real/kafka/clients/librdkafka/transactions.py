@@ -33,7 +33,7 @@ _EPOCHS = {"transaction_version": 1}
 _CRASHED = "CRASHED"
 
 
-class Transaction:
+class ProducerTransaction:
     """One transaction, from its invocation on. After the first error, only `end` does anything.
 
     operation: {key: the transactional id}; if it polls also {group, topics, isolation_level}.
@@ -186,14 +186,14 @@ class Transactions:
             error = self.initialise(operation.key, operation.timeout_us)
             if error is not None or operation.f == "init-transactions":
                 return error
-        transaction = Transaction(self, operation)
+        transaction = ProducerTransaction(self, operation)
         if operation.output:
             transaction.transform(operation.output)
         for step in operation.steps:
             self._take(step, transaction)
         return transaction.end(operation.end)
 
-    def _take(self, step: TransactionStep, transaction: Transaction) -> None:
+    def _take(self, step: TransactionStep, transaction: ProducerTransaction) -> None:
         match step:
             case Send(topic, partition, count, is_too_large=False):
                 for _ in range(count):
