@@ -115,6 +115,11 @@ def has_expired(state: SharedState, key: str, record: str) -> bool:
     )
 
 
+def was_lost(state: SharedState, key: str, record: str) -> bool:
+    """Return whether the replicas' files, if the history has them, show that a leader began without a record."""
+    return any(ledger.loss_of(entry) is not None for ledger, entry in state.ledger.written(key, record))
+
+
 def _deletes(request: Request, sent: Event, offset: int, read: Event) -> bool:
     asked = request.asked
     assert isinstance(asked, ev.DeleteRecords)

@@ -9,7 +9,7 @@ such a log if it was promised before that read began.
 log is whole, goes past its offset, or has a record that was sent after its acknowledgement. Otherwise it cannot be
 checked: a new leader's high watermark may lag, and retention, DeleteRecords or compaction may have removed it. On a
 real cluster that Fencepost has started, a record below the log start offset is lost unless a setting or a request
-explains that.
+explains that. It is also lost if the replicas' files show that.
 """
 
 from collections import Counter
@@ -145,7 +145,7 @@ def _why_unchecked(missing: Missing, newest: int) -> str | None:
     log, offset, promise = missing.log, missing.offset, missing.send.promise
     assert promise is not None
     if (offset or 0) < log.start_offset:
-        return None if missing.send in log.cut_off else REMOVED
+        return None if missing.send in log.cut_off or missing.send in log.lost_below else REMOVED
     if (offset or 0) < log.compacted_below and (offset is None or log.batch_at(offset) is None):
         return COMPACTED
     is_passed = offset is not None and offset < log.end_offset

@@ -18,7 +18,7 @@ from fencepost.checkers.core.claims import Count
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.guarantees.operations import Absence, OperationReader, final_log
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, PolledRecords, Send
-from fencepost.checkers.kafka.log_starts import LogStarts, has_expired
+from fencepost.checkers.kafka.log_starts import LogStarts, has_expired, was_lost
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, Cause
 from fencepost.checkers.state.failovers import setting_behind_loss
 from fencepost.checkers.state.group_losses import loss_at
@@ -141,6 +141,8 @@ class RealReader(OperationReader):
             for send in explained
             if send.is_acknowledged and send.answer and starts.was_deleted(send.answer, below[send], log.start_offset)
         ).union(send for send in explained if has_expired(self.state, partition.key, send.records[0]))
+        unknown = (send for send in explained if send not in log.deleted)
+        log.lost_below = frozenset(send for send in unknown if was_lost(self.state, partition.key, send.records[0]))
         self._deleted |= log.deleted
 
     def _check_completeness(self, partition: Partition) -> None:

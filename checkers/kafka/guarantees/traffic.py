@@ -114,7 +114,8 @@ class Log:
     expired_below: for an application, the leader's log start offset. `batches` also has those that were below it.
     forked: the offsets that `batches` leaves out, because the replicas may differ there.
     cut_off: the sends below `start_offset` whose removal no setting or request explains.
-    deleted: those there that DeleteRecords has removed.
+    deleted: those there that DeleteRecords or retention has removed.
+    lost_below: those there that the replicas had lost before.
     """
 
     batches: Sequence[AppendedRecords]
@@ -132,6 +133,7 @@ class Log:
     forked: frozenset[int] = frozenset()
     cut_off: frozenset[Send] = frozenset()
     deleted: frozenset[Send] = frozenset()
+    lost_below: frozenset[Send] = frozenset()
 
     @property
     def end_offset(self) -> int:

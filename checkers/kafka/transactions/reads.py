@@ -34,7 +34,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.final_reads import why_offline
-from fencepost.checkers.kafka.log_starts import LogStarts, has_expired
+from fencepost.checkers.kafka.log_starts import LogStarts, has_expired, was_lost
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state import exemptions
@@ -230,6 +230,8 @@ class TransactionReads(TransactionChecker):
                 if is_requested or has_expired(self.state, partition, record):
                     self.withdraw(ATOMICITY, NOT_OBSERVED)  # no read can show it any more
                     return False
+                if was_lost(self.state, partition, record):
+                    return True
         if final is None and (reason := why_offline(self.header, self.state, partition)) is not None:
             self.withdraw(ATOMICITY, reason)
         else:

@@ -111,6 +111,18 @@ def test_a_record_below_the_log_start_has_expired_only_if_the_files_show_its_del
     assert result_of(history.header, history.events, ClientGuarantees).verdict == verdict
 
 
+@pytest.mark.parametrize(("kept", "rules"), [(4, []), (1, ["NoAckedRecordLost"])])
+def test_retention_does_not_hide_a_loss_that_the_files_show(kept, rules):
+    history = whole_kafka({"log.retention.bytes": "100"})
+    if kept < 4:
+        history.about("log-truncate", 2, {"end_offset": kept, "old_end_offset": 4, "high_watermark": kept})
+    history.leads(2, 1, (2,))
+    deletes(history, 4, node=2, batch_age_us=1)
+    reads(history, 4)
+    result = result_of(history.header, history.events, ClientGuarantees)
+    assert ([one.rule for one in result.violations], result.gaps) == (rules, [])
+
+
 @pytest.mark.parametrize(("gone", "is_offline"), [([1], True), ([2], False)])
 def test_clients_and_checkers_agree_on_a_partition_that_a_fault_keeps_offline(gone, is_offline):
     history = whole_kafka(claims=[])
