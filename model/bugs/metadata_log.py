@@ -143,6 +143,7 @@ BUGS: tuple[KnownBug, ...] = (
             "NoAckedRecordLost",
             "RetainedRecordsKept",
             "OnlyExpiredPrefixDeleted",
+            "WrittenBehind",
         ),
         releases=Affected(first="3.9", seen=("3.9.1", "4.0.0", "4.4.0"), note="Earlier releases were not tried."),
         harm="a re-created topic can get its predecessor's retention at a restart, and lose its records",
@@ -150,7 +151,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger=Trigger(
             "A node applies a topic's setting and its deletion at once, as at its start. It concerns its image, reads "
-            "of that setting, and the records that it deletes, until the topic is deleted again.",
+            "and dual writes of that setting, and the records that it deletes, until the topic is deleted again.",
         ),
     ),
     KnownBug(

@@ -8,7 +8,15 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.metadata.served_metadata import outdated
 from fencepost.checkers.kafka.specification.settings import normalised
 from fencepost.checkers.state.admin_requests import AdminRequests
-from fencepost.harness.checked_run.triggers.history import History, SeenMetadataRecord, finds, index_of, only, time_of
+from fencepost.harness.checked_run.triggers.history import (
+    HANDLING_US,
+    History,
+    SeenMetadataRecord,
+    finds,
+    index_of,
+    only,
+    time_of,
+)
 from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -49,6 +57,8 @@ def _stale_settings(history: History) -> Iterator[Act]:
             is_overridden = one.name.removeprefix("log.") in history.metadata.view.own_settings("topic", topic)
             if one.topic in (None, topic) and not is_overridden:
                 yield Act(raised.time_us, one.flaw, raised.key, rules=_OF_DELETIONS)
+        for write in _dual_writes(history, one):
+            yield Act(write.time_us, one.flaw, one.topic or "", events=only(write), rules=("WrittenBehind",))
     for read in history.all(ev.DescribeConfig):
         if read.type == OK and _shows_only(history, read, [one for one in stale if one.lasts_at(read)]):
             yield Act(read.time_us, _DELETED, read.key, read.time_us)
@@ -56,6 +66,20 @@ def _stale_settings(history: History) -> Iterator[Act]:
         own = [one for one in stale if one.node == described.node and one.lasts_at(described)]
         for flaw in _explaining(history, described, own):
             yield Act(described.time_us, flaw, WHOLE_CLUSTER, events=only(described))
+
+
+def _dual_writes(history: History, stale: _Stale) -> Iterator[ev.MetadataApplied]:
+    """Yield each write in which a migrating controller gives ZooKeeper a stale setting of a topic."""
+    for write in history.later(stale.start.index, ev.MetadataApplied) if history.header.mode == "migration" else ():
+        # The driver can still be busy with the image from before the end.
+        if stale.end is not None and write.time_us > stale.end.time_us + HANDLING_US:
+            return
+        claim = history.last(write.index, ev.MigrationClaimed)
+        if write.node in history.header.zookeepers and claim is not None and claim.node == stale.node:
+            settings = (fields for _, kind, fields in write.records if kind == "ConfigRecord")
+            written = {(one["resource_type"], one["resource_name"], one["name"], one["value"]) for one in settings}
+            if ("topic", stale.topic, stale.name, stale.value) in written:
+                yield write
 
 
 @finds("ZK-LOST-SETTING")

@@ -489,6 +489,25 @@ def test_a_deleted_topic_explains_only_its_own_settings(shown: dict[str, str], i
 
 
 @pytest.mark.parametrize(
+    ("writer", "value", "delay_us", "is_known"),
+    [(102, "1", 1_000_000, True), (102, "1", 1_000_001, False), (101, "1", 0, False), (102, "7", 0, False)],
+)
+def test_a_deleted_topics_setting_reaches_zookeeper_only_through_a_controller_that_has_it(
+    writer: int, value: str, delay_us: int, is_known: bool
+) -> None:
+    cluster, setting = _migration(), {"resource_type": "topic", "resource_name": "t", "name": "a"}
+    cluster.commit(_COPIED, ("ConfigRecord", {**setting, "value": "1"}))
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    cluster.create("new")
+    cluster.observe("node-started", 102, {})
+    cluster.observe("migration-claimed", writer, {"next_offset": 0, "epoch_start_offset": 0}, controller_epoch=2)
+    end = cluster.commit(("RemoveTopicRecord", {"topic_id": "new"}))
+    write = {"records": [[1000, "ConfigRecord", {**setting, "value": value}]], "end_offset": 1001, "role": "controller"}
+    violation = at(cluster.observe("metadata-applied", 201, write, at_us=end.time_us + delay_us), "WrittenBehind", "t")
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) == is_known
+
+
+@pytest.mark.parametrize(
     ("eligible", "is_cleared", "is_known"),
     [([3], False, True), ([], True, True), ([2], False, False), ([], False, False)],
 )
