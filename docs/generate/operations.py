@@ -33,7 +33,8 @@ _UNTESTED = """\
 Hand-written produces, transactions and polls are `asked`. The verdict is UNKNOWN if
 
 - none of the produces succeeded, or none of the polls,
-- none of the transactions that send wrote a record, or
+- none of the transactions that send wrote a record,
+- a share group received no record, or
 - no worker of a pipeline committed an output.
 
 The writes that `cluster.run` adds after the heal do not count. If such a failure is the point of your test, set

@@ -19,6 +19,11 @@ READ_COMMITTED = "read_committed"
 Records = Sequence[tuple[int, str]]
 
 
+def share_purpose(group: str) -> str:
+    """Return the purpose of a share group's polls. Each group has its own, because each has its own start offsets."""
+    return f"share-poll {group}"
+
+
 class KafkaOperation(Operation, section=Section.OPERATIONS):
     """An operation of a Kafka client."""
 

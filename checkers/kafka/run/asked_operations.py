@@ -3,7 +3,8 @@
 Example: all ten produces of a test go to partition 5 of a topic that has two. No record can be lost, so the verdict is
 UNKNOWN, although the writes that Fencepost adds after the heal succeed.
 
-In the header, `asked_operations` says what the user's operations are meant to do, each as one of `PURPOSES`.
+In the header, `asked_operations` says what the user's operations are meant to do, each as one of `PURPOSES`
+or as a `share_purpose`.
 `service_operations` counts, by purpose, the added ones.
 
 After the heal, the history does not show whose an operation is. So a purpose counts as tested if an operation that
@@ -17,7 +18,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.plurals import count
-from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, SEND
+from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, SEND, share_purpose
 
 _OPT_OUT = 'if that is intended, give these operations "asked": false'
 #: A poll that succeeds, even without a record.
@@ -51,6 +52,7 @@ class AskedOperations:
         self._errors: dict[str, Counter[str]] = defaultdict(Counter)
         #: partition -> whether any write to it succeeded
         self._written: dict[str, bool] = {}
+        self._gaps = dict(_GAPS)
 
     def feed(self, event: Event) -> None:
         """Count an invocation or a completion."""
@@ -65,6 +67,9 @@ class AskedOperations:
         elif isinstance(event, ev.Poll):
             self._count(POLL, event, event.type == OK and any(event.records.values()))
             self._count(_ANSWERED_POLL, event, event.type == OK)
+        elif isinstance(event, ev.SharePoll):
+            self._gaps[share_purpose(event.key)] = f"share group {event.key} received no record, so it was not tested"
+            self._count(share_purpose(event.key), event, event.type == OK and any(event.records.values()))
         elif isinstance(event, ev.Txn):
             self._count(COMMIT, event, event.type == OK)
             if event.transform:  # consume, transform, produce
@@ -94,7 +99,9 @@ class AskedOperations:
     def gaps(self) -> list[str]:
         """Return why the workload tested nothing, a sentence each."""
         return [
-            f"{gap}{self._why(purpose)}; {_OPT_OUT}" for purpose, gap in _GAPS.items() if self._is_untested(purpose)
+            f"{gap}{self._why(purpose)}; {_OPT_OUT}"
+            for purpose, gap in self._gaps.items()
+            if self._is_untested(purpose)
         ]
 
     def notes(self) -> list[str]:

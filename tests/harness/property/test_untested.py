@@ -29,6 +29,10 @@ WORKER = {**TXN, "group": "copy", "topics": ["orders"], "output": "results"}
 DENY = {"at": "1s", "client": 0, "f": "create-acl", "key": "group:g", "principal": "User:*"}
 DENY |= {"operation": "ALL", "permission": "DENY"}
 POLL = {"at": "2s", "client": 1, "f": "poll", "group": "g", "topics": ["orders"]}
+#: A share group begins at the end of the log, so only the early one gets the record.
+EARLY_SHARE = {"at": "1s", "times": 8, "every": "500ms", "client": 1, "f": "share-poll", "topics": ["orders"]}
+EARLY_SHARE |= {"group": "early"}
+LATE_SHARE = {**EARLY_SHARE, "at": "4s", "client": 0, "group": "late"}
 
 
 @pytest.mark.parametrize(
@@ -38,6 +42,7 @@ POLL = {"at": "2s", "client": 1, "f": "poll", "group": "g", "topics": ["orders"]
         ([WORKER], "committed no output"),
         ([WRITE, DENY, POLL], "no poll of the workload succeeded"),
         ([{**TXN, "steps": [["send", "orders", 5]]}], "no transaction of the workload wrote"),
+        ([EARLY_SHARE, {**WRITE, "at": "3s"}, LATE_SHARE], "share group late received no record"),
     ],
 )
 def test_operations_that_test_nothing_are_unknown(cluster, workload, words):
@@ -52,6 +57,7 @@ def test_operations_that_test_nothing_are_unknown(cluster, workload, words):
         [WRITE, WORKER],
         [WRITE, {**POLL, "times": 3}],
         [{**WRITE, "partition": 5, "asked": False}],
+        [EARLY_SHARE, {**WRITE, "at": "3s"}, {**LATE_SHARE, "asked": False}],
         [{**TXN, "steps": [["send", "orders", 0], ["pause", "50ms"]], "end": "abort"}],
     ],
 )

@@ -342,6 +342,7 @@ KINDS: dict[str, OperationKind] = {
             OperationField(
                 "final", FLAG, "Go on until each assigned partition has answered. After the heal, it must succeed."
             ),
+            ASKED,
         ),
     ),
     "share-acknowledge": OperationKind("Acknowledge records. It is skipped if none are held.", (_GROUP, _ANSWERS)),

@@ -24,7 +24,7 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.suggestions import did_you_mean, nearest
 from fencepost.histories.transaction_steps import Send
 from fencepost.histories.values import WrongValueError
-from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, SEND
+from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, SEND, share_purpose
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.spellings import stored_times
 
@@ -202,6 +202,8 @@ def _final_offsets(workload: Sequence[Op]) -> dict[str, list[str]]:
 
 def _purposes(operation: Op) -> list[str]:
     """Return what the operation is meant to achieve. A transaction with an `output` topic is a pipeline's step."""
+    if operation.f == "share-poll":
+        return [share_purpose(operation.group)]
     if operation.f != "txn":
         return [purpose for purpose in (PRODUCE, POLL) if purpose == operation.f]
     if operation.output:
