@@ -204,11 +204,18 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#18045; ReplicationControlManager.handleBrokerUncleanShutdown of 3.9",
         ("NoFencedBrokerInIsr", "UncleanReplicaExcluded", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
         (KeepsNewIncarnationInIsr,),
-        also=("StrongIsr",),
+        also=("StrongIsr", "LeaderCompleteness"),
         releases=Affected(first="2.8", fixed=("4.0.0",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker can stay in the ISR after a power loss, and be elected",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A restarted broker registers with the quorum, and stays in an ISR that has other members. It concerns "
+            "that replica until it has caught up or cannot be elected, and the partition for good if it leads before "
+            "with a shorter log.",
+            # A leader that goes on in its epoch overwrites offsets, so its followers may never fetch again.
+            (*LOST_RECORDS, "IsrEventuallyConverges", "EventuallyReadable", "NoLastingFailure"),
+        ),
     ),
     KnownBug(
         "KIP-903",

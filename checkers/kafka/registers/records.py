@@ -32,7 +32,7 @@ from fencepost.checkers.state.change_decisions import CHOOSE_LEADER, has_chosen,
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.internal_topics import INTERNAL_TOPICS
 from fencepost.checkers.state.lost_brokers import is_full_batch
-from fencepost.checkers.state.metadata_view import NO_LEADER, Changes, identity
+from fencepost.checkers.state.metadata_view import NO_LEADER, PartitionChange, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.znode_writes import DELETIONS_ZNODE
 from fencepost.histories import vocabulary as ev
@@ -108,20 +108,28 @@ class RequestedRecords(BaseChecker):
             return
         self._first_batch = self._first_batch or event
         self.compared(CAUSED, len(view.new_records))
-        is_copy = self._is_copy()
-        for _, kind, fields in view.new_records:
-            if kind not in _OF_ENTRIES and not (is_copy and kind == "ProducerIdsRecord"):
+        copied = self._copied_offsets()
+        for offset, kind, fields in view.new_records:
+            if kind not in _OF_ENTRIES and not (offset in copied and kind == "ProducerIdsRecord"):
                 self._records.append(_Record(event, kind, fields))
-        if view.changes is not None and not is_copy:
-            self._changes += self._changes_of(event, view.changes)
+        if view.changes is not None:
+            self._changes += self._changes_of(
+                event, [one for one in view.changes.partitions if one.offset not in copied]
+            )
 
-    def _is_copy(self) -> bool:
-        """Whether the new records are a migration's handover or dual writes, which are compared with their source."""
+    def _copied_offsets(self) -> range:
+        """Return the new records of a migration's handover or dual writes, which are compared with their source."""
+        records = self.state.metadata.new_records
         if self._on_zookeeper:
-            return self.header.is_migration and self._claim is not None and self._claim.node in self.header.controllers
-        return self.state.metadata.new_records[-1][2].get("zk_migration_state") == _HANDOVER
+            is_dual = self.header.is_migration and self._claim and self._claim.node in self.header.controllers
+            last = records[-1][0] if is_dual else None
+        else:  # Kafka's batch can go on with other decisions after the handover.
+            last = next(
+                (offset for offset, _, fields in records if fields.get("zk_migration_state") == _HANDOVER), None
+            )
+        return range(0) if last is None else range(records[0][0], last + 1)
 
-    def _changes_of(self, event: ev.MetadataApplied, changes: Changes) -> Iterator[CommittedChange]:
+    def _changes_of(self, event: ev.MetadataApplied, changes: list[PartitionChange]) -> Iterator[CommittedChange]:
         view = self.state.metadata
         # One batch can have several decisions, and unfence a broker again.
         fenced = {
@@ -129,7 +137,7 @@ class RequestedRecords(BaseChecker):
             for _, kind, fields in view.new_records
             if kind == "BrokerRegistrationChangeRecord" and fields["fenced"]
         }
-        for one in changes.partitions:
+        for one in changes:
             before, after = one.before, one.after
             if before and after and (before.isr, before.leader) != (after.isr, after.leader):
                 members = *before.isr, before.leader

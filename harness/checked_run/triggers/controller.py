@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from functools import partial
 from itertools import takewhile
 
+from fencepost.checkers.kafka.migration.tables import takes_over
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.harness.checked_run.triggers.history import (
     HANDLING_US,
@@ -96,6 +97,26 @@ def _proposals_without_broker_epoch(history: History) -> Iterator[Act]:
             is_unchecked = any((node, -1) in zip(one.isr, one.broker_epochs or (), strict=False) for one in own)
             if is_unchecked and history.last(update.event.index, ev.DiskLost, node=node, key=update.name):
                 yield from history.on_candidate("FETCH-BEFORE-REGISTRATION", update, node)
+
+
+@finds("KAFKA-18106")
+def _new_incarnations_in_isr(history: History) -> Iterator[Act]:
+    # At a migration's copy, the quorum's registrations replace ZooKeeper's without a restart.
+    copies = {one.event.index for one in history.records("ZkMigrationStateRecord") if takes_over(one.kind, one.fields)}
+    previous: dict[int, int] = {}
+    for event, change in history.metadata.registrations:
+        if not change.is_new_incarnation or event.index in copies:
+            continue
+        node, since = change.broker, previous.get(change.broker)
+        previous[node] = event.index
+        if since is None or event.node in history.header.zookeepers:
+            continue
+        for name in list(history.metadata.updates):
+            if (state := history.state_at(name, event.index)) is None or node not in state.isr or len(state.isr) == 1:
+                continue
+            yield Act(event.time_us, "KAFKA-18106", key_of(name), events=only(event), rules=("NoFencedBrokerInIsr",))
+            if (loss := history.last(event.index, ev.DiskLost, node=node, key=name)) and loss.index > since:
+                yield from history.on_candidate("KAFKA-18106", Update(event, name, state, state, 0), node)
 
 
 # --- eligible leader replicas ---------------------------------------------------------------------------------------

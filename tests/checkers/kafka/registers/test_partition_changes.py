@@ -69,3 +69,15 @@ def test_a_leader_may_be_replaced_if_the_same_batch_fences_and_unfences_it(fence
     history.commit(history.change((2, 3), 2), history.unfence(fenced, True), history.unfence(fenced))
     violations = result_of(history.header, history.events, RequestedRecords).violations
     assert any("replaced broker 1" in one.message for one in violations) == is_wrong
+
+
+@pytest.mark.parametrize("is_copied", [True, False])
+@pytest.mark.parametrize("what", ["ProducerIdsRecord", "replaced broker 1"])
+def test_only_the_records_before_a_handover_are_copies(what, is_copied):
+    history = PartitionHistory(observations=list(ev.OBSERVATIONS))
+    block = "ProducerIdsRecord", {"broker_id": 1, "next_producer_id": 1000}
+    record = block if what in block else history.change((2, 3), 2)
+    handover = "ZkMigrationStateRecord", {"zk_migration_state": 1}
+    history.commit(*((record, handover) if is_copied else (handover, record)), history.unfence(3, True))
+    violations = result_of(history.header, history.events, RequestedRecords).violations
+    assert any(what in one.message for one in violations) != is_copied
