@@ -349,7 +349,7 @@ BUGS: tuple[KnownBug, ...] = (
         harm="an acknowledged ACL is lost",
         workaround="change no ACL while the last broker restarts for the migration",
         stake=Stake.METADATA,
-        trigger=Trigger(_LATE_WRITE.format("an ACL"), _UNDONE),
+        trigger=Trigger(_LATE_WRITE.format("an ACL"), (*_UNDONE, "RolledBackWhole")),
     ),
     KnownBug(
         "MIG-LATE-SETTING",
@@ -364,7 +364,7 @@ BUGS: tuple[KnownBug, ...] = (
         harm="an acknowledged setting or quota is lost",
         workaround="change no setting while the last broker restarts for the migration",
         stake=Stake.METADATA,
-        trigger=Trigger(_LATE_WRITE.format("a setting, a quota or a credential"), _UNDONE),
+        trigger=Trigger(_LATE_WRITE.format("a setting, a quota or a credential"), (*_UNDONE, "RolledBackWhole")),
     ),
     KnownBug(
         "MIG-EXPIRED-SESSION",

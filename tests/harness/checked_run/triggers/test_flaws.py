@@ -548,6 +548,13 @@ def test_a_second_election_of_a_coordinator_counts_only_while_it_can_load(
     assert is_accepted(cluster, violation) == is_known
 
 
+@pytest.mark.parametrize(("topic", "is_known"), [("t", True), ("u", False)])
+def test_a_late_write_explains_what_a_rollback_lacks_only_for_its_owner(topic: str, is_known: bool) -> None:
+    cluster, write = WRITTEN["MIG-LATE-SETTING"](True)
+    rollback = Violation("RolledBackWhole", "", (), END_US, key=topic)
+    assert is_accepted(cluster, write, rollback, spec=on_whole_kafka("3.9.1", "migration")) == is_known
+
+
 @pytest.mark.parametrize("has_failed_over", [False, True])
 def test_a_lost_claim_does_not_explain_that_the_next_driver_is_stuck(has_failed_over: bool) -> None:
     cluster = _migration()
