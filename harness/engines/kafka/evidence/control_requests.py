@@ -16,7 +16,7 @@ class ControlRequests:
 
     def __init__(self, journal: Journal, ensemble: Ensemble) -> None:
         self._journal, self._ensemble = journal, ensemble
-        self._obeyed: dict[int, int] = {}
+        self._obeyed = journal.obeyed_controllers
 
     def subscriptions(self) -> Iterator[Subscription]:
         yield _APIS, Moment.REQUEST_WRITTEN, self._take_request

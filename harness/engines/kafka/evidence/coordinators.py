@@ -81,9 +81,7 @@ class Coordinators(ABC, Generic[S]):
             return self._loads.get(replica)
         batches = [batch for batch in replica.files.backwards() if batch.base_offset < replica.end_offset]
         records = (one for batch in reversed(batches) for one in self._schemas.records_of(self.TOPIC, batch))
-        load = self._loads[replica] = Load(
-            replica, role, replica.elected_in(role.leader_epoch), self._replayed(records)
-        )
+        load = self._loads[replica] = Load(replica, role, replica.elected_in, self._replayed(records))
         value = dict.fromkeys(("loaded_to", "log_end_offset"), replica.end_offset)
         self._add(self.LOADED, load, replica.partition.key, value)
         self._loaded(load)

@@ -24,6 +24,7 @@ class Journal:
 
     metadata: the committed metadata so far. In a migration it is that of the side which decides.
     of_quorum, of_zookeeper: that of one side.
+    obeyed_controllers: by ZooKeeper-mode broker, the newest controller epoch that its process has obeyed.
     refused: the stale requests that were refused, by their `FencedEpoch`.
     """
 
@@ -35,6 +36,7 @@ class Journal:
         self._merge = MergedMetadataLog(Header(zookeepers=list(migrated_from)))
         if migrated_from:
             self.of_quorum, self.of_zookeeper = (MetadataView(Header(coordinator_hash=ABSOLUTE)) for _ in range(2))
+        self.obeyed_controllers: dict[int, int] = {}
         self.refused = Counter[str]()
         self._recorder = recorder
         self._fenced: set[tuple[object, ...]] = set()

@@ -78,6 +78,7 @@ class Replica:
     """One broker's replica. Implements `LogListener`.
 
     role: the event with which its process began the newest role that it has shown.
+    elected_in: the epoch since which a leader has led without a break. A coordinator may keep that.
     isr, partition_epoch: of a leader, as far as the committed metadata and the controller's responses show them.
     compacted_at: each offset that its log lacks because of a compaction -> the index of the event that showed that.
     """
@@ -87,7 +88,7 @@ class Replica:
         self.files = LogFiles(self)
         self.role: ev.LeaderStart | ev.FollowerStart | None = None
         self.isr: Sequence[int] = ()
-        self.partition_epoch = -1
+        self.elected_in = self.partition_epoch = -1
         self.watermarks = SentWatermarks()
         self.compacted_at: dict[int, int] = {}
         #: The index of the event with which its process has opened the log, or -1.
@@ -135,8 +136,9 @@ class Replica:
         """Take note that it acts in this epoch, as the leader or as a follower of `leader`."""
         if epoch <= self.epoch or (state := self._state_in(epoch, is_resumed=leader == self.node)) is None:
             return
-        if not (isinstance(self.role, ev.LeaderStart) and leader == self.node and self.elected_in(epoch) <= self.epoch):
+        if not (leader == self.node and self._has_kept_leading(epoch)):
             self._unload()
+            self.elected_in = self._last_break(epoch, {self.node}) + 1
         epochs = {"leader_epoch": epoch, "partition_epoch": state.partition_epoch}
         self.isr, self.partition_epoch = state.isr, state.partition_epoch
         self.watermarks = SentWatermarks()
@@ -156,11 +158,19 @@ class Replica:
         if is_new and (state := self._state_in(epoch, is_resumed=False)) is not None and state.leader == self.node:
             self.act(epoch, self.node)
 
-    def elected_in(self, epoch: int) -> int:
-        """Return the epoch since which it has led without a break, up to this one. A coordinator may keep that."""
-        states = [one for _, one in self._journal.metadata.states.get(self.partition.name, ())]
-        others = (one.leader_epoch for one in states if one.leader_epoch < epoch and one.leader != self.node)
-        return max(others, default=-1) + 1
+    def _has_kept_leading(self, epoch: int) -> bool:
+        """Whether its process has been the leader from its newest role up to this epoch.
+
+        A ZooKeeper-mode broker does not step down for an epoch without a leader (ReplicaManager.makeFollowers).
+        """
+        leaders = {self.node, -1} if self.node in self._journal.obeyed_controllers else {self.node}
+        return isinstance(self.role, ev.LeaderStart) and self._last_break(epoch, leaders) < self.epoch
+
+    def _last_break(self, epoch: int, leaders: set[int]) -> int:
+        """Return the last epoch before this one that had none of these leaders, or -1."""
+        states = (one for _, one in self._journal.metadata.states.get(self.partition.name, ()))
+        others = (one.leader_epoch for one in states if one.leader_epoch < epoch and one.leader not in leaders)
+        return max(others, default=-1)
 
     def _state_in(self, epoch: int, is_resumed: bool) -> PartitionMetadata | None:
         """Return the committed state with which the epoch began, or its last one if a leader resumes it."""

@@ -136,6 +136,27 @@ def test_an_epoch_is_stale_only_if_a_newer_one_was_shown_before_its_request_was_
     assert [(one.message_epoch, one.seen_epoch) for one in cluster.all(ev.StaleObeyed)] == obeyed
 
 
+@pytest.mark.parametrize(
+    ("is_on_zookeeper", "between", "restarts", "elected_in"),
+    [(True, -1, False, 0), (True, 2, False, 4), (True, -1, True, 4), (False, -1, False, 4), (False, 1, False, 0)],
+)
+def test_only_a_running_leader_on_zookeeper_keeps_its_election_through_an_epoch_without_a_leader(
+    cluster: Cluster, is_on_zookeeper: bool, between: int, restarts: bool, elected_in: int
+) -> None:
+    journal = cluster.evidence._journal
+    cluster.write(1, 0, batch(0, "a", epoch=2))
+    if restarts:
+        cluster.evidence.stop(1)
+    if is_on_zookeeper:
+        journal.obeyed_controllers[1] = 1
+    for epoch, leader in ((3, between), (4, 1)):
+        state = {"topic_id": str(TOPIC_ID), "partition": 0, "leader": leader, "isr": [1, 2], "replicas": [1, 2]}
+        record = [epoch + 1, "PartitionRecord", {**state, "leader_epoch": epoch, "partition_epoch": epoch}]
+        journal.commit(101, epoch + 2, [record])
+    cluster.write(1, 0, batch(1, "b", epoch=4))
+    assert cluster.evidence._roles.replicas[1, "orders-0"].elected_in == elected_in
+
+
 def test_equal_refusals_are_counted_and_the_first_is_an_event(cluster: Cluster) -> None:
     for _ in range(3):
         cluster.serve(cluster.fetch(epoch=0), error="FENCED_LEADER_EPOCH")
