@@ -430,7 +430,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=_STUCK,
-        releases=_IN_A_SEED,
+        releases=_IN_VIRTUAL_TIME,
         harm="the migration never reaches dual writes",
         symptom="the controller logs `KRaft controller indicates an active migration, but the ZK state does not`",
         stake=Stake.SERVICE,

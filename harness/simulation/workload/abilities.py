@@ -64,7 +64,7 @@ def fitted_operations(operations: Iterable[Op], spec: RunSpec) -> list[Op]:
 def _with_values_in_range(operation: Op, spec: RunSpec) -> Op:
     if operation.configs:
         operation |= Op(configs={name: within_range(name, text, spec) for name, text in operation.configs.items()})
-    if operation.f == "alter-config" and operation.value is not None:
+    if operation.f in ("alter-config", "alter-broker-config") and operation.value is not None:
         operation |= Op(value=within_range(operation.name, operation.value, spec))
     return operation
 

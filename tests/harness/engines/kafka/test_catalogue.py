@@ -69,6 +69,7 @@ BROKEN_BY_OWN_SEED = {
     "KAFKA-18137": "TxnAtomicity",
     "KAFKA-19163": "CommittedOffsetReadable",
     "KAFKA-19522": "NoFencedBrokerInIsr",
+    "ZK-LOST-SETTING": "AcknowledgedMetadataWrite",
     "ZK-REASSIGNMENT-CHANGED": "IsrEventuallyConverges",
     "ZK-SKIPPED-MARKER": "NoHangingTransaction",
 }

@@ -20,6 +20,7 @@ from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.simulation.workload.abilities import fitted_operations
 from fencepost.harness.simulation.workload.generation import complete
 from fencepost.harness.simulation.workload.invalid_requests import about_missing_nodes
 from fencepost.histories.modes import Mode
@@ -131,6 +132,8 @@ def test_a_generated_reboot_takes_at_least_a_second() -> None:
 @pytest.mark.parametrize(("text", "fitted"), [("172", "1048576"), ("2000000", "2000000"), ("-5", "-5")])
 def test_a_generated_segment_holds_a_real_batch_on_every_release(text: str, fitted: str) -> None:
     assert within_range("segment.bytes", text, spec_in("zk", 1)) == fitted
+    change = Op("alter-broker-config", at_us=0, client=0, key="1", name="log.segment.bytes", value=text)
+    assert [one.value for one in fitted_operations([change], spec_in("zk", 1))] == [fitted]
 
 
 @pytest.mark.parametrize(
