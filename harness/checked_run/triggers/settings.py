@@ -32,7 +32,11 @@ _RETENTION = {
 
 
 class _Stale(NamedTuple):
-    """A removed setting that a node has from `start` to `end`. topic: None for one of the broker."""
+    """A removed setting that a node has from `start` to `end`.
+
+    topic: None for one of the broker.
+    is_shown: if not, the node only may have it, which explains nothing but a read of that very value.
+    """
 
     flaw: str
     node: int
@@ -41,6 +45,7 @@ class _Stale(NamedTuple):
     value: str
     start: Event
     end: Event | None
+    is_shown: bool = True
 
     def lasts_at(self, event: Event) -> bool:
         return self.start.index < event.index < index_of(self.end)
@@ -49,7 +54,7 @@ class _Stale(NamedTuple):
 @finds(_DELETED, _REVIVED)
 def _stale_settings(history: History) -> Iterator[Act]:
     stale = [*_of_deleted_topics(history), *_revived(history)]
-    for one in stale:
+    for one in (one for one in stale if one.is_shown):
         yield Act(one.start.time_us, one.flaw, WHOLE_CLUSTER, time_of(one.end), node=one.node, rules=_OF_IMAGES)
         raises = history.later(one.start.index, ev.LogStart, node=one.node) if one.name in _RETENTION else ()
         for raised in filter(one.lasts_at, raises):
@@ -118,6 +123,8 @@ def _of_deleted_topics(history: History) -> Iterator[_Stale]:
             nodes = dict.fromkeys((*history.header.controllers, *history.header.brokers))
             late = (node for node in nodes if _applies_at_once(history, node, setting, record))
             yield from (_Stale(_DELETED, node, topic, name, value, record.event, end) for node in late)
+            for node in _with_unseen_logs(history, record):
+                yield _Stale(_DELETED, node, topic, name, value, record.event, end, is_shown=False)
             for start in history.all(ev.NodeStarted):
                 # A starting broker has caught up when it is unfenced.
                 caught_up = _unfenced_after(history, start) or start
@@ -132,6 +139,19 @@ def _applies_at_once(history: History, node: int, setting: SeenMetadataRecord, r
     last = history.last(removal.event.index, ev.RaftAppend, node=node)
     has_missed = last is not None and last.end_offset <= setting.offset + 1 < removal.offset
     return setting.event is removal.event or has_missed
+
+
+def _with_unseen_logs(history: History, removal: SeenMetadataRecord) -> list[int]:
+    """Return the KRaft brokers of a migration on whole Kafka. Its history does not show how far they have fetched."""
+    if history.header.mode != "migration":
+        return []
+    earlier = (one for one in history.records("RegisterBrokerRecord") if one.offset < removal.offset)
+    return [
+        broker
+        for broker, last in {one.fields["broker_id"]: one for one in earlier}.items()
+        if last.event.node in history.header.controllers and not last.fields.get("is_migrating")
+        if not history.all(ev.RaftAppend, node=broker)
+    ]
 
 
 def _removes(record: SeenMetadataRecord, topic: str) -> bool:

@@ -488,6 +488,21 @@ def test_a_deleted_topic_explains_only_its_own_settings(shown: dict[str, str], i
     assert not is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "zk"))
 
 
+@pytest.mark.parametrize(("is_on_zookeeper", "value"), [(False, "1"), (True, "1"), (False, "7")])
+def test_a_migrated_broker_may_have_lagged_but_that_explains_only_a_read(is_on_zookeeper: bool, value: str) -> None:
+    cluster, name = _migration(), "retention.ms"
+    registered = {"broker_id": 1, "broker_epoch": 2, "incarnation_id": "a", "fenced": False}
+    cluster.commit(_COPIED, ("RegisterBrokerRecord", {**registered, "is_migrating": is_on_zookeeper}))
+    cluster.commit(("ConfigRecord", {"resource_type": "topic", "resource_name": "t", "name": name, "value": "1"}))
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    cluster.create("new")
+    read = cluster.client("ok", "describe-config", "t", {"entries": {name: value}, "overrides": [name]})
+    raised, spec = cluster.of_replica("log-start", 1, log_start_offset=5), on_whole_kafka("3.9.1", "migration")
+    is_known = value == "1" and not is_on_zookeeper
+    assert is_accepted(cluster, at(read, "AcknowledgedMetadataWrite", "t"), spec=spec) == is_known
+    assert not is_accepted(cluster, at(raised, "OnlyExpiredPrefixDeleted", "t-0", 1), spec=spec)
+
+
 @pytest.mark.parametrize(
     ("writer", "value", "delay_us", "is_known"),
     [(102, "1", 1_000_000, True), (102, "1", 1_000_001, False), (101, "1", 0, False), (102, "7", 0, False)],
