@@ -173,6 +173,11 @@ _NOT_UPDATED = (
 )
 #: ZooKeeper lacks a change, and a rollback undoes it.
 _UNDONE = ("WrittenBehind", "AcknowledgedMetadataWrite", "MetadataWritesLinearizable", "EventuallyMetadataConverges")
+_REFUSED = (*OFFLINE_PARTITION, "NoLastingFailure")
+_MISSED_DELETION = (
+    "The quorum deletes a topic while a broker on ZooKeeper is fenced, or at most a session before that. {}. It "
+    "concerns that broker's logs of the topic, and its later partitions of those names, until the logs are deleted."
+)
 _UNTIL_DUAL_WRITES = "It concerns the whole cluster until a controller begins dual writes."
 _LATE_WRITE = (
     "A broker writes {} to ZooKeeper after the quorum's claim, and the quorum lacks it. It concerns its owner."
@@ -261,6 +266,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4"),
         harm="after a rollback, a broker refuses a new topic",
         stake=Stake.SERVICE,
+        trigger=Trigger(_MISSED_DELETION.format("A rollback comes before the broker's unfencing"), _REFUSED),
     ),
     KnownBug(
         "MIG-STRAY-TOPIC",
@@ -270,10 +276,13 @@ BUGS: tuple[KnownBug, ...] = (
         "MigrationPropagator.sendRPCsToBrokersFromMetadataDelta in 3.9",
         ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"),
         (SendsNoFullLeaderAndIsr,),
-        releases=Affected(first="3.4", read=("3.9",)),
-        harm="a broker refuses a topic that was re-created while it was down",
+        also=("IsrEventuallyConverges",),
+        releases=_IN_A_SEED,
+        harm="a broker refuses a topic that was re-created while it was fenced",
+        symptom="the broker logs that the topic ID in memory does not match",
         workaround="restart the active controller",
         stake=Stake.SERVICE,
+        trigger=Trigger(_MISSED_DELETION.format("The quorum unfences the broker again"), _REFUSED),
     ),
     KnownBug(
         "MIG-EARLY-OBEDIENCE",

@@ -6,13 +6,14 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, entries_of, takes_over
 from fencepost.checkers.state.event_index import NOW
-from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, index_of, only, time_of
+from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, index_of, name_of, only, time_of
 from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
 from fencepost.model.migration import driver
+from fencepost.model.migration.mixed_cluster import KRAFT
 from fencepost.model.procedures.migration_steps import FINALISE
 from fencepost.model.zk_controller import znodes
 
@@ -305,3 +306,51 @@ def _lost_answers(history: History) -> Iterator[Act]:
                 history, "MIG-LOST-ANSWER", last, None if index_of(stay.end) in endless else stay.end
             )
             yield from logged
+
+
+# --- deletions that a broker has missed -----------------------------------------------------------------------------
+
+
+@finds("MIG-STRAY-TOPIC", "ROLL-BACK-STRAY")
+def _missed_deletions(history: History) -> Iterator[Act]:
+    copy, release = _copy_in(history), next(iter(history.all(ev.MigrationReleased)), None)
+    for name, updates in list(history.metadata.updates.items()):
+        if not updates or updates[-1].after or not index_of(copy) < updates[-1].event.index < index_of(release):
+            continue
+        removal, key = updates[-1].event, updates[-1].key
+        logs = (one for one in history.all(ev.LogOpened, key=key) if name_of(one) == name and one.index < removal.index)
+        for broker, opened in {one.node: one for one in logs}.items():
+            end = _end_of_stray(history, opened, removal)
+            if index_of(end) <= removal.index or (fencing := _fencing_at(history, broker, removal)) is None:
+                continue
+            unfencing = _unfencing_after(history, broker, fencing.index)
+            flaw = "ROLL-BACK-STRAY" if release and release.index <= index_of(unfencing) else "MIG-STRAY-TOPIC"
+            yield Act(removal.time_us, flaw, key, time_of(end), node=broker, rules=("NoStrayReplica",))
+            for later in history.metadata.updates.values():
+                own = (one for one in later if one.key == key and one.after and broker in one.after.replicas)
+                if (first := next(own, None)) and removal.index < first.event.index < index_of(end):
+                    yield from history.on_partition(flaw, key, first.event, end)
+
+
+def _end_of_stray(history: History, opened: ev.LogOpened, removal: Event) -> Event | None:
+    """Return when a log is deleted, or its broker is in KRaft mode, where it compares the topic ids itself."""
+    stops = history.later(opened.index, ev.ReplicaStopped, node=opened.node, key=opened.key)
+    deletion = next((one for one in stops if one.deleted and name_of(one) == name_of(opened)), None)
+    steps = [one for one in history.all(ev.MigrationStep) if one.node_ == opened.node]
+    earlier = sum(one.index < removal.index for one in steps)
+    step = next((one for one in steps[max(earlier - 1, 0) :] if one.step == KRAFT), None)
+    start = step and next(history.later(step.index, ev.NodeStarted, node=opened.node), None)
+    return min(deletion, start, key=index_of)
+
+
+def _fencing_at(history: History, broker: int, commit: Event) -> Event | None:
+    """Return the fencing with which a broker misses a commit. It drops the requests that still wait for the broker."""
+    session_us = int(history.header.properties.get("broker.session.timeout.ms", 9_000)) * 1_000
+    own = [(event, its.after) for event, its in history.metadata.registrations if its.broker == broker]
+    present = [one for one in own if one[0].index <= commit.index][-1:]
+    soon = [
+        one
+        for one in own
+        if one[0].index > commit.index and one[0].time_us <= commit.time_us + session_us + HANDLING_US
+    ]
+    return next((event for event, state in present + soon if state is None or state.fenced), None)
