@@ -448,8 +448,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="two coordinator failovers commit only a part of a transaction",
         stake=Stake.ATOMICITY,
         trigger=Trigger(
-            "A later or restarted coordinator sends the marker of a decision that is above the high watermark. It "
-            "concerns that marker."
+            "A later or restarted coordinator sends a marker, or accepts a request, by a state that is above the high "
+            "watermark. It concerns that marker or response."
         ),
     ),
     _bug(

@@ -82,10 +82,14 @@ def _has_not_loaded(history: History, key: str, epoch: int) -> bool:
 
 
 @finds("TXN-UNREPLICATED-DECISION")
+def _uses_of_unreplicated_states(history: History) -> Iterator[Act]:
+    yield from _markers_of_unreplicated_decisions(history)
+    yield from _answers_from_unreplicated_states(history)
+
+
 def _markers_of_unreplicated_decisions(history: History) -> Iterator[Act]:
     for decision in (one for one in history.all(ev.TxnStateWritten) if one.state in PREPARED):
-        marks = history.later(decision.index, ev.HighWatermark, key=decision.partition)
-        committed = index_of(next((one for one in marks if one.high_watermark > decision.record_offset), None))
+        committed = index_of(_commit_of(history, decision))
         # A broker that leads again before it has registered loads its log in the same epoch.
         restarted = index_of(history.following(decision, ev.NodeStarted))
         for key in decision.partitions:
@@ -96,6 +100,21 @@ def _markers_of_unreplicated_decisions(history: History) -> Iterator[Act]:
                 acts = history.on_partition("TXN-UNREPLICATED-DECISION", key, append)
                 acts.append(Act(append.time_us, "TXN-UNREPLICATED-DECISION", decision.key, through=key))
                 yield from (act._replace(events=only(append)) for act in acts)
+
+
+def _answers_from_unreplicated_states(history: History) -> Iterator[Act]:
+    for response in (one for one in history.all(ev.TxnResponse) if one.error is None):
+        if (state := history.last(response.index, ev.TxnStateWritten, key=response.key)) is None:
+            continue
+        load = history.last(response.index, ev.TxnCoordinatorLoaded, node=response.node, key=state.partition)
+        if load and state.index < load.index and response.index < index_of(_commit_of(history, state)):
+            flaw, rules = "TXN-UNREPLICATED-DECISION", ("TxnResponseIsTrue",)
+            yield Act(response.time_us, flaw, response.key, events=only(response), rules=rules)
+
+
+def _commit_of(history: History, state: ev.TxnStateWritten) -> Event | None:
+    marks = history.later(state.index, ev.HighWatermark, key=state.partition)
+    return next((one for one in marks if one.high_watermark > state.record_offset), None)
 
 
 @finds("KAFKA-17754")
