@@ -285,6 +285,24 @@ BUGS: tuple[KnownBug, ...] = (
         trigger=Trigger(_MISSED_DELETION.format("The quorum unfences the broker again"), _REFUSED),
     ),
     KnownBug(
+        "MIG-KEPT-PARTITION",
+        "migration",
+        "A broker that misses a topic deletion lists the old partitions under the next topic's id. Its cache keeps "
+        "partitions by name, and even a full UpdateMetadata removes only topics with another id.",
+        "ZkMetadataCache.updateMetadata and transformKRaftControllerFullMetadataRequest in 3.9",
+        (),
+        (),
+        also=("CommittedMetadataRead", "AtMostOneLeaderPerLeaderEpoch"),
+        releases=_IN_VIRTUAL_TIME,
+        harm="clients see partitions that a re-created topic does not have",
+        workaround="restart the broker",
+        stake=Stake.SERVICE,
+        trigger=Trigger(
+            "The quorum deletes a topic while a broker on ZooKeeper is fenced, or creates it again before the next "
+            "driver has begun its dual writes. It concerns that process's responses with an old partition's state."
+        ),
+    ),
+    KnownBug(
         "MIG-EARLY-OBEDIENCE",
         "migration",
         "A restarted broker obeys requests meant for its previous process. It is in ZooKeeper mode, has no KRaft "

@@ -6,7 +6,17 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, entries_of, takes_over
 from fencepost.checkers.state.event_index import NOW
-from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, index_of, name_of, only, time_of
+from fencepost.checkers.state.metadata_view import identity
+from fencepost.harness.checked_run.triggers.history import (
+    HANDLING_US,
+    History,
+    Update,
+    finds,
+    index_of,
+    name_of,
+    only,
+    time_of,
+)
 from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -311,13 +321,62 @@ def _lost_answers(history: History) -> Iterator[Act]:
 # --- deletions that a broker has missed -----------------------------------------------------------------------------
 
 
+def _release_in(history: History) -> ev.MigrationReleased | None:
+    return next(iter(history.all(ev.MigrationReleased)), None)
+
+
+def _removals(history: History) -> list[Update]:
+    """Return the removal of each partition whose topic the quorum has deleted."""
+    period = range(index_of(_copy_in(history)), index_of(_release_in(history)))
+    last = (updates[-1] for updates in history.metadata.updates.values() if updates)
+    return [one for one in last if one.after is None and one.event.index in period]
+
+
+@finds("MIG-KEPT-PARTITION")
+def _kept_partitions(history: History) -> Iterator[Act]:
+    for removal in _removals(history):
+        updates = history.metadata.updates[removal.name]
+        states = {(one.after.leader_epoch, one.after.replicas) for one in updates if one.after}
+        responses: list[ev.PartitionServed | ev.LeaderSeen] = [
+            *history.later(removal.event.index, ev.PartitionServed, key=removal.key),
+            *history.later(removal.event.index, ev.LeaderSeen, key=removal.key),
+        ]
+        for shown in responses:
+            if not shown.topic_id or (shown.leader_epoch, tuple(shown.replicas)) not in states:
+                continue
+            creations = (
+                one.event for one in history.records("TopicRecord") if one.fields["topic_id"] == shown.topic_id
+            )
+            creation = next((one for one in creations if one.index > removal.event.index), None)
+            # The new topic's own partitions replace those of the same numbers.
+            if creation is None or history.state_at(identity(shown.key, shown.topic_id), creation.index):
+                continue
+            if _has_kept_cache(history, removal.event, creation, shown):
+                yield Act(shown.time_us, "MIG-KEPT-PARTITION", removal.key, events=only(shown))
+
+
+def _has_kept_cache(
+    history: History, removal: Event, creation: Event, shown: ev.PartitionServed | ev.LeaderSeen
+) -> bool:
+    """Return whether a process on ZooKeeper can have learned of a topic without the removal of its predecessor."""
+    broker = shown.told_by if isinstance(shown, ev.LeaderSeen) else shown.node
+    start = history.last(shown.index, ev.NodeStarted, node=broker)
+    steps = [one.step for one in history.all(ev.MigrationStep) if one.node_ == broker and one.index < index_of(start)]
+    if (start and start.index > removal.index) or steps[-1:] == [KRAFT]:
+        return False
+    # A new driver sends changes before it has sent the full state, which ends this stay.
+    is_overtaken = any(
+        removal.index < stay.entry.index < shown.index and creation.index < index_of(stay.end)
+        for stay in _stays(history, driver.KRAFT_CONTROLLER_TO_BROKER_COMM)
+    )
+    return is_overtaken or _fencing_at(history, broker, removal) is not None
+
+
 @finds("MIG-STRAY-TOPIC", "ROLL-BACK-STRAY")
-def _missed_deletions(history: History) -> Iterator[Act]:
-    copy, release = _copy_in(history), next(iter(history.all(ev.MigrationReleased)), None)
-    for name, updates in list(history.metadata.updates.items()):
-        if not updates or updates[-1].after or not index_of(copy) < updates[-1].event.index < index_of(release):
-            continue
-        removal, key = updates[-1].event, updates[-1].key
+def _stray_logs(history: History) -> Iterator[Act]:
+    release = _release_in(history)
+    for update in _removals(history):
+        removal, name, key = update.event, update.name, update.key
         logs = (one for one in history.all(ev.LogOpened, key=key) if name_of(one) == name and one.index < removal.index)
         for broker, opened in {one.node: one for one in logs}.items():
             end = _end_of_stray(history, opened, removal)

@@ -366,6 +366,20 @@ def _snapshot_before_copy(has_trigger: bool) -> Failure:
     return cluster, at(cluster.observe("node-stopped", 101, value), "NoUnexplainedExit", node=101)
 
 
+@written("MIG-KEPT-PARTITION")
+def _kept_partition(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.commit(_COPIED)
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    _driver(cluster, "KRAFT_CONTROLLER_TO_BROKER_COMM")
+    if not has_trigger:
+        _driver(cluster, "DUAL_WRITE")
+    cluster.commit(("TopicRecord", {"name": "t", "topic_id": "new"}))
+    state = {"topic_id": "new", "leader": 1, "isr": [1, 2], "replicas": [1, 2]}
+    served = cluster.observe("partition-served", 2, state, "t-0", leader_epoch=0)
+    return cluster, at(served, "CommittedMetadataRead", "t-0", 2)
+
+
 @written("MIG-SKIPPED-RESYNC")
 def _skipped_resync(has_trigger: bool) -> Failure:
     cluster = _migration()

@@ -26,6 +26,7 @@ FLAWS = {
     "MIG-LOST-CLAIM": ("MigrationEventuallyCompletes", "claim-committed", "zk-migration"),
     "MIG-ABORTED-UNFENCING": ("EventuallyUnfenced", r'("kill".*)zk-migration', r"\1dual-write"),
     "MIG-EXPIRED-SESSION": ("MigrationEventuallyCompletes", *_WITHOUT_CUT),
+    "MIG-KEPT-PARTITION": ("CommittedMetadataRead", *_WITHOUT_CUT),
     "MIG-UNRECORDED-COPY": ("MigrationEventuallyCompletes", '"controller.appended".*?}', '"migration.dual-write"}'),
 }
 
