@@ -3,7 +3,7 @@
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_RECORDS
+from fencepost.model.bugs.harms import LOST_RECORDS, RESUMED_EPOCH
 from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.heartbeat_manager import HeartbeatState
@@ -213,8 +213,7 @@ BUGS: tuple[KnownBug, ...] = (
             "A restarted broker registers with the quorum, and stays in an ISR that has other members. It concerns "
             "that replica until it has caught up or cannot be elected, and the partition for good if it leads before "
             "with a shorter log.",
-            # A leader that goes on in its epoch overwrites offsets, so its followers may never fetch again.
-            (*LOST_RECORDS, "IsrEventuallyConverges", "EventuallyReadable", "NoLastingFailure"),
+            RESUMED_EPOCH,
         ),
     ),
     KnownBug(

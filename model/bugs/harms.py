@@ -15,6 +15,11 @@ LOST_RECORDS = (
     *("TxnAtomicity", "NoCommittedRecordSkipped", "ExactlyOnceTransform", "NoHangingTransaction", "DecisionIsFinal"),
     *("ShareAcknowledgementKept", "ShareReadsCommitted"),
 )
+#: A leader that has lost records goes on in its epoch. It overwrites offsets, so its followers may never fetch again.
+RESUMED_EPOCH = (
+    *LOST_RECORDS,
+    *("ProducerOrder", "IsrEventuallyConverges", "EventuallyReadable", "NoLastingFailure"),
+)
 #: A partition has no leader, so neither its clients nor the groups and transactions that it stores are served.
 OFFLINE_PARTITION = (
     *("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "ReassignmentEnds", "EventuallyWriteAcked"),

@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import MISSING_BROKER, OFFLINE_PARTITION
+from fencepost.model.bugs.harms import MISSING_BROKER, OFFLINE_PARTITION, RESUMED_EPOCH
 from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration
@@ -323,10 +323,17 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkMigrationClient in 3.9",
         ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"),
         (KeepsRestartedMembers,),
-        releases=Affected(first="3.4", read=("3.9",)),
+        also=("NoEpochResumedWithLoss", "LeaderCompleteness"),
+        releases=_IN_A_SEED,
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker that has lost records counts as in sync",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A copied ISR has other members, and a broker that has lost records and restarted since the controller on "
+            "ZooKeeper last saw it register. It concerns that replica until it has caught up or cannot be elected, and "
+            "the partition for good if it leads before.",
+            RESUMED_EPOCH,
+        ),
     ),
     KnownBug(
         "MIG-LEADER-GONE",

@@ -202,6 +202,24 @@ def _fenced_members(history: History) -> Iterator[Act]:
                 yield from history.on_partition("MIG-LEADER-GONE", updates[0].key, copy, end)
 
 
+@finds("MIG-UNSEEN-RESTART")
+def _unseen_restarts(history: History) -> Iterator[Act]:
+    claims, copy = history.all(ev.MigrationClaimed), _copy_in(history)
+    if not claims or copy is None:
+        return
+    # The controller on ZooKeeper has handled each restart before the first claim.
+    earlier = (one for one in history.metadata.registrations if one[0].index < claims[0].index)
+    seen = {change.broker: event.index for event, change in earlier if change.is_new_incarnation}
+    for name in list(history.metadata.updates):
+        if (state := history.state_at(name, copy.index)) is None or len(state.isr) == 1:
+            continue
+        for broker in state.isr:
+            loss = history.last(copy.index, ev.DiskLost, node=broker, key=name)
+            has_restarted = loss is not None and index_of(history.following(loss, ev.NodeStarted)) < copy.index
+            if loss is not None and has_restarted and loss.index > seen.get(broker, -1):
+                yield from history.on_candidate("MIG-UNSEEN-RESTART", Update(copy, name, state, state, 0), broker)
+
+
 @finds("MIG-UNRECORDED-COPY")
 def _unrecorded_copies(history: History) -> Iterator[Act]:
     if (copy := _copy_in(history)) is None:

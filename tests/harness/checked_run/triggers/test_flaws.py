@@ -584,6 +584,33 @@ def test_a_late_write_explains_what_a_rollback_lacks_only_for_its_owner(topic: s
     assert is_accepted(cluster, write, rollback, spec=on_whole_kafka("3.9.1", "migration")) == is_known
 
 
+@pytest.mark.parametrize(
+    ("steps", "is_known"),
+    [
+        ("claim lose copy", True),
+        ("lose claim copy", True),
+        ("lose register claim copy", False),
+        ("claim copy lose", False),
+    ],
+)
+def test_a_copy_explains_a_lost_record_only_if_no_controller_saw_the_restart(steps: str, is_known: bool) -> None:
+    cluster = _migration()
+    broker = "RegisterBrokerRecord", {"broker_id": 2, "broker_epoch": 2, "incarnation_id": "a", "fenced": False}
+    value = {"records": [[0, *broker]], "end_offset": 1, "role": "controller"}
+    claim = {"next_offset": 0, "epoch_start_offset": 0}
+    actions: dict[str, Callable[[], object]] = {
+        "lose": lambda: cluster.lose(2),
+        "register": lambda: cluster.observe("metadata-applied", 201, value),
+        "claim": lambda: cluster.observe("migration-claimed", 101, claim, controller_epoch=2),
+        "copy": lambda: cluster.commit(_COPIED),
+    }
+    for step in steps.split():
+        actions[step]()
+    violation = at(cluster.of_replica("log-opened", 2), "UncleanReplicaExcluded", "t-0", 2)
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) == is_known
+    assert not is_accepted(cluster, replace(violation, node=1), spec=on_whole_kafka("3.9.1", "migration"))
+
+
 @pytest.mark.parametrize("has_failed_over", [False, True])
 def test_a_lost_claim_does_not_explain_that_the_next_driver_is_stuck(has_failed_over: bool) -> None:
     cluster = _migration()
