@@ -280,6 +280,25 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.DELIVERY,
     ),
     KnownBug(
+        "GROUP-UNREPLICATED-DELETION",
+        "any",
+        "The classic group coordinator acknowledges a deletion of offsets before it is replicated. It appends the "
+        "tombstones without waiting, as for an expiry, so its successor can load the offsets again.",
+        "GroupMetadataManager.cleanupGroupMetadata",
+        (),
+        (),
+        also=("CommittedOffsetReadable", "DeletedOffsetStaysDeleted"),
+        releases=Affected(first="1.1", fixed=("4.0.0",), seen=("3.9.1",), caveat="in virtual time only", read=("3.9",)),
+        condition=Condition.REPLICATED_OFFSETS,
+        harm="deleted offsets return after a failover, so a consumer resumes from them",
+        stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A deletion is acknowledged without the promise of copies, and the next leader of its partition lacks the "
+            "tombstone. It concerns the reads that miss that deletion.",
+            ("CommittedOffsetLinearizable",),
+        ),
+    ),
+    KnownBug(
         "KAFKA-19163",
         "kraft",
         "The expiry of offsets deletes a group whose only offsets are in an open transaction. After the commit, a "

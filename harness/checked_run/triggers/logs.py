@@ -186,3 +186,18 @@ def _is_in_later_epoch(first: ev.LogAppend, again: ev.LogAppend) -> bool:
     if not (first.producer and again.producer and first.producer[0] == again.producer[0]):
         return False
     return first.producer[1] < again.producer[1]
+
+
+@finds("GROUP-UNREPLICATED-DELETION")
+def _lost_tombstones(history: History) -> Iterator[Act]:
+    for deleted in (one for one in history.all(ev.OffsetDeleted) if one.why != "topic"):
+        successor = next(history.later(deleted.index, ev.LeaderStart, key=deleted.partition), None)
+        if successor is None or successor.end_offset > deleted.record_offset:
+            continue
+        promises = history.later(deleted.index, ev.ProduceAnswered, node=deleted.node, key=deleted.partition)
+        if any(one.base_offset <= deleted.record_offset < one.end_offset for one in promises):
+            continue
+        answers = history.later(deleted.index, ev.DeleteOffsets, ev.DeleteGroup, key=deleted.key)
+        if (answer := next((one for one in answers if one.type == OK), None)) is not None:
+            events = range(deleted.index, answer.index + 1)
+            yield Act(successor.time_us, "GROUP-UNREPLICATED-DELETION", deleted.key, events=events)

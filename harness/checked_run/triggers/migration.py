@@ -319,9 +319,14 @@ def _failed_writes(history: History) -> Iterator[Act]:
 def _lost_answers(history: History) -> Iterator[Act]:
     endless = {stay.entry.index for stay in _stays(history, driver.SYNC_KRAFT_TO_ZK) if not stay.has_advanced}
     for stay in _stays(history, driver.SYNC_KRAFT_TO_ZK, driver.DUAL_WRITE):
-        if not (writes := [one for one in _commits_in(history, stay.entry, stay) if znodes.MIGRATION in one.znodes]):
+        # A driver writes changes while it updates the brokers, and enters DUAL_WRITE also if those have failed.
+        node = stay.entry.node
+        before = history.last(stay.entry.index, ev.MigrationState, node=node)
+        begin = before if before and before.state == driver.KRAFT_CONTROLLER_TO_BROKER_COMM else stay.entry
+        commits = _commits_in(history, begin, stay._replace(entry=begin))
+        if not (writes := [one for one in commits if znodes.MIGRATION in one.znodes]):
             continue
-        last, node = writes[-1], stay.entry.node
+        last = writes[-1]
         # Kafka logs a fault for each later write. The model's driver tries to synchronise instead.
         logged = list(_logged_faults(history, "MIG-LOST-ANSWER", node, last.time_us, time_of(stay.end)))
         texts = (
@@ -330,9 +335,8 @@ def _lost_answers(history: History) -> Iterator[Act]:
         is_refused = any(FOREIGN_WRITE in text for text in texts)
         is_stuck = (is_refused and not stay.has_advanced) or index_of(stay.end) in endless
         if is_stuck and _is_disturbed(history, node, last.time_us - HANDLING_US, last.time_us + HANDLING_US):
-            yield _without_controller(
-                history, "MIG-LOST-ANSWER", last, None if index_of(stay.end) in endless else stay.end
-            )
+            start, end = max(last, stay.entry, key=index_of), None if index_of(stay.end) in endless else stay.end
+            yield _without_controller(history, "MIG-LOST-ANSWER", start, end)._replace(time_us=last.time_us)
             yield from logged
 
 

@@ -14,6 +14,7 @@ from written_history import WrittenHistory
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.findings import Result, Violation
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
 from fencepost.checkers.suite.registry import RULES
 from fencepost.harness.checked_run.run import run
 from fencepost.harness.checked_run.triggers import flaws_in_run
@@ -366,6 +367,15 @@ def _snapshot_before_copy(has_trigger: bool) -> Failure:
     return cluster, at(cluster.observe("node-stopped", 101, value), "NoUnexplainedExit", node=101)
 
 
+@written("GROUP-UNREPLICATED-DELETION")
+def _lost_tombstone(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.observe("offset-deleted", 1, {"of": "u-0", "partition": "t-0", "record_offset": 5, "why": "offsets"}, "g")
+    answer = cluster.client("ok", "delete-offsets", "g", {"partitions": ["u-0"]})
+    start = cluster.of_replica("leader-start", 2, 1, end_offset=5 if has_trigger else 6)
+    return cluster, replace(at(answer, "CommittedOffsetReadable", "g"), time_us=start.time_us)
+
+
 @written("MIG-KEPT-PARTITION")
 def _kept_partition(has_trigger: bool) -> Failure:
     cluster = _migration()
@@ -609,6 +619,27 @@ def test_a_copy_explains_a_lost_record_only_if_no_controller_saw_the_restart(ste
     violation = at(cluster.of_replica("log-opened", 2), "UncleanReplicaExcluded", "t-0", 2)
     assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) == is_known
     assert not is_accepted(cluster, replace(violation, node=1), spec=on_whole_kafka("3.9.1", "migration"))
+
+
+@pytest.mark.parametrize("has_written_again", [False, True])
+def test_an_answer_can_be_lost_before_the_driver_has_updated_the_brokers(has_written_again: bool) -> None:
+    cluster, write = _migration(), {"zxid": 1, "znodes": {"/migration": 1}}
+    _driver(cluster, "KRAFT_CONTROLLER_TO_BROKER_COMM")
+    cluster.observe("zk-committed", 201, write)
+    cluster.fault("reset", {"nodes": [101], "duration_us": 0})
+    _driver(cluster, "DUAL_WRITE")
+    if has_written_again:
+        cluster.observe("zk-committed", 201, write, at_us=3_000_000)
+    cluster.observe("server-fault", 101, {"at_us": 4_000_000, "lines": [FOREIGN_WRITE]}, at_us=END_US)
+    violation = Violation("MigrationEventuallyCompletes", "", (), END_US)
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) != has_written_again
+
+
+def test_a_deletion_that_has_promised_copies_explains_nothing() -> None:
+    cluster, violation = WRITTEN["GROUP-UNREPLICATED-DELETION"](True)
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1"))
+    cluster.of_replica("produce-answered", 1, base_offset=5, end_offset=6, records=["a"])
+    assert not is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1"))
 
 
 @pytest.mark.parametrize("has_failed_over", [False, True])

@@ -257,6 +257,16 @@ def test_a_log_start_inside_a_batch_stops_a_deposed_leader(fencepost: Command, o
 
 
 @pytest.mark.conformance
+@pytest.mark.parametrize(("at", "flaws"), [("3100ms", ["GROUP-UNREPLICATED-DELETION"]), ("2500ms", [])])
+def test_an_offset_returns_if_its_deletion_is_unreplicated(fencepost: Command, at: str, flaws: list[str]) -> None:
+    schedule = (DOCS / "findings" / "unreplicated-deletion.json").read_text()
+    Path("schedule.json").write_text(schedule.replace("3100ms", at))
+    report, _ = run(fencepost, *release("3.9.1"), "--seed", "1", "--schedule", "schedule.json")
+    assert sorted({flaw["id"] for violation in report["violations"] for flaw in violation["flaws"]}) == flaws
+    assert report["verdict"] == ("invalid" if flaws else "valid")
+
+
+@pytest.mark.conformance
 @pytest.mark.exhaustive
 def test_a_broker_whose_snapshot_is_refused_never_starts(fencepost: Command) -> None:
     schedule = str(DOCS / "findings" / "refused-snapshot.json")
