@@ -10,7 +10,8 @@ Examples of violations:
 *CommittedOffsetReadable.* A transaction writes its offsets, unless it has asked to abort. A fetch without requireStable
 reads a copy, and so does a consumer of librdkafka unless it is at `read_committed`. On a real cluster, a final fetch is
 never stale, and the position after each poll is an indeterminate write of auto-commit. On whole Kafka, the requests of
-auto-commit and their responses are known from the messages.
+auto-commit and their responses are known from the messages. So is each further attempt that a Java consumer makes
+within one commit, which is an indeterminate write from its arrival.
 
 *CommittedOffsetReadable.* The verdict on a real cluster is UNKNOWN if a fetch omits a written offset. So it is if a
 final fetch shows an offset that may have expired without a recorded tombstone, or may come from a commit whose offsets
@@ -114,7 +115,7 @@ class KeptOffsets(ObjectChecker):
         if self._commits_unseen:
             for poll in calls.of(ev.Poll):
                 self._take_automatic_commit(poll)
-        elif self._has_auto_commit:
+        elif self.header.is_tapped:
             self._take_commit_requests()
         for subject, reads in self.reads.items():
             # The search need not try an indeterminate write that no read can have seen.
@@ -149,22 +150,33 @@ class KeptOffsets(ObjectChecker):
                 self.writes[Offset(call.answer.group or "", partition)].append(write)
 
     def _take_commit_requests(self) -> None:
-        """Take the members' requests that no open operation has sent. Those are the consumers' own."""
+        """Take the requests that no operation accounts for: automatic commits, and an operation's further attempts."""
         timeline, commits = self.state.timeline, self.state.calls.of(ev.CommitOffsets)
         responses = {response.request: response for response in timeline.all(ev.GroupResponse)}
-        for request in timeline.all(ev.GroupRequest):
-            if request.api != "commit" or not request.member or any(_has_sent(call, request) for call in commits):
-                continue
+        #: The invocations of which an attempt has arrived.
+        arrived: set[int] = set()
+        for request in (one for one in timeline.all(ev.GroupRequest) if one.api == "commit"):
             response = responses.get(request.request)
             if response is not None and is_definite_refusal(response):
                 continue
-            is_acknowledged = response is not None and response.error is None
-            for partition, offset in request.offsets.items():
-                if response is None or partition not in (response.refused or ()):
-                    due = min(self._expiry(request.key, request), self._deletion(topic_of(partition), request))
-                    words = f"an automatic commit of {offset} was acknowledged"
-                    write = Write("set", Stored(offset, due), request, response or request, words, is_acknowledged)
-                    self.writes[Offset(request.key, partition)].append(write)
+            senders = [call for call in commits if _may_have_sent(call, request)]
+            open_ones = {call.asked.index for call in senders if request.index < call.answer.index}
+            if first_of := open_ones - arrived:
+                arrived.add(min(first_of))
+            elif self._has_auto_commit and request.member and not open_ones:
+                self._take_commit_request(request, response, response is not None and response.error is None)
+            elif any(call.is_ok for call in senders):
+                self._take_commit_request(request, response, is_certain=False)
+
+    def _take_commit_request(
+        self, request: ev.GroupRequest, response: ev.GroupResponse | None, is_certain: bool
+    ) -> None:
+        for partition, offset in request.offsets.items():
+            if response is None or partition not in (response.refused or ()):
+                due = min(self._expiry(request.key, request), self._deletion(topic_of(partition), request))
+                words = f"an automatic commit of {offset} was acknowledged"
+                write = Write("set", Stored(offset, due), request, response or request, words, is_certain)
+                self.writes[Offset(request.key, partition)].append(write)
 
     def _expiry(self, group: str, commit: Event) -> int:
         """Return the moment from which a commit may have expired (KIP-211)."""
@@ -361,12 +373,9 @@ def _committed(call: ClientCall[ev.CommitOffsets | ev.Txn]) -> Mapping[str, int]
     return offsets and {key: offset for key, offset in offsets.items() if key not in answer.refused}
 
 
-def _has_sent(call: ClientCall[ev.CommitOffsets], request: ev.GroupRequest) -> bool:
+def _may_have_sent(call: ClientCall[ev.CommitOffsets], request: ev.GroupRequest) -> bool:
     asked = call.asked
-    return asked.index < request.index < call.answer.index and (asked.key, asked.offsets) == (
-        request.key,
-        request.offsets,
-    )
+    return asked.index < request.index and (asked.key, asked.offsets) == (request.key, request.offsets)
 
 
 def _may_show(read: Sighting, stored: Stored) -> bool:

@@ -158,6 +158,29 @@ def test_automatic_commits_are_taken_from_the_messages(error, fetched, verdict):
     assert fetches(history, fetched) == verdict
 
 
+@pytest.mark.parametrize(
+    ("attempts", "verdict"),
+    [
+        ([(5, None), (9, None), (5, None)], "valid"),
+        ([(5, None), (9, None)], "invalid"),
+        ([(5, None), (9, None), (5, "UNKNOWN_MEMBER_ID")], "invalid"),
+        ([(5, None), (9, None), (4, None)], "invalid"),
+    ],
+    ids=["late attempt", "no late attempt", "refused", "of no commit"],
+)
+def test_a_late_attempt_of_an_acknowledged_commit_may_take_effect(attempts, verdict):
+    history = whole_kafka()
+    for number, (offset, error) in enumerate(attempts):
+        value, is_awaited = {"offsets": {KEY: offset}}, number < 2
+        if is_awaited:
+            history.add("invoke", "commit-offsets", process=0, key="g", value=value)
+        history.observe("group-request", 1, "g", {"request": number, "api": "commit", "member": "", **value})
+        history.add("observe", "group-response", node=1, key="g", value={"request": number}, error=error)
+        if is_awaited:
+            history.completes("commit-offsets", "g", result=value)
+    assert fetches(history, attempts[-1][0] if len(attempts) > 2 else 5) == verdict
+
+
 @pytest.mark.parametrize(("expired", "verdict"), [(KEY, "valid"), ("orders-1", "unknown")])
 def test_a_tombstone_shows_that_an_offset_has_expired(expired, verdict):
     history = whole_kafka({"offsets.retention.minutes": "0"})
