@@ -1,7 +1,7 @@
 """Known bugs of the ZooKeeper-mode controller (`fencepost.model.zk_controller`)."""
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_RECORDS, OFFLINE_PARTITION
+from fencepost.model.bugs.harms import LOST_RECORDS, OFFLINE_PARTITION, RESUMED_EPOCH
 from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
@@ -251,10 +251,15 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaController.initializeControllerContext and PartitionStateMachine.initializePartitionState of 3.9",
         ("NoEpochResumedWithLoss",),
         (KeepsRestartedLeaders,),
-        releases=Affected(first="2.2", read=("3.9",)),
+        releases=Affected(first="2.2", seen=("3.9.1",), caveat="in virtual time only; no command", read=("3.9",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="after a leader's power loss during a controller failover, records are lost and replicas can differ",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A leader loses records, registers again before a new controller has begun, and resumes its epoch. It "
+            "concerns that partition for good.",
+            RESUMED_EPOCH,
+        ),
     ),
     KnownBug(
         "ZK-EMPTY-CONTROLLER",

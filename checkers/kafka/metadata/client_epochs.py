@@ -10,6 +10,9 @@ transaction, end it or raise the epoch for an older producer epoch than it has g
 store offsets or an assignment of an older generation than it has given out. These comparisons begin again when the node
 rebuilds that state from its log; other rules check the rebuilt state. In the consumer protocol an old member epoch
 stays valid for the partitions that the member has kept (KIP-1251), so the rules of that protocol check its commits.
+
+*NoStaleAuthority.* Real servers do not show when they forget a producer. So the first append after
+`producer.id.expiration.ms` is not compared, unless its transaction was open.
 """
 
 from collections import defaultdict
@@ -28,6 +31,8 @@ from fencepost.histories.seen_epochs import EpochKind, Scope, SeenEpoch
 
 #: The newest epochs in one replica's log, or in one coordinator's group.
 _Epochs = dict[Scope, SeenEpoch]
+#: The default of `producer.id.expiration.ms`.
+_EXPIRATION_MS = 86_400_000
 
 
 class ClientEpochs(BaseChecker):
@@ -46,6 +51,11 @@ class ClientEpochs(BaseChecker):
         super().__init__(header, state)
         #: by node, partition and topic id
         self._logs: dict[tuple[int, str, str], _Epochs] = defaultdict(dict)
+        #: The producer's last append, by node, partition, topic id and producer id
+        self._last: dict[tuple[int, str, str, int], ev.LogAppend] = {}
+        #: A leader's append, by partition, topic id, producer id, leader epoch and offset. Copies keep its time.
+        self._originals: dict[tuple[str, str, int, int, int], ev.LogAppend] = {}
+        self._expiration_us = int(header.properties.get("producer.id.expiration.ms", _EXPIRATION_MS)) * 1_000
         #: by node, then by group and coordinator epoch
         self._groups: dict[int, dict[tuple[str, int], _Epochs]] = defaultdict(dict)
         #: by node: the producer epochs that it has given out as a transaction coordinator
@@ -66,11 +76,25 @@ class ClientEpochs(BaseChecker):
         if event.marker is not None:
             _, written[EpochKind.COORDINATOR] = event.marker  # (COMMIT or ABORT, coordinator epoch)
         known = self._logs[event.node, event.key, event.topic_id]
+        may_have_expired = self.header.is_tapped and self._follows_expiration(event, producer)
+        if may_have_expired:
+            _forget(known, producer)
+            self.skip(STALE_AUTHORITY, NOT_OBSERVED)
         for kind, epoch in written.items():
             scope = _of_producer(kind, producer)
-            if event.role == "leader":  # a follower copies what its leader has accepted
+            if event.role == "leader" and not may_have_expired:  # a follower copies what its leader has accepted
                 self._compare(event, known, scope, epoch)
             known[scope] = SeenEpoch(epoch, event.index)
+
+    def _follows_expiration(self, event: ev.LogAppend, producer: int) -> bool:
+        """Note an append, and return whether its replica may have forgotten the producer since the last one."""
+        own = event.node, event.key, event.topic_id, producer
+        last = self._last.get(own)
+        place = event.key, event.topic_id, producer, event.leader_epoch, event.base_offset
+        self._last[own] = self._originals.setdefault(place, event)
+        if last is None or (last.transactional and last.marker is None):
+            return False
+        return self.state.clocks.longest_age_us(last, event) >= self._expiration_us
 
     @handles()
     def _on_rebuilt(self, event: ev.LogOpened | ev.LogTruncate | ev.LogReset) -> None:
@@ -80,8 +104,7 @@ class ClientEpochs(BaseChecker):
     def _on_expired(self, event: ev.ProducersExpired) -> None:
         known = self._logs[event.node, event.key, event.topic_id]
         for producer in event.producer_ids:
-            known.pop(_of_producer(EpochKind.PRODUCER, producer), None)
-            known.pop(_of_producer(EpochKind.COORDINATOR, producer), None)
+            _forget(known, producer)
 
     # --- transactions -----------------------------------------------------------------------------------------------
 
@@ -156,6 +179,11 @@ class ClientEpochs(BaseChecker):
         seen = known.get(scope)
         if seen is not None and seen.fences(epoch) and self.is_new(event.node, scope, seen):
             self.report(STALE_AUTHORITY, stale_change(event, scope, epoch, seen), event, seen.events)
+
+
+def _forget(known: _Epochs, producer: int) -> None:
+    for kind in (EpochKind.PRODUCER, EpochKind.COORDINATOR):
+        known.pop(_of_producer(kind, producer), None)
 
 
 def _of_producer(kind: EpochKind, producer: int) -> Scope:

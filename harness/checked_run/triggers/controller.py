@@ -119,6 +119,24 @@ def _new_incarnations_in_isr(history: History) -> Iterator[Act]:
                 yield from history.on_candidate("KAFKA-18106", Update(event, name, state, state, 0), node)
 
 
+@finds("ZK-UNSEEN-RESTART")
+def _restarts_before_failover(history: History) -> Iterator[Act]:
+    claims = [one for one in history.all(ev.ControllerClaimed) if one.node not in history.header.controllers]
+    for start in history.all(ev.LeaderStart) if claims else ():
+        name = name_of(start)
+        loss = history.last(start.index, ev.DiskLost, node=start.node, key=name)
+        if loss is None or (registration := history.registration_after(start.node, loss.index)) is None:
+            continue
+        before = history.state_at(name, loss.index)
+        if before is None or (before.leader, before.leader_epoch) != (start.node, start.leader_epoch):
+            continue
+        # A new controller reads the brokers just after its claim.
+        later = (one for one in claims if loss.index < one.index < start.index)
+        if any(registration.time_us <= claim.time_us + HANDLING_US for claim in later):
+            deletion = history.until(name, start.index, lambda _: False)
+            yield from history.on_partition("ZK-UNSEEN-RESTART", start.key, start, deletion)
+
+
 # --- eligible leader replicas ---------------------------------------------------------------------------------------
 
 

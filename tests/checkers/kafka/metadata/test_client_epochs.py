@@ -39,6 +39,26 @@ def test_a_marker_of_a_replaced_coordinator(coordinator_epoch, rules):
     assert broken_rules(history.header, history.events, ClientEpochs) == rules
 
 
+@pytest.mark.parametrize(
+    ("age_us", "is_open", "is_tapped", "rules"),
+    [
+        (2_000_000, False, True, []),
+        (1_999_999, False, True, STALE),
+        (2_000_000, True, True, STALE),
+        (2_000_000, False, False, STALE),
+    ],
+)
+def test_a_real_leader_may_have_forgotten_an_idle_producer(age_us, is_open, is_tapped, rules):
+    real = {"target": "kafka", "observations": ["log-append", "metadata-applied"]} if is_tapped else {}
+    history = PartitionHistory(properties={"producer.id.expiration.ms": "2000"}, **real)
+    _append(history, 0, [7, 2, -1], marker=["COMMIT", 4])
+    if is_open:
+        _append(history, 1, [7, 2, 0], transactional=True)
+    _append(history, 1 + is_open, [7, 2, -1], marker=["COMMIT", 3])
+    history.events[-1] = history.events[-1]._replace(time_us=history.events[-2].time_us + age_us)
+    assert broken_rules(history.header, history.events, ClientEpochs) == rules
+
+
 @pytest.mark.parametrize(("generation", "rules"), [(2, STALE), (3, []), (-1, [])])
 @pytest.mark.parametrize("write", ["offset-commit-accepted", "txn-offsets-accepted", "group-assignment"])
 def test_a_coordinator_stores_nothing_of_an_old_generation(write, generation, rules):
