@@ -428,7 +428,7 @@ BUGS: tuple[KnownBug, ...] = (
         "OffsetControlManager.endLoadSnapshot, and its replay of a BeginTransactionRecord, in 3.9",
         (),
         (),
-        also=(*_STUCK, "NoUnexplainedExit"),
+        also=(*_STUCK, "NoUnexplainedExit", "ServerEventuallyReturns"),
         releases=replace(_IN_A_SEED, first="3.6"),
         harm="a controller exits at every start",
         symptom="the controller logs `Unable to apply BeginTransactionRecord`",

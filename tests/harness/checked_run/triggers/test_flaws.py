@@ -642,6 +642,14 @@ def test_a_deletion_that_has_promised_copies_explains_nothing() -> None:
     assert not is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1"))
 
 
+@pytest.mark.parametrize("is_last_exit", [True, False])
+def test_a_snapshot_explains_a_missing_controller_only_if_it_caused_the_last_exit(is_last_exit: bool) -> None:
+    cluster, exited = WRITTEN["MIG-SNAPSHOT-BEFORE-COPY"](True)
+    other = cluster.observe("node-stopped", 101, {"how": "shutdown", "exit_code": 1, "log_tail": []})
+    missing = replace(exited if is_last_exit else at(other, "", node=101), rule="ServerEventuallyReturns")
+    assert is_accepted(cluster, missing, spec=on_whole_kafka("3.9.1", "migration")) == is_last_exit
+
+
 @pytest.mark.parametrize("has_failed_over", [False, True])
 def test_a_lost_claim_does_not_explain_that_the_next_driver_is_stuck(has_failed_over: bool) -> None:
     cluster = _migration()
