@@ -170,6 +170,7 @@ _NOT_UPDATED = (
     "ControllerAvailability",
     "NamedStateExists",
     "AcknowledgedMetadataWrite",  # they serve old metadata
+    "NoFalseRefusal",  # and enforce the ACLs that ZooKeeper still has
 )
 #: ZooKeeper lacks a change, and a rollback undoes it.
 _UNDONE = ("WrittenBehind", "AcknowledgedMetadataWrite", "MetadataWritesLinearizable", "EventuallyMetadataConverges")
