@@ -102,7 +102,7 @@ class Exits(BaseChecker):
 
     def _disk_fault(self, stop: ev.NodeStopped, started_us: int) -> str | None:
         for fault in self.state.timeline.all(ev.Injected):
-            if fault.error is not None:
+            if fault.error is not None or fault.index > stop.index:
                 continue
             end_us = fault.time_us + fault.duration_us
             is_recent = started_us < end_us and stop.time_us <= end_us + _EXIT_US
@@ -130,14 +130,19 @@ class Exits(BaseChecker):
         if was_cut_off:
             return "a fault kept it from ZooKeeper during its start"
         stops = timeline.earlier(start.index, ev.NodeStopped, node=broker)
-        # A failed start closes its session. A running broker that halts, as for a failed disk, does not.
-        former = next((one for one in stops if one.exit_code is None or self._has_served(one)), None)
+        former = next(filter(self._may_have_left_session, stops), None)
         if former is None:
             return None
         # A new leader of the ensemble renews every session, and sessions expire only at its ticks.
         renewed_us = max(former.time_us, self.state.faults.healthy_since(self._quorum))
         is_held = start.time_us < renewed_us + 2 * self._setting_us("zookeeper.session.timeout.ms", 18_000)
         return "the ZooKeeper session of its former process could still hold its id" if is_held else None
+
+    def _may_have_left_session(self, stop: ev.NodeStopped) -> bool:
+        """A failed start closes its session. A broker that halts for a failed disk does not, even before any poll."""
+        start = self.state.timeline.last(stop.index, ev.NodeStarted, node=stop.node)
+        has_halted = self._disk_fault(stop, 0 if start is None else start.time_us) is not None
+        return stop.exit_code is None or has_halted or self._has_served(stop)
 
     def _has_served(self, stop: ev.NodeStopped) -> bool:
         """Whether the process of a broker had answered a poll."""

@@ -219,6 +219,17 @@ def test_a_broker_that_has_halted_may_hold_its_id_until_its_session_expires(star
     assert (not history.checked_by(Exits).violations) == is_explained
 
 
+@pytest.mark.parametrize(("kind", "start_s", "unexplained"), [("io-error", 5, 0), ("io-error", 40, 1), ("pause", 5, 1)])
+def test_a_broker_may_halt_and_hold_its_id_before_it_has_answered_a_poll(kind, start_s, unexplained):
+    history = Servers(zookeepers=[1, 2, 3])
+    history.observe("node-started", 11)
+    history.hits(kind, 11)
+    history.exits(1, exit_code=1)
+    history.observe("node-started", 11, at_us=start_s * S)
+    history.exits(start_s + 1, exit_code=1)
+    assert len(history.checked_by(Exits).violations) == unexplained
+
+
 @pytest.mark.parametrize(
     ("silent", "isr", "rule"),
     [([13], [11, 12, 13], "ServerEventuallyReturns"), ([], [11, 12], "IsrEventuallyConverges")],
