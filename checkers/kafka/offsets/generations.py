@@ -9,6 +9,9 @@ is persisted only with its assignment.
 
 *OffsetInUseNeverExpires.* Example: m1 owns orders-0, which gets no new records. Its last commit becomes older than the
 retention and is deleted (KAFKA-4682).
+
+*OffsetInUseNeverExpires.* On whole Kafka only the log shows that a classic group is empty, and too small an ISR refuses
+that record. A tombstone is then not checked if every member has left, or was silent for `group.min.session.timeout.ms`.
 """
 
 from collections import defaultdict
@@ -23,10 +26,12 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.batches import has_changed_in_batch
 from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.state.settings import MIN_ISR
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of
 from fencepost.histories.text.durations import seconds
 
 STALE = Rule(
@@ -53,6 +58,8 @@ IN_USE = Rule(
     layer=Layer.COORDINATORS,
     refutes=(ClaimKind.COMMITTED_OFFSETS,),
 )
+#: The default of `group.min.session.timeout.ms`.
+_MIN_SESSION_MS = 6_000
 
 
 class _Owner(NamedTuple):
@@ -219,12 +226,36 @@ class Generations(BaseChecker):
                     details=Details(keys=(partition,)),
                 )
 
+    def _may_be_empty_unseen(self, event: ev.Tombstone) -> bool:
+        """Whether a real coordinator may have removed all members, and failed to store the empty group."""
+        members, generation = self._group(event).members, self._last(event, ev.GroupGeneration)
+        if not self.header.is_tapped or not members or generation is None:
+            return False
+        session_us = int(self.header.properties.get("group.min.session.timeout.ms", _MIN_SESSION_MS)) * 1_000
+        for request in self.state.timeline.earlier(event.index, ev.GroupRequest, node=event.node, key=event.key):
+            if event.time_us - request.time_us >= session_us:
+                break
+            if request.api == "leave":
+                members = {
+                    name: instance
+                    for name, instance in members.items()
+                    if name != request.member and (instance is None or instance != request.instance)
+                }
+            elif request.member in members:
+                return False
+        for name, states in self.state.metadata.states.items():
+            if key_of(name) == event.partition:
+                first = max((at for at, (index, _) in enumerate(states) if index < generation.index), default=0)
+                minimum = max(self.state.settings.numbers(event.node, name, MIN_ISR, generation.index), default=1)
+                return any(len(state.isr) < minimum for _, state in states[first:])
+        return False
+
     @handles()
     def _check_unused(self, event: ev.Tombstone) -> None:
         """Check that no member uses the offset or the group that a tombstone deletes."""
         if not self.is_due(event):
             return
-        if has_changed_in_batch(self.state, event):
+        if has_changed_in_batch(self.state, event) or self._may_be_empty_unseen(event):
             self.skip(IN_USE, NOT_OBSERVED)
             return
         self.compared(IN_USE)

@@ -1,7 +1,9 @@
 """What Kafka's coordinator does, and the model's does not: batches, undone writes and groups that expire."""
 
 import pytest
+from checked_history import broken_rules
 from coordinator_history import PLACE, Coordinator
+from partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.kafka.groups.classic_requests import ClassicRequests
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
@@ -39,6 +41,26 @@ def test_so_is_a_tombstone(later_us, rules):
     history.begin(1)
     history.decide("offset-expired", 1, of=None, **PLACE, batched_us=history.now_us + later_us)
     assert history.broken(Generations) == rules
+
+
+@pytest.mark.parametrize(
+    ("isr", "last", "silent_us", "rules"),
+    [
+        ((1,), "heartbeat", 6_000_000, []),
+        ((1,), "leave", 1, []),
+        ((1,), "heartbeat", 5_999_999, [IN_USE]),
+        ((1, 2), "heartbeat", 6_000_000, [IN_USE]),
+    ],
+)
+def test_a_real_group_is_empty_unseen_only_if_its_log_refuses_writes(isr, last, silent_us, rules):
+    observed = ["log-append", "offset-commit-accepted", "coordinator-loaded"]
+    history = PartitionHistory(isr=isr, target="kafka", observations=observed)
+    value = {"members": {"m": None}, "leader": "m"}
+    history.observe("group-generation", 1, "g", value, coordinator_epoch=0, generation=1)
+    history.observe("group-request", 1, "g", {"request": 1, "api": last, "member": "m", "instance": None})
+    history.observe("offset-expired", 1, "g", {"of": None, "partition": KEY, "record_offset": 0}, coordinator_epoch=0)
+    history.events[-1] = history.events[-1]._replace(time_us=history.events[-2].time_us + silent_us)
+    assert broken_rules(history.header, history.events, Generations) == rules
 
 
 @pytest.mark.parametrize("has_expired", [True, False])
