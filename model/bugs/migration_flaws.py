@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import MISSING_BROKER, OFFLINE_PARTITION, RESUMED_EPOCH
+from fencepost.model.bugs.harms import LOST_RECORDS, MISSING_BROKER, OFFLINE_PARTITION, RESUMED_EPOCH
 from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration
@@ -311,10 +311,17 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkBrokerEpochManager in 3.9",
         ("LeaderCompleteness", "NoAckedRecordLost"),
         (ObeysUnregistered,),
-        releases=Affected(first="3.4", read=("3.9",)),
+        also=("StrongIsr", "LeaderCandidateCompleteness", "LogMatching", "NoEpochResumedWithLoss"),
+        releases=_IN_A_SEED,
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker leads without acknowledged records after a power loss",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A broker on ZooKeeper takes a leadership from before its registration with the quorum, with a log that a "
+            "power loss has shortened. It concerns that partition for good, and duplicates of that leader's writes "
+            "if the topic has no others.",
+            (*LOST_RECORDS, "duplicate"),
+        ),
     ),
     KnownBug(
         "MIG-UNSEEN-RESTART",

@@ -9,6 +9,8 @@ from fencepost.harness.kafka_code.part import Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.partition_names import topic_of
+from fencepost.model.bugs.catalogue import rules_of
+from fencepost.model.migration.mixed_cluster import KRAFT
 from fencepost.model.protocol.errors import TIMED_OUT
 from fencepost.model.raft.metadata_log import LOG_FILE
 
@@ -82,35 +84,69 @@ def _is_flushed(history: History, topic: str) -> bool:
     return any(value not in NO_FLUSH for value in values)
 
 
-@finds("UNREGISTERED-LEADER")
-def _leaders_before_registration(history: History) -> Iterator[Act]:
+def _leaders_before_registration(history: History) -> Iterator[tuple[ev.NodeStarted, ev.DiskLost, ev.LeaderStart]]:
+    """Yield each leadership that a process takes from before its registration, with its last loss of that log."""
     for start in history.all(ev.NodeStarted):
         node, stop = start.node, history.following(start, ev.NodeStopped)
         registered = index_of(history.registration_after(node, start.index))
         for led in history.later(start.index, ev.LeaderStart, node=node):
             if led.index > index_of(stop):
                 break
-            name = name_of(led)
             # A leadership shows only with its first message or write. One that had ended by the registration is older.
-            state = history.state_at(name, registered)
+            state = history.state_at(name_of(led), registered)
             if led.index > registered and (state is None or state.leader_epoch <= led.leader_epoch):
                 continue
-            loss = history.last(led.index, ev.DiskLost, node=node, key=name)
-            former = history.last(start.index, ev.LeaderStart, node=node, key=led.key)
-            if loss is None:
-                continue
-            if not (former and former.index < loss.index and former.leader_epoch == led.leader_epoch):
-                if led.end_offset < loss.end_offset and _has_kept_loss(history, loss, led):
-                    deletion = history.until(name, led.index, lambda _: False)
-                    yield from history.on_partition("UNREGISTERED-LEADER", led.key, led, deletion)
-                continue
-            append = history.following(led, ev.LogAppend, key=led.key)
-            is_written = append is not None and append.role == "leader" and append.leader_epoch == led.leader_epoch
-            # The rules see the shortened log of a leader even if its coordinators write nothing.
-            yield Act(led.time_us, "UNREGISTERED-LEADER", led.key, led.time_us, node=node, events=only(led))
-            if append is not None and is_written:
-                end = _repair(history, name, node, append, append.base_offset - _is_cut_inside(history, append))
-                yield from history.on_replica("UNREGISTERED-LEADER", name, node, append, end)
+            if (loss := history.last(led.index, ev.DiskLost, node=node, key=name_of(led))) is not None:
+                yield start, loss, led
+
+
+def _is_in_kraft_mode(history: History, start: ev.NodeStarted) -> bool:
+    steps = (one.step for one in history.earlier(start.index, ev.MigrationStep) if one.node_ == start.node)
+    return history.header.mode != "migration" or next(steps, None) == KRAFT
+
+
+@finds("UNREGISTERED-LEADER")
+def _leaderships_from_metadata_log(history: History) -> Iterator[Act]:
+    for start, loss, led in _leaders_before_registration(history):
+        if not _is_in_kraft_mode(history, start):
+            continue
+        node, name = start.node, name_of(led)
+        former = history.last(start.index, ev.LeaderStart, node=node, key=led.key)
+        if not (former and former.index < loss.index and former.leader_epoch == led.leader_epoch):
+            if led.end_offset < loss.end_offset and _has_kept_loss(history, loss, led):
+                deletion = history.until(name, led.index, lambda _: False)
+                yield from history.on_partition("UNREGISTERED-LEADER", led.key, led, deletion)
+            continue
+        append = history.following(led, ev.LogAppend, key=led.key)
+        is_written = append is not None and append.role == "leader" and append.leader_epoch == led.leader_epoch
+        # The rules see the shortened log of a leader even if its coordinators write nothing.
+        yield Act(led.time_us, "UNREGISTERED-LEADER", led.key, led.time_us, node=node, events=only(led))
+        if append is not None and is_written:
+            end = _repair(history, name, node, append, append.base_offset - _is_cut_inside(history, append))
+            yield from history.on_replica("UNREGISTERED-LEADER", name, node, append, end)
+
+
+@finds("MIG-EARLY-OBEDIENCE")
+def _leaderships_from_late_requests(history: History) -> Iterator[Act]:
+    """Such a broker serves clients and followers, unlike one in KRaft mode."""
+    for start, loss, led in _leaders_before_registration(history):
+        is_hybrid = history.last(led.index, ev.MigrationClaimed) and not _is_in_kraft_mode(history, start)
+        if not (is_hybrid and led.end_offset < loss.end_offset and _has_kept_loss(history, loss, led)):
+            continue
+        appends = history.later(led.index, ev.LogAppend, node=led.node, key=led.key)
+        own = {record for one in appends if one.leader_epoch == led.leader_epoch for record in one.records}
+        has_others = any(topic == topic_of(led.key) and record not in own for topic, record in _duplicates(history))
+        deletion = history.until(name_of(led), led.index, lambda _: False)
+        rules = tuple(rule for rule in rules_of("MIG-EARLY-OBEDIENCE") if not (has_others and rule == "duplicate"))
+        for act in history.on_partition("MIG-EARLY-OBEDIENCE", led.key, led, deletion):
+            yield act._replace(rules=rules)
+
+
+def _duplicates(history: History) -> Iterator[tuple[str, str]]:
+    """Yield each record that a final read has got twice, after its topic."""
+    for read in (one for one in history.all(ev.FinalRead) if one.type == OK):
+        copies = Counter(record for _, record in read.records)
+        yield from ((topic_of(read.key), record) for record in copies if copies[record] > 1)
 
 
 def _has_kept_loss(history: History, loss: ev.DiskLost, led: ev.LeaderStart) -> bool:
@@ -171,13 +207,7 @@ def _resent_batches(history: History) -> Iterator[Act]:
                 resent[record] = Act(append.time_us, "KAFKA-9199", append.key)
             elif expired.get(record, set()).difference(append.records):
                 resent[record] = Act(first[record].time_us, "KAFKA-14397", append.key)  # the write may end first
-    others = {
-        topic_of(read.key)
-        for read in history.all(ev.FinalRead)
-        if read.type == OK
-        for record, copies in Counter(record for _, record in read.records).items()
-        if copies > 1 and record not in resent
-    }
+    others = {topic for topic, record in _duplicates(history) if record not in resent}
     yield from (act for act in resent.values() if topic_of(act.object) not in others)
 
 

@@ -1,7 +1,8 @@
-"""A restart explains a violation only if it has lost records, and no controller has drawn the consequences."""
+"""What a restarted broker explains, if it has lost records and is still taken for the former process."""
 
 import pytest
 from partition_history import KEY, PartitionHistory
+from written_history import WrittenHistory
 
 from fencepost.harness.checked_run.triggers import triggered_flaws
 from fencepost.harness.checked_run.triggers.history import HANDLING_US
@@ -38,3 +39,33 @@ def test_a_failover_explains_a_resumed_epoch_only_if_it_hides_the_restart(missin
         events = [one._replace(time_us=one.time_us + HANDLING_US * (one.index > claim)) for one in events]
     failure = ReportedViolation("NoEpochResumedWithLoss", "", "", events[-1].time_us, node=1, key=KEY)
     assert bool(triggered_flaws(["ZK-UNSEEN-RESTART"], [failure], history.header, events)) == (missing is None)
+
+
+@pytest.mark.parametrize(
+    ("step", "end_offset", "read", "flaws"),
+    [
+        ("hybrid", 0, "aab", {"LeaderCompleteness": "MIG-EARLY-OBEDIENCE", "duplicate": "MIG-EARLY-OBEDIENCE"}),
+        ("hybrid", 0, "aabb", {"LeaderCompleteness": "MIG-EARLY-OBEDIENCE"}),
+        ("hybrid", 5, "aab", {}),
+        ("kraft", 0, "aab", {"LeaderCompleteness": "UNREGISTERED-LEADER"}),
+    ],
+    ids=["its own duplicate", "another duplicate", "a whole log", "in KRaft mode"],
+)
+def test_the_mode_of_an_unregistered_leader_decides_its_flaw(
+    step: str, end_offset: int, read: str, flaws: dict[str, str]
+) -> None:
+    history = WrittenHistory(mode="migration")
+    history.observe("migration-claimed", 101, {}, controller_epoch=2)
+    history.observe("migration-step", None, {"step": step, "node": 1})
+    history.observe("disk-lost", 1, {"from_offset": 0, "end_offset": 5}, "t-0/id")
+    history.observe("node-started", 1, {})
+    history.observe("leader-start", 1, {"topic_id": "id", "end_offset": end_offset}, "t-0", leader_epoch=3)
+    append = {"topic_id": "id", "role": "leader", "base_offset": end_offset, "records": ["a"]}
+    history.observe("log-append", 1, append, "t-0", leader_epoch=3)
+    final = history.client("ok", "final-read", "t-0", {"records": list(enumerate(read))})
+    failures = [
+        ReportedViolation(rule, "", "", final.time_us, key="t-0") for rule in ("LeaderCompleteness", "duplicate")
+    ]
+    suspects = ["MIG-EARLY-OBEDIENCE", "UNREGISTERED-LEADER"]
+    named = triggered_flaws(suspects, failures, history.header, history.recorder.events)
+    assert named == {(rule, "t-0"): (flaw,) for rule, flaw in flaws.items()}
