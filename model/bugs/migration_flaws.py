@@ -511,14 +511,14 @@ BUGS: tuple[KnownBug, ...] = (
         "KRaftMigrationZkWriter.handleTopicsSnapshot in 3.9",
         ("WrittenUpToOffset", "RolledBackWhole"),
         (CreatesBeforeDeleting,),
-        also=(*_STUCK, "NoServerFault"),
+        also=(*_STUCK, "NoServerFault", "WrittenBehind"),
         releases=Affected(first="3.5", seen=("3.9.1", "3.9.2")),
         harm="a rollback loses a re-created topic with its acknowledged records",
         symptom="/brokers/topics lacks the topic",
         workaround="before a rollback, restart the active controller, and compare the topics with ZooKeeper's",
         stake=Stake.RECORDS,
         trigger=Trigger(
-            "A driver begins its synchronisation while ZooKeeper has a topic with another id than the quorum. It "
+            "A driver tries to synchronise while ZooKeeper has a topic with another id than the quorum. It "
             "concerns that topic, and the whole cluster if the new topic has more partitions and the driver is stuck.",
             (*_UNDONE, *_NOT_UPDATED, "NoAckedRecordLost", "TopicLastsUntilDeleted"),
         ),

@@ -1,6 +1,7 @@
 """Finds the triggers of the flaws in a migration's claim, its copy and its dual writes."""
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
@@ -242,16 +243,35 @@ def _synchronisations(history: History) -> Iterator[Act]:
         lacking = (entry for entry in quorum.entries if entry[0] == "state" and entry not in zookeeper.entries)
         if not stay.has_advanced and any(entry[1] in stored.values() for entry in lacking):
             yield _without_controller(history, "MIG-ADDED-PARTITION", stay.entry, stay.end)
-        for name, topic_id in stored.items():
-            if quorum.entries.get(("topic", name), topic_id) != topic_id:
-                yield from _on_topic(history, "MIG-RECREATED-TOPIC", name, stay.entry)
-                # The creation of a further partition succeeds, and the driver misses that write to /migration.
-                new_id = quorum.entries["topic", name]
-                is_wider = _partitions(quorum, new_id) > _partitions(zookeeper, topic_id)
-                if is_wider and not stay.has_advanced:
-                    yield _without_controller(history, "MIG-RECREATED-TOPIC", stay.entry, stay.end)
-                    period = stay.entry.time_us, time_of(stay.end)
-                    yield from _logged_faults(history, "MIG-RECREATED-TOPIC", stay.entry.node, *period)
+        yield from _recreated(history, stay, stay.entry, zookeeper, quorum, stored)
+        # An attempt can wait for ZooKeeper, or be repeated. It then has a later image.
+        for commit in history.later(stay.entry.index, ev.MetadataApplied):
+            if commit.index in stay.indexes and commit.node not in history.header.zookeepers:
+                created = (fields["name"] for _, kind, fields in commit.records if kind == "TopicRecord")
+                if names := [name for name in created if _is_reshaped(history, name, commit, stay)]:
+                    yield from _recreated(history, stay, commit, *_sides(history, commit.index + 1), names)
+
+
+def _is_reshaped(history: History, name: str, after: Event, stay: _Stay) -> bool:
+    """Return whether the driver goes on to write the znode of a topic, or to add or remove one of its partitions."""
+    own = re.compile(rf"/brokers/topics/{re.escape(name)}(/partitions/\d+)?")
+    return any(own.fullmatch(path) for one in _commits_in(history, after, stay) for path in one.znodes)
+
+
+def _recreated(
+    history: History, stay: _Stay, start: Event, zookeeper: MetadataTables, quorum: MetadataTables, names: Iterable[str]
+) -> Iterator[Act]:
+    """Yield the triggers on those of these topics that have different ids on both sides."""
+    for name in names:
+        old_id, new_id = (side.entries.get(("topic", name)) for side in (zookeeper, quorum))
+        if old_id is None or new_id is None or old_id == new_id:
+            continue
+        yield from _on_topic(history, "MIG-RECREATED-TOPIC", name, start)
+        # The creation of a further partition succeeds, and the driver misses that write to /migration.
+        if _partitions(quorum, new_id) > _partitions(zookeeper, old_id) and not stay.has_advanced:
+            yield _without_controller(history, "MIG-RECREATED-TOPIC", start, stay.end)
+            period = start.time_us, time_of(stay.end)
+            yield from _logged_faults(history, "MIG-RECREATED-TOPIC", stay.entry.node, *period)
 
 
 def _partitions(tables: MetadataTables, topic_id: str) -> int:
