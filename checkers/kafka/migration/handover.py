@@ -12,7 +12,8 @@ the quorum takes over.
 
 *MetadataArrivesWhole.* The comparison covers topics and their ids, partitions (leader, leader epoch, ISR, replicas),
 settings, ACLs, quotas, SCRAM credentials and the next producer id. A topic is exempt if a request to delete it
-did not fail, and may have named it while it had this id. Settings without a topic need not arrive.
+did not fail, and may have named it while it had this id. Settings without a topic need not arrive. Brokers write
+settings, ACLs, quotas and credentials themselves, so the copy may have what one has written after the last claim.
 """
 
 from types import MappingProxyType
@@ -48,6 +49,8 @@ ONE_SIDE = Rule(
     layer=Layer.METADATA,
 )
 
+_OF_BROKERS = ("config", "acl", "quota", "credential")
+
 
 class Handover(MigrationChecker):
     """Compares the quorum's metadata with ZooKeeper's, once, when the quorum has taken over."""
@@ -70,6 +73,8 @@ class Handover(MigrationChecker):
         self._claimed: dict[Entry, Any] = {}
         #: The values that entries have got in ZooKeeper after a claim. The copy may have seen any of them.
         self._since_claim: dict[Entry, list[Any]] = {}
+        #: Those that brokers have written since the last claim, each with its entry.
+        self._late: list[tuple[Entry, Any]] = []
         self._claim: Event | None = None
         self._known_end = 0
         self._has_taken_over = False
@@ -80,7 +85,7 @@ class Handover(MigrationChecker):
     @handles()
     def _on_claimed(self, event: ev.MigrationClaimed) -> None:
         entries = self._zookeeper.entries.items()
-        self._claim = event
+        self._claim, self._late = event, []
         self._created_at_claim = dict(self._created)
         self._claimed = {entry: value for entry, value in entries if self._offsets.get(entry, 0) < event.next_offset}
         for entry, value in entries:
@@ -102,6 +107,8 @@ class Handover(MigrationChecker):
                 if self._claim is not None:
                     for entry, value in entries_of(kind, fields):
                         self._since_claim.setdefault(entry, []).append(value)
+                        if entry[0] in _OF_BROKERS:
+                            self._late.append((entry, value))
                 if kind == "TopicRecord" and self._created.get(fields["name"], ("",))[0] != fields["topic_id"]:
                     self._created[fields["name"]] = fields["topic_id"], event.index
         elif event.role == "controller" and not self._has_taken_over:
@@ -131,7 +138,8 @@ class Handover(MigrationChecker):
             if entry[:2] == ("config", "topic") and ("topic", entry[2]) not in self._claimed and entry not in taken:
                 continue  # An unfinished creation has left these settings without a topic.
             self.compared(WHOLE)
-            if taken.get(entry) != value and not self._may_be_deleted(entry, event):
+            is_copied = taken.get(entry) == value or (entry, taken.get(entry)) in self._late
+            if not is_copied and not self._may_be_deleted(entry, event):
                 self.report(
                     WHOLE,
                     f"The quorum took over the metadata at {seconds(event.time_us)}, with {taken.get(entry)} "

@@ -155,6 +155,29 @@ def test_only_a_topic_in_deletion_may_be_left_behind(history, topic, outcome, is
     assert history.rules() == ["MetadataArrivesWhole"] * is_wrong
 
 
+@pytest.mark.parametrize(
+    ("written", "taken", "is_claimed_again", "is_wrong"),
+    [
+        ([setting("2")], [setting("2"), producer_ids(1000)], False, False),
+        ([setting(None)], [producer_ids(1000)], False, False),
+        ([setting("2")], [producer_ids(1000)], False, True),
+        ([setting("2"), setting("3")], [setting("2"), producer_ids(1000)], True, True),
+        ([producer_ids(2000)], [setting("1"), producer_ids(2000)], False, True),
+    ],
+    ids=["changed", "removed", "never removed", "before the last claim", "by a deposed controller"],
+)
+def test_the_copy_may_have_what_a_broker_has_written_after_the_claim(
+    history: MigrationHistory, written: list[Any], taken: list[Any], is_claimed_again: bool, is_wrong: bool
+) -> None:
+    history.in_zookeeper(TOPIC, PARTITION, setting("1"), producer_ids(1000))
+    history.claim()
+    history.in_zookeeper(*written)
+    if is_claimed_again:
+        history.claim()
+    history.in_quorum(TOPIC, PARTITION, *taken, MIGRATION)
+    assert broken_rules(history.header, history.recorder.events, Handover) == ["MetadataArrivesWhole"] * is_wrong
+
+
 @pytest.mark.parametrize(("owner", "rules"), [("topic", []), ("broker", ["MetadataArrivesWhole"])])
 def test_a_deletion_does_not_cover_the_settings_of_a_broker_with_the_topics_name(history, owner, rules) -> None:
     setting = {"resource_type": owner, "resource_name": "1", "name": "min.insync.replicas", "value": "2"}
