@@ -436,7 +436,8 @@ class Txn(TransactionalOperation, f="txn"):
     Every completion, whatever its type, says what the transaction did. `sends` has [partition, record id, offset] for
     each record, and `unsent` lists the records that the client itself refused. `polls` has the records of each poll,
     and `offsets` the consumer offsets that were sent. `inputs` maps each output record to the [partition, offset] of
-    its input. `end` and `end_us` say how and when the application first asked to end the transaction.
+    its input. `end` and `end_us` say how and when the application first asked to end the transaction. `poll_error`
+    is the error with which a poll has ended Java's consumer.
     """
 
     group: str | None = None
@@ -447,5 +448,6 @@ class Txn(TransactionalOperation, f="txn"):
     polls: Sequence[Mapping[str, Records]] = ()
     offsets: Mapping[str, int] = EMPTY
     inputs: Mapping[str, tuple[str, int]] = EMPTY
+    poll_error: str | None = None
     end: Literal["commit", "abort"] | None = None
     end_us: int | None = None

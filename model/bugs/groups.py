@@ -299,6 +299,24 @@ BUGS: tuple[KnownBug, ...] = (
         ),
     ),
     KnownBug(
+        "LATE-SYNC-GROUP",
+        "any",
+        "A coordinator accepts a late SyncGroup for its predecessor's generation. A generation is stored only with its "
+        "assignment, so its number is used again. The members that it omits get no bytes, and their polls throw.",
+        "GroupCoordinator.doSyncGroup and ConsumerCoordinator.onJoinComplete in 3.9",
+        (),
+        (),
+        also=("NoSpuriousFatalError",),
+        releases=Affected(first="0.9", seen=("3.9.1",), caveat="in virtual time only; no command"),
+        harm="after a coordinator's failover, a consumer can end with IllegalStateException",
+        symptom="the coordinator logs `Setting empty assignments for members`",
+        stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A SyncGroup assigns to the members of an earlier generation with the present one's number. It concerns "
+            "the group's next IllegalStateExceptions, one for each omitted member."
+        ),
+    ),
+    KnownBug(
         "KAFKA-19163",
         "kraft",
         "The expiry of offsets deletes a group whose only offsets are in an open transaction. After the commit, a "

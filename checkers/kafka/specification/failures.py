@@ -141,9 +141,14 @@ class Failures(BaseChecker):
         """Java's clients name an exception by its class if it has no error code."""
         if not self.header.virtual_time:
             return
-        for call in self.state.calls.of(ev.Poll, ev.Subscribe):
-            self.compared(SPURIOUS)
+        for call in self.state.calls.of(ev.Poll, ev.Subscribe, ev.Txn):
             error, group = call.answer.error or "", key_of(call.asked)
+            if isinstance(call.answer, ev.Txn) and isinstance(call.asked, ev.Txn):
+                # Its own error may be the producer's.
+                error, group = call.answer.poll_error or "", call.asked.group
+                if group is None:
+                    continue
+            self.compared(SPURIOUS)
             if error.endswith(("Exception", "Error")) and error not in _DOCUMENTED:
                 message = (
                     f"At {seconds(call.answer.time_us)} a consumer of group {group} threw a fatal {error}, which has "

@@ -9,7 +9,7 @@ from itertools import islice
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.exchanges import Exchanges
-from fencepost.harness.checked_run.triggers.history import History, finds
+from fencepost.harness.checked_run.triggers.history import History, finds, only
 from fencepost.harness.kafka_code.part import Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -298,3 +298,20 @@ def _expiries_in_transactions(history: History) -> Iterator[Act]:
             markers = (one for one in appends if one.marker and one.producer and one.producer[0] == commit.producer[0])
             if next((one.index for one in markers), NOW) > expiry.index:
                 yield Act(expiry.time_us, "KAFKA-19163", expiry.key)
+
+
+@finds("LATE-SYNC-GROUP")
+def _late_assignments(history: History) -> Iterator[Act]:
+    for sync in (one for one in history.all(ev.GroupRequest) if one.api == "sync" and one.assignment):
+        generations = history.earlier(sync.index, ev.GroupGeneration, key=sync.key)
+        present, *former = [set(one.members) for one in generations if one.generation == sync.generation] or [set()]
+        if set(sync.assignment) in former:
+            thrown = (one for one in history.later(sync.index, ev.Poll, ev.Subscribe, ev.Txn) if _throws(one, sync.key))
+            for failure in islice(thrown, len(present.difference(sync.assignment))):
+                yield Act(sync.time_us, "LATE-SYNC-GROUP", sync.key, events=only(failure))
+
+
+def _throws(answer: Event, group: str) -> bool:
+    error = answer.poll_error if isinstance(answer, ev.Txn) else answer.error
+    own = answer.group if isinstance(answer, ev.Poll | ev.Txn) else answer.key
+    return (error, own) == ("IllegalStateException", group)

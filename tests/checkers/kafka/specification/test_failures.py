@@ -112,6 +112,13 @@ def test_a_fatal_exception_needs_a_documented_cause_even_during_a_fault(error: s
     assert rules(history) == expected
 
 
+@pytest.mark.parametrize("is_of_poll", [False, True])
+def test_a_transactions_exception_is_the_consumers_only_if_its_poll_has_thrown_it(is_of_poll: bool) -> None:
+    history, error = started(), "IllegalStateException"
+    history.ask("txn", "app", {"group": "g"}, {"poll_error": error} if is_of_poll else {}, type_=FAIL, error=error)
+    assert rules(history) == ["NoSpuriousFatalError"] * is_of_poll
+
+
 def test_a_topic_that_is_created_again_must_be_served() -> None:
     history = started()
     history.ask("delete-topic", "orders", {}, {})

@@ -376,6 +376,18 @@ def _lost_tombstone(has_trigger: bool) -> Failure:
     return cluster, replace(at(answer, "CommittedOffsetReadable", "g"), time_us=start.time_us)
 
 
+@written("LATE-SYNC-GROUP")
+def _late_sync(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    for generation, other in ((2 if has_trigger else 1, "b"), (2, "c")):
+        members = {"members": {"a": None, other: None}, "leader": "a"}
+        cluster.observe("group-generation", 1, members, "g", generation=generation)
+    sync = {"api": "sync", "member": "a", "generation": 2, "assignment": {"a": [], "b": ["t-0"]}, "request": 1}
+    cluster.observe("group-request", 1, sync, "g")
+    failure = cluster.client("fail", "txn", "app", {"group": "g", "poll_error": "IllegalStateException"})
+    return cluster, at(failure, "NoSpuriousFatalError", "g")
+
+
 @written("MIG-KEPT-PARTITION")
 def _kept_partition(has_trigger: bool) -> Failure:
     cluster = _migration()

@@ -179,7 +179,12 @@ final class Member implements ConsumerRebalanceListener {
     private ConsumerRecords<byte[], byte[]> fetch(Duration time) throws Failure {
         try {
             setPaused(!wantsRecords);
-            ConsumerRecords<byte[], byte[]> records = consumer.poll(time);
+            ConsumerRecords<byte[], byte[]> records;
+            try {
+                records = consumer.poll(time);
+            } catch (IllegalStateException failure) { // also at a response that it cannot use, which is the cluster's fault
+                throw new KafkaException(failure);
+            }
             if (!wantsRecords && !records.isEmpty()) throw new IllegalStateException("a paused partition has returned records");
             return records;
         } catch (KafkaException failure) {

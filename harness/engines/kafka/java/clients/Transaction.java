@@ -31,6 +31,7 @@ final class Transaction {
     private String end;
     private Long endUs;
     private String error;
+    private String pollError;
     private boolean isFatal;
 
     Transaction(Lane lane, Operation operation, KafkaProducer<byte[], byte[]> producer, String producerName) {
@@ -115,7 +116,7 @@ final class Transaction {
             if (!records.isEmpty()) membership = member.membership();
             return records;
         } catch (Failure failure) {
-            if (!member.isSubscribed()) error = failure.error;
+            if (!member.isSubscribed()) error = pollError = failure.error;
             return Map.of();
         }
     }
@@ -170,6 +171,7 @@ final class Transaction {
     private Map<String, Object> completion(String type, String why) {
         Map<String, Object> value = Messages.fields(
             "sends", sends, "polls", polls, "offsets", offsets, "inputs", inputs, "end", end, "end_us", endUs, "fatal", isFatal);
+        if (pollError != null) value.put("poll_error", pollError);
         return Messages.fields("type", type, "error", why, "value", value);
     }
 }
