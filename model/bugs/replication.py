@@ -370,9 +370,9 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a controller failover during a reassignment loses acknowledged records",
         stake=Stake.RECORDS,
         trigger=Trigger(
-            "All of a reassignment's target replicas are in the ISR, beside a departing one. It concerns that replica "
-            "until it has left the ISR.",
-            LOST_RECORDS,
+            "All of a reassignment's target replicas are in the ISR, beside a departing one. It concerns that replica, "
+            "and a transaction coordinator's answers that rest on it, until it has left the ISR.",
+            (*LOST_RECORDS, "TxnResponseIsTrue"),
         ),
     ),
     KnownBug(

@@ -342,6 +342,16 @@ def _departing_members(history: History) -> Iterator[Act]:
             for node in (node for node in after.removing if node in after.isr):
                 end = history.until(update.name, update.event.index, partial(_lacks, node))
                 yield from history.on_replica("ZK-REASSIGNMENT-END", update.name, node, update.event, end)
+                yield from _answers_without(history, update, end)
+
+
+def _answers_without(history: History, update: Update, end: Event | None) -> Iterator[Act]:
+    """Yield a trigger on each response with which a transaction coordinator acknowledges a write in this time."""
+    for promise in history.later(update.event.index, ev.ProduceAnswered, key=update.key):
+        response = history.following(promise, ev.TxnResponse)
+        if response and response.index == promise.index + 1 < index_of(end):
+            act = Act(update.event.time_us, "ZK-REASSIGNMENT-END", response.key, through=update.key)
+            yield act._replace(rules=("TxnResponseIsTrue",), events=only(response))
 
 
 # --- a new cluster --------------------------------------------------------------------------------------------------

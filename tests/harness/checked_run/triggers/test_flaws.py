@@ -647,6 +647,18 @@ def test_an_answer_can_be_lost_before_the_driver_has_updated_the_brokers(has_wri
     assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) != has_written_again
 
 
+@pytest.mark.parametrize("is_promise", [False, True])
+def test_a_departing_member_explains_only_the_response_that_has_acknowledged_without_it(is_promise: bool) -> None:
+    cluster = Cluster()
+    cluster.header.update(Header(mode="zk", zookeepers=[101]))
+    cluster.change(removing_replicas=[2])
+    promise = cluster.of_replica("produce-answered", 1, base_offset=0, end_offset=1, records=["a"])
+    own, other = (cluster.observe("txn-response", 1, {"request": one, "producer": [-1, -1]}, "app") for one in (1, 2))
+    early = at(promise, "AnsweredOnceCommitted", "t-0", 2)
+    wrong = at(own if is_promise else other, "TxnResponseIsTrue", "app", 1)
+    assert is_accepted(cluster, early, wrong, spec=on_whole_kafka("3.9.1", "zk")) == is_promise
+
+
 def test_a_deletion_that_has_promised_copies_explains_nothing() -> None:
     cluster, violation = WRITTEN["GROUP-UNREPLICATED-DELETION"](True)
     assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1"))
