@@ -52,7 +52,9 @@ FLUSH_MESSAGES = TopicSetting("flush.messages", "log.flush.interval.messages")
 FLUSH_TIME = TopicSetting(
     "flush.ms", "log.flush.interval.ms", ("log_flush_interval_us", "log_flush_scheduler_interval_us")
 )
-#: The values of those two with which a log is synced only when it rolls.
+#: The period of the brokers' flusher, which is also the default of `FLUSH_TIME`.
+FLUSH_PERIOD = "log.flush.scheduler.interval.ms"
+#: The values of those three with which a log is synced only when it rolls.
 NO_FLUSH = None, "", str(2**63 - 1)
 #: In the order of their precedence.
 _RETENTION_UNITS_US = {

@@ -107,8 +107,9 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="after a power loss, delete recovery-point-offset-checkpoint before the broker starts",
         stake=Stake.RECORDS,
         trigger=Trigger(
-            "A log has flush.messages or flush.ms. Its broker loses power within 35 s after an append, and later "
-            "raises the log start offset to that append. It concerns the partition from then on.",
+            "A log has flush.messages or flush.ms, or its broker log.flush.scheduler.interval.ms. That broker loses "
+            "power within 35 s after an append, and later raises the log start offset to that append. It concerns the "
+            "partition from then on.",
             LOST_RECORDS,
         ),
     ),

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
-from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_TIME, NO_FLUSH
+from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_PERIOD, FLUSH_TIME, NO_FLUSH
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.simulation.spec.release_defaults import Release
 from fencepost.harness.simulation.spec.spec import config_of
@@ -34,7 +34,8 @@ def _is_replicated_without_fsync(subject: AdviceSubject) -> bool:
 
 
 def _is_flushed(subject: AdviceSubject) -> bool:
-    return any(subject.setting(one.of_brokers, one.name) not in NO_FLUSH for one in (FLUSH_MESSAGES, FLUSH_TIME))
+    values = [subject.setting(one.of_brokers, one.name) for one in (FLUSH_MESSAGES, FLUSH_TIME)]
+    return any(value not in NO_FLUSH for value in (*values, subject.setting(FLUSH_PERIOD)))
 
 
 def _has_elr(subject: AdviceSubject) -> bool:

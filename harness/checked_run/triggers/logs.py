@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator
 
-from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_TIME, NO_FLUSH
+from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_PERIOD, FLUSH_TIME, NO_FLUSH
 from fencepost.harness.checked_run.triggers.history import History, finds, index_of, name_of, only
 from fencepost.harness.kafka_code.part import Act
 from fencepost.histories import vocabulary as ev
@@ -76,7 +76,7 @@ def _deletions_after_power_loss(history: History) -> Iterator[Act]:
 def _is_flushed(history: History, topic: str) -> bool:
     """Return whether the topic has ever had flush.messages or flush.ms, or the brokers a default for them."""
     of_topic = {(one.name, topic) for one in (FLUSH_MESSAGES, FLUSH_TIME)}
-    of_brokers = FLUSH_MESSAGES.of_brokers, FLUSH_TIME.of_brokers
+    of_brokers = FLUSH_MESSAGES.of_brokers, FLUSH_TIME.of_brokers, FLUSH_PERIOD
     values = [history.header.properties.get(name) for name in of_brokers]
     for fields in (record.fields for record in history.records("ConfigRecord")):
         if fields["name"] in of_brokers or (fields["name"], fields["resource_name"]) in of_topic:
