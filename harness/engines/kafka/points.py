@@ -29,7 +29,7 @@ from fencepost.histories.partition_names import topic_of
 from fencepost.model.migration.driver import STATE_POINTS
 from fencepost.model.zk_controller import znodes
 from fencepost.nemesis.core.events import OBSERVED, RECEIVED, SENT, SENT_NEW, SENT_RARE, SYNCED, SYNCING, is_general
-from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.faults import Fault, Trigger
 
 Hook = Callable[[str, int, int | None, Any], None]
 
@@ -88,6 +88,9 @@ class Points:
         self._of_model: list[tuple[str, Hook]] = []
         self._held: set[tuple[int, bool]] = set()
         self._stops_at_messages = False
+        #: The numbers of all faults and of those that have begun, for which `_observing` holds. A run has 40,000 turns.
+        self._progress = 0, 0
+        self._observing: list[Trigger] = []
         #: A voter whose last recorded state is `leader` -> whether it has appended since.
         self._leaders: dict[int, bool] = {}
         #: The last one that a leader of each partition has shown.
@@ -120,21 +123,28 @@ class Points:
 
     def _prepare_turn(self, until_us: int) -> None:
         """Any message may lead to an observation. Stopping at each is slow, so do it only while a trigger counts."""
-        fired = self._cluster.fired_faults
-        begun = {None, *(self.faults[index].name for index in fired)}
+        if (progress := (len(self.faults), len(self._cluster.fired_faults))) != self._progress:
+            self._progress, self._observing = progress, self._observing_triggers()
         stops = bool(self._awaited) and any(
-            COUNTERPARTS.get(trigger.point, trigger.point).startswith(OBSERVED)
-            and self.is_near(trigger.point)
-            and trigger.from_us <= until_us
-            and trigger.after in begun
-            and (index in fired) == (trigger is fault.until)
-            for index, fault in enumerate(self.faults)
-            for trigger in (fault.at_point, fault.until)
-            if trigger is not None
+            trigger.from_us <= until_us and self.is_near(trigger.point) for trigger in self._observing
         )
         if stops != self._stops_at_messages:
             self._stops_at_messages = stops
             self._jvm.stop_at_messages(stops)
+
+    def _observing_triggers(self) -> list[Trigger]:
+        """Return the triggers that wait for an observation, and whose fault is ready for them."""
+        fired = self._cluster.fired_faults
+        begun = {None, *(self.faults[index].name for index in fired)}
+        return [
+            trigger
+            for index, fault in enumerate(self.faults)
+            for trigger in (fault.at_point, fault.until)
+            if trigger is not None
+            and COUNTERPARTS.get(trigger.point, trigger.point).startswith(OBSERVED)
+            and trigger.after in begun
+            and (index in fired) == (trigger is fault.until)
+        ]
 
     def _awaited_messages(self) -> Iterator[str]:
         if SENT_RARE in self._awaited:

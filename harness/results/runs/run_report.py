@@ -14,7 +14,7 @@ from fencepost.harness.kafka_code.choice import kafka_code_in
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.causes import Causes
-from fencepost.harness.results.analysis.causes.quotes import quotes
+from fencepost.harness.results.analysis.causes.quotes import quotes, statement_counts
 from fencepost.harness.results.analysis.sentences import fenced_requests
 from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.fingerprint import written_by
@@ -117,9 +117,10 @@ def report_of(result: RunResult, not_modelled: "Sequence[str]" = ()) -> RunRepor
 def _add_log_lines(violations: Sequence[ReportedViolation], result: RunResult) -> None:
     explained = [violation for violation in violations if violation.explanation.steps]
     if explained and (lines := merged_lines(result.header, result.logs)):
-        causes = Causes(result.header, result.events)
+        causes, frequency = Causes(result.header, result.events), statement_counts(lines)
+        names = causes.history_index.names
         for violation in explained:
-            quoted = quotes(lines, causes.scope(violation), violation.explanation.steps, causes.history_index.names)
+            quoted = quotes(lines, frequency, causes.scope(violation), violation.explanation.steps, names)
             violation.explanation = replace(violation.explanation, log_lines=quoted)
 
 

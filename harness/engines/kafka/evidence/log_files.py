@@ -4,9 +4,11 @@ Kafka compacts by writing a `.cleaned` segment and renaming it to `.swap`. It th
 the new one their place (LocalLog.replaceSegments). After a crash, its recovery completes those steps.
 """
 
+from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile
+from operator import attrgetter
 from typing import NamedTuple, Protocol
 
 from fencepost.harness.jvm.virtual_jvm import FileChange
@@ -144,8 +146,9 @@ class LogFiles:
     def synced_end_offset(self) -> int:
         """The offset below which every batch is durable."""
         for segment in self._live():
-            if segment.batches and segment.batches[-1].end_bytes > segment.synced_bytes:
-                return min(one.base_offset for one in segment.batches if one.end_bytes > segment.synced_bytes)
+            first = bisect_right(segment.batches, segment.synced_bytes, key=attrgetter("end_bytes"))
+            if unsynced := segment.batches[first:]:
+                return min(one.base_offset for one in unsynced)
         return self.end_offset
 
     def segment_after(self, offset: int) -> int | None:

@@ -22,11 +22,17 @@ _MOST_LETTERS = 300
 _VARYING = re.compile(r"\S*\d\S*")
 
 
-def quotes(lines: Sequence[LogLine], scope: Scope, steps: Sequence[ExplanationStep], names: NodeNames) -> list[Quote]:
-    """Return the quotes in time order."""
+def statement_counts(lines: Sequence[LogLine]) -> Counter[str]:
+    """Return how many lines each logging statement has written. All violations of a run share that."""
+    return Counter(map(_statement, lines))
+
+
+def quotes(
+    lines: Sequence[LogLine], frequency: Counter[str], scope: Scope, steps: Sequence[ExplanationStep], names: NodeNames
+) -> list[Quote]:
+    """Return the quotes in time order. frequency: the `statement_counts` of the lines."""
     kinds = scope.partitions, [key for key in scope.keys if key not in scope.partitions]
     patterns = [re.compile(rf"(?<![\w.-])({'|'.join(map(re.escape, keys))})(?![\w-])") for keys in kinds if keys]
-    frequency = Counter(_statement(line) for line in lines)
     scored: list[tuple[float, int, int]] = []
     for position, line in enumerate(lines if steps else ()):
         distance_us, number = min((abs(step.time_us - line.time_us), number) for number, step in enumerate(steps, 1))

@@ -8,7 +8,7 @@ import pytest
 from locations import FORMAT_1
 
 from fencepost.harness.results.analysis.causes import Causes
-from fencepost.harness.results.analysis.causes.quotes import quotes
+from fencepost.harness.results.analysis.causes.quotes import quotes, statement_counts
 from fencepost.harness.results.debugger.recorded_run import RecordedRun
 from fencepost.harness.results.debugger.session import Session
 from fencepost.harness.results.runs.server_logs import merged_lines, stored_lines
@@ -58,7 +58,7 @@ def test_only_lines_near_a_step_that_name_the_subject_are_quoted() -> None:
         LogLine(3_001_000, 2, "INFO Skipped orders-1"),
     ]
     steps = [ExplanationStep(3_000_000, 1, "event", "", [], [], 0, None)]
-    quoted = quotes(lines, scope, steps, causes.history_index.names)
+    quoted = quotes(lines, statement_counts(lines), scope, steps, causes.history_index.names)
     assert [(one.step, one.who, one.text[-20:]) for one in quoted] == [
         (1, "broker 1", "fetcher for orders-1"),
         (1, "broker 2", "NFO Skipped orders-1"),
