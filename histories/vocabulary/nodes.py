@@ -113,6 +113,11 @@ class RoleSuperseded(Observation, f="role-superseded", section=Section.PROCESSES
     from_: int
 
 
+def bytes_from(position: int) -> str:
+    """Return `DiskLost.lost` for a file of whole Kafka that has kept only this many bytes."""
+    return f"the bytes from {position:,} on"
+
+
 class DiskLost(KeyedObservation, f="disk-lost", section=Section.PROCESSES, key="file"):
     """A file lost its unsynced data; with `wiped` or `damaged`, synced data too.
 

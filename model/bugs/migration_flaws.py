@@ -519,7 +519,8 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger=Trigger(
             "A driver tries to synchronise while ZooKeeper has a topic with another id than the quorum. It "
-            "concerns that topic, and the whole cluster if the new topic has more partitions and the driver is stuck.",
+            "concerns that topic, the dual writes of topics that change with it, and the whole cluster if the new "
+            "topic has more partitions and the driver is stuck.",
             (*_UNDONE, *_NOT_UPDATED, "NoAckedRecordLost", "TopicLastsUntilDeleted"),
         ),
     ),

@@ -1,7 +1,7 @@
 """Known bugs of the ZooKeeper ensemble (`fencepost.model.zookeeper`)."""
 
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.zookeeper.leader import Leader
 from fencepost.model.zookeeper.learner import Learner
 from fencepost.model.zookeeper.peer import QuorumPeer
@@ -79,6 +79,25 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.ENSEMBLE,
         harm="ZooKeeper loses committed writes if a server loses power just after it has synchronised",
         stake=Stake.METADATA,
+    ),
+    KnownBug(
+        "ZOOKEEPER-2332",
+        "zk",
+        "A ZooKeeper server cannot start if its last log file is empty. It creates the file before syncing it.",
+        "apache/zookeeper pull request 2141",
+        (),
+        (),
+        also=("NoUnexplainedExit", "ServerEventuallyReturns"),
+        releases=Affected(
+            fixed=("3.9.3",), product=Product.ZOOKEEPER, seen=("3.8.4",), caveat="in virtual time only; no command"
+        ),
+        harm="after a power loss, a ZooKeeper server exits at every start",
+        symptom="the server logs `Unable to load database on disk` with an EOFException",
+        workaround="delete the empty log file",
+        stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A ZooKeeper server's log file loses all bytes. It concerns that server until it has loaded its data."
+        ),
     ),
     KnownBug(
         "ZOOKEEPER-2355",

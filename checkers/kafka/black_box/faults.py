@@ -8,7 +8,8 @@ minute, and its disk has not failed in between, `NoUnexplainedExit` decides. A q
 closed, within a minute of that replica's deletion.
 
 *NoServerFault.* A migration driver also logs a fault when ZooKeeper refuses it. That is not checked if another
-controller has claimed `/controller` since, or if its session has expired within a minute of a fault of it or ZooKeeper.
+controller has begun to claim `/controller` since, or if its session has expired within a minute of a fault of it or
+ZooKeeper.
 """
 
 from types import MappingProxyType
@@ -73,7 +74,9 @@ class ServerFaults(BaseChecker):
         if _OF_DRIVER not in text:
             return False
         if any(words in text for words in _FENCED):
-            owners = [one.node for one in timeline.all(ev.MigrationClaimed) if one.time_us <= fault.at_us]
+            # The merged view of a migration has no `migration-claimed`.
+            claims = (one for one in timeline.all(ev.MigrationState) if one.state == "BECOME_CONTROLLER")
+            owners = [one.node for one in claims if one.time_us <= fault.at_us]
             return bool(owners) and owners[-1] != fault.node
         return any(words in text for words in _EXPIRED) and any(
             one.error is None

@@ -18,6 +18,7 @@ from fencepost.harness.checked_run.triggers import (
     share_groups,
     transactions,
     upgrades,
+    zookeeper,
 )
 from fencepost.harness.checked_run.triggers.history import FINDERS, History
 from fencepost.harness.kafka_code.choice import KafkaCode, Part
@@ -32,7 +33,19 @@ from fencepost.model.bugs.catalogue import all_entries, is_known_for, rules_of
 from fencepost.model.bugs.released import client_flaws_of, flaws_of
 
 #: Importing these registers their finders.
-_MODULES = consumers, controller, groups, logs, migration, raft, settings, share_groups, transactions, upgrades
+_MODULES = (
+    consumers,
+    controller,
+    groups,
+    logs,
+    migration,
+    raft,
+    settings,
+    share_groups,
+    transactions,
+    upgrades,
+    zookeeper,
+)
 #: The flaws of Kafka's controller are traced with its Python twin instead.
 _OF_PARTS = {Part.COORDINATOR: groups, Part.RAFT: raft}
 

@@ -267,11 +267,23 @@ def _recreated(
         if old_id is None or new_id is None or old_id == new_id:
             continue
         yield from _on_topic(history, "MIG-RECREATED-TOPIC", name, start)
+        yield from _beside_lost_topic(history, name, start)
         # The creation of a further partition succeeds, and the driver misses that write to /migration.
         if _partitions(quorum, new_id) > _partitions(zookeeper, old_id) and not stay.has_advanced:
             yield _without_controller(history, "MIG-RECREATED-TOPIC", start, stay.end)
             period = start.time_us, time_of(stay.end)
             yield from _logged_faults(history, "MIG-RECREATED-TOPIC", stay.entry.node, *period)
+
+
+def _beside_lost_topic(history: History, name: str, start: Event) -> Iterator[Act]:
+    """The write of a partition that ZooKeeper lacks fails, and the driver skips the rest of that change."""
+    states = history.later(start.index, ev.MigrationState)
+    end = next((one for one in states if one.state == driver.SYNC_KRAFT_TO_ZK), None)
+    for _, commit, quorum, changed in _dual_changes(history):
+        owners = dict.fromkeys(map(quorum.owner_of, changed))
+        if start.index < commit.index < index_of(end) and name in owners:
+            for owner in owners:
+                yield Act(commit.time_us, "MIG-RECREATED-TOPIC", owner, rules=("WrittenUpToOffset", "RolledBackWhole"))
 
 
 def _partitions(tables: MetadataTables, topic_id: str) -> int:

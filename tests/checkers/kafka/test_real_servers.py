@@ -148,7 +148,7 @@ def test_a_migration_driver_may_log_that_it_is_fenced_or_has_lost_its_session(
 ):
     history = Servers(zookeepers=[201])
     history.header.update(Header(virtual_time=True, observations=["server-fault", "metadata-applied", "log-append"]))
-    history.observe("migration-claimed", owner, {"next_offset": 1, "epoch_start_offset": 0}, controller_epoch=2)
+    history.observe("migration-state", owner, {"state": "BECOME_CONTROLLER"})
     history.hits("isolate", hit)
     history.observe("server-fault", 1, {"at_us": at_s * S, "lines": ["Encountered zk migration fault", exception]})
     assert history.checked_by(ServerFaults).counts == ({} if is_explained else {"NoServerFault": 1})

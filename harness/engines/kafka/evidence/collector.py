@@ -43,6 +43,7 @@ from fencepost.harness.real.run.recorder import RunRecorder
 from fencepost.harness.real.zookeeper.servers import CLIENT_PORT
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
+from fencepost.histories.vocabulary.nodes import bytes_from
 
 #: The tap reports in the name of this host.
 TAP_HOST = 65_020
@@ -214,8 +215,7 @@ class EvidenceCollector:
         elif "version-2/log." in changed.path:
             self._ensemble.take_file(changed)
         if changed.change is FileChange.LOST and not changed.path.endswith(".log"):
-            value = {"lost": f"the bytes from {changed.number:,} on"}
-            self._journal.add(ev.DiskLost, changed.host, changed.path, value)
+            self._journal.add(ev.DiskLost, changed.host, changed.path, {"lost": bytes_from(changed.number)})
         elif changed.change is FileChange.UNDONE and not changed.path.endswith(SUFFIX):  # That was a deletion.
             self._journal.add(ev.DiskLost, changed.host, changed.path, {"lost": changed.data.decode()})
 

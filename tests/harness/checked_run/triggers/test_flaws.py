@@ -31,6 +31,7 @@ from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.modes import Mode
+from fencepost.histories.vocabulary.nodes import bytes_from
 from fencepost.model.bugs.catalogue import all_entries, rules_of
 
 Record = tuple[str, dict[str, Any]]
@@ -400,6 +401,14 @@ def _kept_partition(has_trigger: bool) -> Failure:
     state = {"topic_id": "new", "leader": 1, "isr": [1, 2], "replicas": [1, 2]}
     served = cluster.observe("partition-served", 2, state, "t-0", leader_epoch=0)
     return cluster, at(served, "CommittedMetadataRead", "t-0", 2)
+
+
+@written("ZOOKEEPER-2332")
+def _empty_transaction_log(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.observe("disk-lost", 201, {"lost": bytes_from(0 if has_trigger else 16)}, "version-2/log.900000001")
+    stop = cluster.observe("node-stopped", 201, {"how": "shutdown", "exit_code": 1})
+    return cluster, at(stop, "NoUnexplainedExit", node=201)
 
 
 @written("MIG-SKIPPED-RESYNC")

@@ -28,3 +28,21 @@ def test_a_repeated_synchronisation_meets_a_later_topic(state: str, znode: str, 
     failure = ReportedViolation("WrittenBehind", "", "", write.time_us, key="t")
     named = triggered_flaws(["MIG-RECREATED-TOPIC"], [failure], history.header, history.recorder.events)
     assert bool(named) == is_known
+
+
+@pytest.mark.parametrize(
+    ("beside", "is_repeated", "is_known"), [("t", False, True), ("v", False, False), ("t", True, False)]
+)
+def test_a_change_is_skipped_with_that_of_the_lost_topic(beside: str, is_repeated: bool, is_known: bool) -> None:
+    history = WrittenHistory(mode="migration", controllers=[101], zookeepers=[201])
+    old, new = ({"name": "t", "topic_id": topic_id} for topic_id in ("old", "new"))
+    history.applied(201, 1, "", (0, "TopicRecord", old))
+    history.applied(101, 2, "", (0, "TopicRecord", new), (1, "ZkMigrationStateRecord", {"zk_migration_state": 1}))
+    history.observe("migration-state", 101, {"state": "SYNC_KRAFT_TO_ZK"}, leader_epoch=1)
+    history.applied(201, 2, "", (1, "RemoveTopicRecord", old))
+    history.observe("migration-state", 101, {"state": "SYNC_KRAFT_TO_ZK" if is_repeated else "DUAL_WRITE"})
+    settings = ({"resource_type": "topic", "resource_name": name, "name": "a", "value": "1"} for name in (beside, "u"))
+    history.applied(101, 4, "", *((offset, "ConfigRecord", one) for offset, one in enumerate(settings, 2)))
+    failure = ReportedViolation("WrittenUpToOffset", "", "", history.recorder.events[-1].time_us, key="u")
+    named = triggered_flaws(["MIG-RECREATED-TOPIC"], [failure], history.header, history.recorder.events)
+    assert bool(named) == is_known
