@@ -5,6 +5,8 @@ WRONG_CANDIDATE = (
     *("StrongIsr", "WeakIsr", "LeaderCandidateCompleteness", "UncleanReplicaExcluded", "ReplicationQuorumSuperset"),
     *("LeaderCompleteness", "LogMatching", "AnsweredOnceCommitted"),
 )
+#: A partition has gone back to an earlier leader and ISR.
+FORMER_STATE = ("MetadataGoesForward", *WRONG_CANDIDATE)
 #: A partition has lost committed records. They can be a group's offsets, or a transaction's markers or states.
 LOST_RECORDS = (
     *WRONG_CANDIDATE,

@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_RECORDS, MISSING_BROKER, OFFLINE_PARTITION, RESUMED_EPOCH
+from fencepost.model.bugs.harms import FORMER_STATE, LOST_RECORDS, MISSING_BROKER, OFFLINE_PARTITION, RESUMED_EPOCH
 from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration
@@ -519,9 +519,9 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger=Trigger(
             "A driver tries to synchronise while ZooKeeper has a topic with another id than the quorum. It "
-            "concerns that topic, the dual writes of topics that change with it, and the whole cluster if the new "
-            "topic has more partitions and the driver is stuck.",
-            (*_UNDONE, *_NOT_UPDATED, "NoAckedRecordLost", "TopicLastsUntilDeleted"),
+            "concerns that topic, the dual writes and the rollback of what changes with it, and the whole cluster if "
+            "the new topic has more partitions and the driver is stuck.",
+            (*_UNDONE, *_NOT_UPDATED, *FORMER_STATE, "NoAckedRecordLost", "TopicLastsUntilDeleted"),
         ),
     ),
     KnownBug(

@@ -23,6 +23,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
+from fencepost.model.bugs.harms import FORMER_STATE
 from fencepost.model.migration import driver
 from fencepost.model.migration.mixed_cluster import KRAFT
 from fencepost.model.procedures.migration_steps import FINALISE
@@ -284,6 +285,14 @@ def _beside_lost_topic(history: History, name: str, start: Event) -> Iterator[Ac
         if start.index < commit.index < index_of(end) and name in owners:
             for owner in owners:
                 yield Act(commit.time_us, "MIG-RECREATED-TOPIC", owner, rules=("WrittenUpToOffset", "RolledBackWhole"))
+            rollback = next(history.later(commit.index, ev.MigrationReleased), None)
+            if rollback is None or rollback.index > index_of(end):
+                continue
+            # The rollback returns these partitions to their former leaders and ISRs.
+            for entry in (entry for entry in changed if entry[0] == "state"):
+                topic = quorum.owner_of(entry)
+                act = Act(rollback.time_us, "MIG-RECREATED-TOPIC", topic, rules=("RolledBackWhole",))
+                yield from (act, act._replace(object=f"{topic}-{entry[2]}", through=topic, rules=FORMER_STATE))
 
 
 def _partitions(tables: MetadataTables, topic_id: str) -> int:
