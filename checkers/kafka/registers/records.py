@@ -55,7 +55,10 @@ _HANDOVER = 1
 
 
 class _Record(NamedTuple):
+    """decided: the index of the event at which a request for it must be open."""
+
     event: ev.MetadataApplied
+    decided: int
     kind: str
     fields: ev.RecordFields
 
@@ -111,11 +114,17 @@ class RequestedRecords(BaseChecker):
         copied = self._copied_offsets()
         for offset, kind, fields in view.new_records:
             if kind not in _OF_ENTRIES and not (offset in copied and kind == "ProducerIdsRecord"):
-                self._records.append(_Record(event, kind, fields))
+                self._records.append(_Record(event, self._decision(event, offset, copied), kind, fields))
         if view.changes is not None:
             self._changes += self._changes_of(
                 event, [one for one in view.changes.partitions if one.offset not in copied]
             )
+
+    def _decision(self, event: ev.MetadataApplied, offset: int, copied: range) -> int:
+        """Kafka answers a broker during the copy's transaction, but that record takes effect only with its end."""
+        is_held = self.header.is_tapped and not self._on_zookeeper and offset in copied
+        writes = self.state.timeline.earlier(event.index, ev.MetadataWrite) if is_held else ()
+        return next((one.index for one in writes if one.base_offset <= offset < one.end_offset), event.index)
 
     def _copied_offsets(self) -> range:
         """Return the new records of a migration's handover or dual writes, which are compared with their source."""
@@ -187,7 +196,7 @@ class RequestedRecords(BaseChecker):
         return super().finish()
 
     def _has_cause(self, record: _Record) -> bool:
-        fields, now = record.fields, record.event.index
+        fields, now = record.fields, record.decided
         sender = fields.get("broker_id", fields.get("node_id"))
 
         def is_asked(api: str, fits: Callable[[ev.ControllerRequest], object] = bool) -> bool:

@@ -81,3 +81,26 @@ def test_only_the_records_before_a_handover_are_copies(what, is_copied):
     history.commit(*((record, handover) if is_copied else (handover, record)), history.unfence(3, True))
     violations = result_of(history.header, history.events, RequestedRecords).violations
     assert any(what in one.message for one in violations) != is_copied
+
+
+@pytest.mark.parametrize(
+    ("is_copying", "steps", "is_wrong"),
+    [(True, "ask write answer", False), (True, "ask answer write", True), (False, "ask write answer", True)],
+)
+def test_only_a_copy_holds_back_a_record_whose_request_is_answered(is_copying, steps, is_wrong):
+    history = PartitionHistory(target="kafka", observations=list(ev.OBSERVATIONS))
+    fields = {"broker_id": 4, "broker_epoch": 9, "incarnation_id": "new", "fenced": True}
+    record, offsets = (
+        ("RegisterBrokerRecord", fields),
+        {"base_offset": history.offset, "end_offset": history.offset + 1},
+    )
+    events = {
+        "ask": ("controller-request", {"request": 1, "api": "register-broker", "from": 4, "incarnation_id": "new"}),
+        "write": ("metadata-write", {**offsets, "records": [record]}),
+        "answer": ("controller-response", {"request": 1}),
+    }
+    for kind, value in map(events.get, steps.split()):
+        history.observe(kind, 101, None, value, controller_epoch=1)
+    history.commit(record, *[("ZkMigrationStateRecord", {"zk_migration_state": 1})] * is_copying)
+    violations = result_of(history.header, history.events, RequestedRecords).violations
+    assert any("incarnation_id=new" in one.message for one in violations) == is_wrong
