@@ -381,6 +381,26 @@ BUGS: tuple[KnownBug, ...] = (
         ),
     ),
     KnownBug(
+        "MIG-LEFTOVER-SETTINGS",
+        "migration",
+        "Creating a topic whose settings have a znode already stops all dual writes. The creation throws after its "
+        "write to /migration, so the controller keeps the former version of that znode.",
+        "ZkTopicMigrationClient.createTopic in 3.9",
+        (),
+        (),
+        also=(*_STUCK, "NoServerFault"),
+        releases=replace(_IN_A_SEED, first="3.5"),
+        harm="the creation of a topic stops the dual writes, and brokers on ZooKeeper get no metadata",
+        symptom="the controller logs that another KRaft controller is making writes to ZooKeeper",
+        workaround="restart the active controller",
+        stake=Stake.METADATA,
+        trigger=Trigger(
+            "A driver's last write to /migration creates a topic that ZooKeeper had settings for. "
+            + _UNTIL_DUAL_WRITES,
+            _NOT_UPDATED,
+        ),
+    ),
+    KnownBug(
         "MIG-LATE-ACL",
         "migration",
         "An ACL written to ZooKeeper after the metadata copy is lost. The broker has already acknowledged it.",

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterable, Iterator
+from itertools import takewhile
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
@@ -356,8 +357,8 @@ def _failed_writes(history: History) -> Iterator[Act]:
                 yield from _on_topic(history, "MIG-SKIPPED-RESYNC", owner, commit)
 
 
-@finds("MIG-LOST-ANSWER")
-def _lost_answers(history: History) -> Iterator[Act]:
+@finds("MIG-LOST-ANSWER", "MIG-LEFTOVER-SETTINGS")
+def _unnoticed_writes(history: History) -> Iterator[Act]:
     endless = {stay.entry.index for stay in _stays(history, driver.SYNC_KRAFT_TO_ZK) if not stay.has_advanced}
     for stay in _stays(history, driver.SYNC_KRAFT_TO_ZK, driver.DUAL_WRITE):
         # A driver writes changes while it updates the brokers, and enters DUAL_WRITE also if those have failed.
@@ -368,17 +369,32 @@ def _lost_answers(history: History) -> Iterator[Act]:
         if not (writes := [one for one in commits if znodes.MIGRATION in one.znodes]):
             continue
         last = writes[-1]
+        has_met_settings = _has_met_settings(history, last)
+        flaw = "MIG-LEFTOVER-SETTINGS" if has_met_settings else "MIG-LOST-ANSWER"
         # Kafka logs a fault for each later write. The model's driver tries to synchronise instead.
-        logged = list(_logged_faults(history, "MIG-LOST-ANSWER", node, last.time_us, time_of(stay.end)))
+        logged = list(_logged_faults(history, flaw, node, last.time_us, time_of(stay.end)))
         texts = (
             " ".join(one.lines) for one in history.all(ev.ServerFault) for act in logged if act.events == only(one)
         )
         is_refused = any(FOREIGN_WRITE in text for text in texts)
         is_stuck = (is_refused and not stay.has_advanced) or index_of(stay.end) in endless
-        if is_stuck and _is_disturbed(history, node, last.time_us - HANDLING_US, last.time_us + HANDLING_US):
+        is_disturbed = _is_disturbed(history, node, last.time_us - HANDLING_US, last.time_us + HANDLING_US)
+        if is_stuck and (has_met_settings or is_disturbed):
             start, end = max(last, stay.entry, key=index_of), None if index_of(stay.end) in endless else stay.end
-            yield _without_controller(history, "MIG-LOST-ANSWER", start, end)._replace(time_us=last.time_us)
+            yield _without_controller(history, flaw, start, end)._replace(time_us=last.time_us)
             yield from logged
+
+
+def _has_met_settings(history: History, write: ev.ZkCommitted) -> bool:
+    """Return whether a write to /migration ends the creation of a topic whose settings had a znode already."""
+    batch = takewhile(lambda one: znodes.MIGRATION not in one.znodes, history.earlier(write.index, ev.ZkCommitted))
+    for commit in batch:
+        for topic in (path.rpartition("/")[2] for path, digest in commit.znodes.items() if digest):
+            if znodes.topic_path(topic) in commit.znodes:
+                path = znodes.config_path("topic", topic)
+                earlier = (one.znodes for one in history.earlier(commit.index, ev.ZkCommitted))
+                return bool(next((written[path] for written in earlier if path in written), 0))
+    return False
 
 
 # --- deletions that a broker has missed -----------------------------------------------------------------------------

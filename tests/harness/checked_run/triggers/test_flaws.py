@@ -389,6 +389,17 @@ def _late_sync(has_trigger: bool) -> Failure:
     return cluster, at(failure, "NoSpuriousFatalError", "g")
 
 
+@written("MIG-LEFTOVER-SETTINGS")
+def _leftover_settings(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    _driver(cluster, "DUAL_WRITE")
+    settings = {"/config/topics/u": int(has_trigger), "/migration": 1}
+    for znodes in (settings, {"/brokers/topics/u": 1}, {"/brokers/topics/u/partitions/0/state": 1, "/migration": 2}):
+        last = cluster.observe("zk-committed", 201, {"zxid": 1, "znodes": znodes})
+    cluster.observe("server-fault", 101, {"at_us": last.time_us, "lines": [FOREIGN_WRITE]})
+    return cluster, Violation("MigrationEventuallyCompletes", "", (), END_US)
+
+
 @written("MIG-KEPT-PARTITION")
 def _kept_partition(has_trigger: bool) -> Failure:
     cluster = _migration()
