@@ -1,4 +1,4 @@
-# Everything runs in .venv, created with the first Python 3.11 or newer that is found. PYTHON=... chooses another.
+# Everything runs in .venv, created with the first Python 3.14 or newer that is found. PYTHON=... chooses another.
 VENV := .venv
 BIN := $(VENV)/bin
 SEEDS ?= 15
@@ -126,7 +126,7 @@ clean:
 
 # The locked dependencies, with their hashes. Only `make lock` changes them. Without --upgrade, uv keeps each locked
 # release that still fits.
-LOCK = $(BIN)/uv pip compile --quiet --universal --python-version 3.11 --fork-strategy fewest --generate-hashes \
+LOCK = $(BIN)/uv pip compile --quiet --universal --python-version 3.14 --fork-strategy fewest --generate-hashes \
   $(if $(filter-out 0,$(UPGRADE)),--upgrade) --custom-compile-command "make lock" pyproject.toml
 BUILD_TOOLS = $(BIN)/python -c \
   'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["build-system"]["requires"], sep="\n")'
@@ -148,15 +148,15 @@ test-latest: $(BIN)/uv
 $(BIN)/uv: | $(BIN)/python
 	$(PIP) uv
 
-# Python 3.11 to 3.14 first: the locked releases are known to install there.
+# Python 3.14 first: lz4 has no wheel for 3.15, where it needs a C compiler.
 $(BIN)/python:
 	@python="$(PYTHON)"; \
-	for newest in 14 99; do for candidate in python3 python3.13 python3.12 python3.11 python3.14; do \
+	for newest in 14 99; do for candidate in python3 python3.14 python3.15; do \
 	  test -n "$$python" && break; \
-	  if $$candidate -c "import sys, ensurepip, venv; sys.exit(not (3, 11) <= sys.version_info[:2] <= (3, $$newest))" \
+	  if $$candidate -c "import sys, ensurepip, venv; sys.exit(not (3, 14) <= sys.version_info[:2] <= (3, $$newest))" \
 	    2>/dev/null; then python=$$candidate; fi; \
 	done; done; \
-	test -n "$$python" || { echo "make: no Python 3.11 or newer with venv was found; give one: make PYTHON=/path/to/python3" >&2; exit 1; }; \
+	test -n "$$python" || { echo "make: no Python 3.14 or newer with venv was found; give one: make PYTHON=/path/to/python3" >&2; exit 1; }; \
 	"$$python" -m venv $(VENV)
 
 # The C extensions are built with the package, and again when their sources change. Without a compiler they are skipped.

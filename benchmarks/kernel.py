@@ -44,7 +44,7 @@ def run_simpy() -> int:
     environment = simpy.Environment()
     count = [0]
 
-    def tick(delay: int, first: int) -> Generator[Any, Any, None]:
+    def tick(delay: int, first: int) -> Generator[Any, Any]:
         yield environment.timeout(first)
         while True:
             count[0] += 1

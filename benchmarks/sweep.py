@@ -37,7 +37,7 @@ class Measured(NamedTuple):
 @contextlib.contextmanager
 def started(
     source: Path, options: Sequence[str], checkout: Path = _ROOT, is_careless: bool = False
-) -> "Iterator[subprocess.Popen[str]]":
+) -> Iterator[subprocess.Popen[str]]:
     """Start `fencepost exec` of a checkout in a built copy of a folder."""
     variables = os.environ | ({"CARELESS": "1"} if is_careless else {})
     variables["PYTHONPATH"] = str(checkout.resolve() / "src")

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import count, product
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import EXIT_BAD_ARGUMENTS, FencepostError, InputError
@@ -22,8 +22,6 @@ from fencepost.histories.history import read_history
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.store import history_file
 from fencepost.histories.text.escaping import printable
-
-E = TypeVar("E", bound=Event)
 
 
 class Counterexample(NamedTuple):
@@ -272,7 +270,7 @@ STATEMENTS: dict[str, Callable[[Header, Sequence[Event]], Iterator[Counterexampl
 }
 
 
-def _calls(events: Sequence[Event], kind: type[E]) -> Iterator[tuple[E, E]]:
+def _calls[E: Event](events: Sequence[Event], kind: type[E]) -> Iterator[tuple[E, E]]:
     """Yield the invocation and the last event of each operation of this kind that has not definitely failed."""
     pending: dict[int | None, E] = {}
     for event in events:

@@ -64,7 +64,7 @@ class Event(_Fields):
         value: Any = None,
         error: str | None = None,
         epochs: dict[str, int] | None = None,
-    ) -> "Event":
+    ) -> Event:
         declared = FAULT_CLASSES.get(f, FAULT_CLASSES[""]) if type == FAULT else CLASSES.get(f, Event)
         return tuple.__new__(declared, (index, time_us, type, f, process, node, key, value, error, epochs))
 

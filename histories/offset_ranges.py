@@ -1,12 +1,9 @@
 """Converts between single offsets and inclusive ranges of them, and puts a range into words."""
 
 from collections.abc import Iterable, Iterator
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def ranges_of(offsets: Iterable[tuple[int, T]]) -> list[tuple[int, int, T]]:
+def ranges_of[T](offsets: Iterable[tuple[int, T]]) -> list[tuple[int, int, T]]:
     """Return (first, last, value) for each run of consecutive offsets that have the same value."""
     ranges: list[tuple[int, int, T]] = []
     for offset, value in offsets:
@@ -17,7 +14,7 @@ def ranges_of(offsets: Iterable[tuple[int, T]]) -> list[tuple[int, int, T]]:
     return ranges
 
 
-def offsets_in(ranges: Iterable[tuple[int, int, T]], lowest: int = 0) -> Iterator[tuple[int, T]]:
+def offsets_in[T](ranges: Iterable[tuple[int, int, T]], lowest: int = 0) -> Iterator[tuple[int, T]]:
     """Yield each offset from `lowest` on, with the value of its range."""
     for first, last, value in ranges:
         for offset in range(max(first, lowest), last + 1):

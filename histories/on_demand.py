@@ -2,9 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator, MutableMapping
 from importlib import import_module
-from typing import Any, TypeVar
-
-V = TypeVar("V")
+from typing import Any
 
 
 def imported(package: str, place: str) -> Any:
@@ -13,7 +11,7 @@ def imported(package: str, place: str) -> Any:
     return getattr(import_module(f"{package}.{module}"), name)
 
 
-class OnDemand(MutableMapping[str, V]):
+class OnDemand[V](MutableMapping[str, V]):
     """A mapping whose names are known at once. load: returns the value of a name."""
 
     def __init__(self, names: Iterable[str], load: Callable[[str], V]) -> None:

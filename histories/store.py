@@ -97,7 +97,7 @@ class RunWriter:
             store.mkdir(parents=True, exist_ok=True)
             self.directory.mkdir()
 
-    def __enter__(self) -> "RunWriter":
+    def __enter__(self) -> RunWriter:
         return self
 
     def __exit__(
@@ -257,7 +257,7 @@ def _may_have_failed(directory: Path) -> bool:
     """Return whether a stored run is INVALID, or its verdict cannot be read."""
     try:
         return bool(read_json(directory / RESULTS)["verdict"] == "invalid")
-    except (InputError, KeyError, TypeError):
+    except InputError, KeyError, TypeError:
         return True
 
 
@@ -266,7 +266,7 @@ def _has_server_logs(directory: Path) -> bool:
     try:
         spec = read_json(directory / SPEC)
         return "whole_kafka" in spec or ("target" in spec and not spec["setup"].get("bootstrap_server"))
-    except (InputError, AttributeError, KeyError, TypeError):
+    except InputError, AttributeError, KeyError, TypeError:
         return False
 
 
@@ -280,7 +280,7 @@ def _is_run_file(path: Path) -> bool:
     try:
         with gzip.open(path) if path.name == RECORDING else path.open("rb") as file:
             head = file.read(HEAD_BYTES)
-    except (OSError, EOFError, zlib.error):
+    except OSError, EOFError, zlib.error:
         return False
     return not head or re.match(_SIGNATURES[path.name], head, re.DOTALL) is not None
 

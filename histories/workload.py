@@ -175,7 +175,7 @@ class Op(_GivenFields):
         return self.f in _OF_CONSUMERS or (self.f == "commit-offsets" and not self.offsets)
 
     @classmethod
-    def from_data(cls, data: Mapping[str, Any]) -> "Op":
+    def from_data(cls, data: Mapping[str, Any]) -> Op:
         """Return the operation that checked data describes, in the form of `spec.json`."""
         fields = dict(data)
         if isinstance(data.get("partitions"), int):

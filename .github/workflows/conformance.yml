@@ -19,7 +19,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       - name: Install MongoDB, for which Ubuntu has no package
         run: |
           "$CONDA/bin/conda" create -q -y -p "$RUNNER_TEMP/mongodb" --override-channels -c conda-forge mongodb
@@ -28,5 +28,5 @@ jobs:
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run conformance
         env:
-          PYTHON: python3.11
+          PYTHON: python3.14
           FENCEPOST_REQUIRE: chromium compose go java jdk25 kafka maven mongodb mysql namespaces node postgresql redis zookeeper

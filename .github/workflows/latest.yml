@@ -19,10 +19,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       - name: Allow the network namespaces of real brokers
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run test-latest
         env:
-          PYTHON: python3.11
+          PYTHON: python3.14
           FENCEPOST_REQUIRE: chromium go java jdk25 kafka maven namespaces postgresql redis zookeeper

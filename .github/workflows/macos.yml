@@ -18,6 +18,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       # The quick tests need no server or browser, so FENCEPOST_REQUIRE is not set.
-      - run: make quick PYTHON=python3.11
+      - run: make quick PYTHON=python3.14

@@ -19,12 +19,12 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       - name: Allow the network namespaces of real brokers
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run soak
         env:
-          PYTHON: python3.11
+          PYTHON: python3.14
           # A fresh checkout has no log of earlier seeds, so each run of the workflow gets its own million.
           SOAK_SEED: ${{ github.run_number }}000000
           FENCEPOST_REQUIRE: chromium go java jdk25 kafka maven mysql namespaces postgresql redis zookeeper

@@ -23,7 +23,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       - run: python -m pip install "cibuildwheel>=3.2,<4" && python -m cibuildwheel --output-dir dist
       - uses: actions/upload-artifact@v4
         with:

@@ -41,7 +41,7 @@ class Functions:
         subject: str,
         spellings: Mapping[str, Sequence[str]],
         harmless: Sequence[str] = (),
-        parts: "Functions | None" = None,
+        parts: Functions | None = None,
         negative_answers: NegativeAnswers | None = None,
     ) -> None:
         self.negative_answers = negative_answers

@@ -47,7 +47,7 @@ class Anomaly:
         allowed = "" if self.allowed is None else f"  (allowed: {self.allowed})"
         return f"{self.kind}{allowed}: {self.message}"
 
-    def in_one_line(self) -> "Anomaly":
+    def in_one_line(self) -> Anomaly:
         """Return a copy with control characters escaped, so that a newline in a key cannot forge an output line."""
         return replace(self, message=printable(self.message))
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 
 class Exhausted(Exception):
@@ -50,14 +50,12 @@ _CHUNK = 1_024
 #: The type of `Budget.spend`.
 Spend = Callable[[int], None]
 
-T = TypeVar("T")
-
 
 def no_limit(_: int) -> None:
     """A `Spend` that never raises."""
 
 
-def paced(items: Iterable[T], spend: Spend) -> Iterator[T]:
+def paced[T](items: Iterable[T], spend: Spend) -> Iterator[T]:
     """Yield the items, and call `spend` before each chunk. It raises `Exhausted` when the budget is used up."""
     iterator = iter(items)
     size = _FIRST_CHUNK

@@ -209,7 +209,7 @@ class Checks:
         skipped = self.skipped.total()
         return skipped / (skipped + self.compared) if skipped else 0.0
 
-    def add(self, other: "Checks") -> None:
+    def add(self, other: Checks) -> None:
         """Add the checks of another checker or run."""
         self.compared += other.compared
         self.violated += other.violated
@@ -367,7 +367,7 @@ class Claim:
         if gap not in self.gaps:
             self.gaps.append(gap)
 
-    def add(self, other: "Claim") -> None:
+    def add(self, other: Claim) -> None:
         """Add what another checker or run has found about the same claim."""
         for rule, checks in other.rules.items():
             self.checks(rule).add(checks)

@@ -50,7 +50,7 @@ class Evidence:
         self.gaps += [reason for reason in dict.fromkeys(reasons) if reason not in self.gaps]
 
     @classmethod
-    def combined(cls, parts: Iterable["Evidence"]) -> "Evidence":
+    def combined(cls, parts: Iterable[Evidence]) -> Evidence:
         """Combine the evidence of several parts of one check: add the counts, and keep every gap."""
         total = cls()
         for part in parts:

@@ -57,7 +57,7 @@ class GapKind(StrEnum):
     UNREALISTIC_CHANGE = "unrealistic-change"
 
     @property
-    def reported(self) -> "GapKind":
+    def reported(self) -> GapKind:
         """The kind that `--json` reports: this one, or the more general kind that includes it."""
         return _CASES.get(self, self)
 

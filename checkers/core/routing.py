@@ -12,24 +12,23 @@ As in Jepsen, an event's `f` is its name, and its `type` is the phase of an oper
 import inspect
 from collections.abc import Callable
 from functools import cache, partial
-from typing import Any, ClassVar, TypeVar, get_args
+from typing import Any, ClassVar, get_args
 
 from fencepost.histories.event import CLASSES, FAULT_CLASSES, Event
 from fencepost.histories.vocabulary import MARKS, Injected, Observation
 
 #: Takes the events of one kind. They agree in `f` and `type`, and in whether they have a `process` and a `node`.
 Handler = Callable[[Any], object]
-_Method = TypeVar("_Method", bound=Callable[[Any, Any], object])
 
 
-def handles(*types: str) -> Callable[[_Method], _Method]:
+def handles[Method: Callable[[Any, Any], object]](*types: str) -> Callable[[Method], Method]:
     """Make a method of an `EventRouter` get the events that its parameter's annotation names.
 
     That is a class of `histories.vocabulary`, or a union. `Event` stands for all that the router gets anyway.
     types: of operations, such as OK; by default all.
     """
 
-    def mark(method: _Method) -> _Method:
+    def mark(method: Method) -> Method:
         annotation = next(iter(inspect.get_annotations(method).values()))
         vars(method)["handled"] = get_args(annotation) or (annotation,), types
         return method

@@ -23,7 +23,7 @@ _INTERFACE = 10
 _search: Any
 try:
     _search = importlib.import_module("fencepost.checkers.linearizability._search")
-except (ImportError, AttributeError):  # not built, or built for another version of the Python code
+except ImportError, AttributeError:  # not built, or built for another version of the Python code
     _search = None
 if getattr(_search, "INTERFACE", None) != _INTERFACE:
     _search = None

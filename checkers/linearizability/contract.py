@@ -9,7 +9,7 @@
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.checkers.core.budget import Spend
 from fencepost.checkers.linearizability.false_states import FalseStates, not_a_state
@@ -22,8 +22,6 @@ from fencepost.checkers.linearizability.operation import (
     outcome_of,
 )
 from fencepost.checkers.linearizability.state_checks import FlaggedStates, flag_of, immutable_types, snapshot
-
-T = TypeVar("T")
 
 #: The fields that are not in the key of a class at first. Each has the bit of its position.
 _BITS = {name: 1 << Operation._fields.index(name) for name in ("call", "ret", "process", "key")}
@@ -73,7 +71,7 @@ class Contract:
         self._is_watching = False
         self.view_types = _view_types(self._read, self.view)
 
-    def run(self, search: Callable[[], T]) -> T:
+    def run[T](self, search: Callable[[], T]) -> T:
         """Return the result of a search in which the model has read only fields that are in the key of the classes."""
         self._is_watching = True
         try:
@@ -85,7 +83,7 @@ class Contract:
                     if self._catches:
                         raise
                     self.model, self._catches = _Catching(self.model), True
-                except (_FieldRead, Exception):
+                except _FieldRead, Exception:
                     if joined == self.joined:
                         raise
                 else:

@@ -173,7 +173,7 @@ def _is_returning(code: CodeType, line: int) -> bool:
     try:
         lines, first = inspect.getsourcelines(code)
         tree = ast.parse(dedent("".join(lines)))
-    except (OSError, SyntaxError):
+    except OSError, SyntaxError:
         return True
     returns = (node for node in ast.walk(tree) if isinstance(node, ast.Return) and node.value)
     return code.co_name == "<lambda>" or any(

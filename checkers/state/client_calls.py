@@ -9,10 +9,11 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK
 from fencepost.histories.header import OPERATORS_PROCESS, Header
 
+#: A type parameter would be inferred as invariant, because of `_replace`.
 K = TypeVar("K", bound=ev.KafkaOperation, covariant=True)
 
 
-class ClientCall(NamedTuple, Generic[K]):
+class ClientCall(NamedTuple, Generic[K]):  # noqa: UP046
     """One operation. While it is open, `answer` is its invocation too.
 
     client: the node id of its client. None for the nemesis, and if the header has no clients.
@@ -43,7 +44,7 @@ class ClientCalls:
     def __init__(self, header: Header, events: EventIndex) -> None:
         self._clients, self._events = header.clients, events
 
-    def of(self, *kinds: type[K]) -> list[ClientCall[K]]:
+    def of[K: ev.KafkaOperation](self, *kinds: type[K]) -> list[ClientCall[K]]:
         """Return the operations of these kinds, in the order of their last events."""
         found = [call for kind, calls in self._by_kind.items() if issubclass(kind, kinds) for call in calls]
         return sorted(found, key=lambda call: call.answer.index)

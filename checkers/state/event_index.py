@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby, pairwise
 from operator import itemgetter
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from fencepost.checkers.core.routing import Handler
 from fencepost.histories.event import Event
@@ -18,10 +18,6 @@ from fencepost.histories.event import Event
 NOW = 1 << 62
 #: An event is a tuple that begins with its index in the history.
 _index_of = itemgetter(0)
-
-E = TypeVar("E", bound=Event)
-T = TypeVar("T")
-V = TypeVar("V")
 
 
 class Selection:
@@ -44,7 +40,7 @@ class Selection:
         return self._events
 
 
-class Track(Generic[T]):
+class Track[T]:
     """A state over time. `step` returns the state after an event, and must leave the one before it unchanged."""
 
     def __init__(self, events: Selection, initial: T, step: Callable[[T, Any], T]) -> None:
@@ -68,7 +64,7 @@ class Track(Generic[T]):
         """Return each event that can have changed the state, with the state after it."""
         return [(event, self.at(event.index)) for event in self._events()]
 
-    def spans(self, view: Callable[[T], V | None], end_us: int) -> list[tuple[int, int, V]]:
+    def spans[V](self, view: Callable[[T], V | None], end_us: int) -> list[tuple[int, int, V]]:
         """Return (from_us, to_us, value) for each interval in which `view(state)` keeps the same value.
 
         Intervals whose value is None or otherwise false are left out. The last interval ends at `end_us`.
@@ -97,11 +93,11 @@ class EventIndex:
         """Return the function that adds an event of this kind."""
         return self._by_kind[type(event)].append
 
-    def select(self, kinds: Sequence[type[E]], accepts: Callable[[E], bool] | None = None) -> Selection:
+    def select[E: Event](self, kinds: Sequence[type[E]], accepts: Callable[[E], bool] | None = None) -> Selection:
         """Return a new selection from the events of these kinds. A base class stands for all its subclasses."""
         return Selection([self._by_kind[kind] for kind in _declared(kinds)], accepts)
 
-    def all(self, *kinds: type[E], node: int | None = None, key: str | None = None) -> Sequence[E]:
+    def all[E: Event](self, *kinds: type[E], node: int | None = None, key: str | None = None) -> Sequence[E]:
         """Return the events of these kinds, in order; if given, only those of one node or key."""
         wanted = kinds, node, key
         if wanted not in self._selections:
@@ -112,21 +108,25 @@ class EventIndex:
             self._selections[wanted] = self.select(kinds, None if node is None and key is None else accepts)
         return self._selections[wanted]()
 
-    def earlier(self, before: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> Iterator[E]:
+    def earlier[E: Event](
+        self, before: int, *kinds: type[E], node: int | None = None, key: str | None = None
+    ) -> Iterator[E]:
         """Yield the events of these kinds with an index below `before`, the latest first."""
         events = self.all(*kinds, node=node, key=key)
         return (events[place] for place in reversed(range(bisect_left(events, before, key=_index_of))))
 
-    def last(self, before: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> E | None:
+    def last[E: Event](self, before: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> E | None:
         """Return the latest event of these kinds with an index below `before`, or None."""
         return next(self.earlier(before, *kinds, node=node, key=key), None)
 
-    def later(self, after: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> Iterator[E]:
+    def later[E: Event](
+        self, after: int, *kinds: type[E], node: int | None = None, key: str | None = None
+    ) -> Iterator[E]:
         """Yield the events of these kinds with an index above `after`, in order."""
         events = self.all(*kinds, node=node, key=key)
         return (events[place] for place in range(bisect_right(events, after, key=_index_of), len(events)))
 
-    def following(self, event: Event, *kinds: type[E], key: str | None = None) -> E | None:
+    def following[E: Event](self, event: Event, *kinds: type[E], key: str | None = None) -> E | None:
         """Return the same node's next event of these kinds, or None."""
         return next(self.later(event.index, *kinds, node=event.node, key=key), None)
 

@@ -6,13 +6,11 @@ transactional id. A simulated handler takes no time, so what it does has the tim
 """
 
 from collections import defaultdict
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
-
-R = TypeVar("R", ev.GroupRequest, ev.TxnRequest)
 
 
 class Exchanges(EventRouter):
@@ -49,15 +47,15 @@ class Exchanges(EventRouter):
     def _take_stop(self, event: ev.NodeStopped) -> None:
         self._open.pop(event.node, None)
 
-    def open_at(self, kind: type[R], node: int | None) -> list[R]:
+    def open_at[R: (ev.GroupRequest, ev.TxnRequest)](self, kind: type[R], node: int | None) -> list[R]:
         """Return the requests that the node has not answered."""
         return [request for request in self._open[node].values() if isinstance(request, kind)]
 
-    def waiting(self, kind: type[R], node: int | None, key: str | None) -> list[R]:
+    def waiting[R: (ev.GroupRequest, ev.TxnRequest)](self, kind: type[R], node: int | None, key: str | None) -> list[R]:
         """Return the requests about a group or a transactional id that the node has not answered."""
         return [request for request in self._open[node].values() if isinstance(request, kind) and request.key == key]
 
-    def handled_at(self, kind: type[R], event: Event) -> R | None:
+    def handled_at[R: (ev.GroupRequest, ev.TxnRequest)](self, kind: type[R], event: Event) -> R | None:
         """Return the request about the event's key whose handler was running, or None if a timer caused the event.
 
         Whole Kafka does not show that; see `possible_causes`.
@@ -67,7 +65,7 @@ class Exchanges(EventRouter):
             return request
         return None
 
-    def possible_causes(self, kind: type[R], event: Event) -> list[R]:
+    def possible_causes[R: (ev.GroupRequest, ev.TxnRequest)](self, kind: type[R], event: Event) -> list[R]:
         """Return the requests whose handler can have caused the event. On whole Kafka, that is any open one."""
         if self._is_tapped:
             return self.waiting(kind, event.node, event.key)

@@ -11,7 +11,7 @@ The permanent faults have `remains`. A fault with an `error` was skipped. A `Tra
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from itertools import combinations
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.traffic import Traffic, traffic_hit_by
@@ -22,8 +22,6 @@ from fencepost.histories.partition_names import key_of
 
 FOREVER_US = 1 << 62
 ProcessEvent = ev.NodeStarted | ev.NodeStopped | ev.NodePaused | ev.NodeResumed
-
-K = TypeVar("K", bound=Hashable)
 
 
 class _Link(NamedTuple):
@@ -54,7 +52,7 @@ class Needs(NamedTuple):
     traffic: Traffic = Traffic.ANY
 
 
-class FaultEnds(Generic[K]):
+class FaultEnds[K: Hashable]:
     """Tracks until when faults affect something, such as a node or a link.
 
     Example: one fault cuts a link from 1 s to 9 s, and another from 2 s to 5 s. If the first ends early at 3 s, the

@@ -26,7 +26,7 @@ Branch = list[ev.MetadataApplied]
 @dataclass(frozen=True, slots=True, eq=False)
 class _Batch:
     event: ev.MetadataApplied
-    parent: "_Batch | None"
+    parent: _Batch | None
 
 
 class MetadataBranches(EventRouter):

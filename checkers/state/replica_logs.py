@@ -25,14 +25,14 @@ class LogEntry:
         self.record = record
         self.children: dict[tuple[int, str], LogEntry] = {}
 
-    def child(self, epoch: int, record: str) -> "LogEntry":
+    def child(self, epoch: int, record: str) -> LogEntry:
         """Return the entry for the record after this one. The same arguments always return the same object."""
         found = self.children.get((epoch, record))
         if found is None:
             found = self.children[(epoch, record)] = LogEntry(self.offset + 1, epoch, record)
         return found
 
-    def is_like(self, other: "LogEntry") -> bool:
+    def is_like(self, other: LogEntry) -> bool:
         """Whether both are the same record of the same epoch, even if the records before them differ."""
         return (self.offset, self.epoch, self.record) == (other.offset, other.epoch, other.record)
 
@@ -84,7 +84,7 @@ class DiskFault:
     zookeeper_epoch: int = -1
     _refetched: int = 0
 
-    def note_refetched(self, entries: Sequence["LogEntry"]) -> None:
+    def note_refetched(self, entries: Sequence[LogEntry]) -> None:
         """Record which of the lost entries are back, given the whole current log."""
         while self._refetched < len(self.entries):
             offset = self.from_offset + self._refetched
@@ -93,7 +93,7 @@ class DiskFault:
             self._refetched += 1
 
     @property
-    def still_lost(self) -> tuple["LogEntry", ...]:
+    def still_lost(self) -> tuple[LogEntry, ...]:
         """The lost entries that the replica has never fetched again."""
         return self.entries[self._refetched :]
 
@@ -172,7 +172,7 @@ class ReplicaLog:
         copies = self.entries[entry.offset : entry.offset + 1]
         return any((copy.record, copy.epoch) == (entry.record, entry.epoch) for copy in copies)
 
-    def agrees_with(self, other: "ReplicaLog") -> bool:
+    def agrees_with(self, other: ReplicaLog) -> bool:
         """Whether one of the two logs is a prefix of the other."""
         if len(self.entries) < len(other.entries):
             return not self.entries or other.entries[len(self.entries) - 1] is self.entries[-1]

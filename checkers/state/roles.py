@@ -44,7 +44,7 @@ class Node(NamedTuple):
             return self.quorum.current_epoch
         return -1 if self.quorum is None else self.quorum.leader_epoch
 
-    def after(self, event: Event) -> "Node":
+    def after(self, event: Event) -> Node:
         match event:
             case ev.NodeStarted():
                 return Node(event, self.stop)
@@ -82,11 +82,11 @@ class Controller(NamedTuple):
     node: int | None = None
     epoch: int = -1
 
-    def rolled_back(self, voters: tuple[int, ...]) -> "Controller":
+    def rolled_back(self, voters: tuple[int, ...]) -> Controller:
         """Return the state after a rollback. The voters wait again, because another migration may follow."""
         return self if self.on_zookeeper else Controller(True, voters)
 
-    def after(self, event: Event) -> "Controller":
+    def after(self, event: Event) -> Controller:
         match event:
             case ev.ControllerClaimed() if event.node in self.waiting_voters:
                 return self._replace(waiting=event)
@@ -120,7 +120,7 @@ class Replica(NamedTuple):
     def leads(self) -> bool:
         return self.role == LEADER
 
-    def after(self, event: Event) -> "Replica":
+    def after(self, event: Event) -> Replica:
         match event:
             case ev.LeaderStart():
                 return Replica(LEADER, event, event.leader_epoch, tuple(event.isr), self.is_coordinator)
@@ -193,7 +193,7 @@ class ConsumerInstance(NamedTuple):
     def __str__(self) -> str:
         return f"consumer {self.name} (member {self.member or 'without an id'})"
 
-    def after(self, event: ev.ConsumerState | ev.ConsumerRebalanced) -> "ConsumerInstance":
+    def after(self, event: ev.ConsumerState | ev.ConsumerRebalanced) -> ConsumerInstance:
         member = event.member or self.member
         if isinstance(event, ev.ConsumerState):
             return self._replace(member=member, state=event)

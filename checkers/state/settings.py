@@ -141,7 +141,7 @@ class BrokerSettings(EventRouter):
             self._answers[question] = sorted(numbers)
         return self._answers[question]
 
-    def caught_up(self) -> "BrokerSettings":
+    def caught_up(self) -> BrokerSettings:
         """Return a view for the current event, in which each broker knows every committed change."""
         view = copy(self)
         view._is_caught_up, view._answers = True, {}

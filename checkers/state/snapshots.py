@@ -52,7 +52,7 @@ class Log(NamedTuple):
         """Return the record at an offset, if the log has it."""
         return self.entries[offset] if offset < min(self.end, len(self.entries)) else None
 
-    def differs_from(self, other: "Log") -> int | None:
+    def differs_from(self, other: Log) -> int | None:
         """Return the first offset at which both logs have a record, but not the same."""
         end = min(self.end, other.end)
         if self.topic_id != other.topic_id or self.entries[:end] == other.entries[:end]:
@@ -60,7 +60,7 @@ class Log(NamedTuple):
         pairs = zip(self.entries[:end], other.entries, strict=False)
         return next((offset for offset, (one, two) in enumerate(pairs) if one is not two), None)
 
-    def extended(self, entries: Sequence[LogEntry]) -> "Log":
+    def extended(self, entries: Sequence[LogEntry]) -> Log:
         """Return the log with more entries. It shares the list if no other snapshot has extended that."""
         own = self.entries
         shared = own if isinstance(own, list) and len(own) == self.end else list(own[: self.end])

@@ -17,7 +17,6 @@ track something new, add it to a state in `roles.py`.
 
 from collections.abc import Callable, Sequence
 from functools import cached_property
-from typing import TypeVar
 
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.state.event_index import NOW, EventIndex, Track
@@ -50,8 +49,6 @@ REPLICA_EVENTS = (
     ev.CoordinatorUnloaded,
 )
 
-E = TypeVar("E", bound=Event)
-
 
 class Timeline(EventIndex):
     """The state of one cluster over time.
@@ -69,7 +66,7 @@ class Timeline(EventIndex):
         self._logs: dict[str, Track[Logs]] = {}
 
     @staticmethod
-    def of(header: Header, events: Sequence[Event]) -> "Timeline":
+    def of(header: Header, events: Sequence[Event]) -> Timeline:
         """Return the timeline of a whole history."""
         timeline = Timeline(header)
         timeline.take_all(events)
@@ -90,7 +87,7 @@ class Timeline(EventIndex):
         state = self.node(node).at(before - 1)
         return state.stop if state.is_down else None
 
-    def last_of_process(self, before: int, *kinds: type[E], node: int) -> E | None:
+    def last_of_process[E: Event](self, before: int, *kinds: type[E], node: int) -> E | None:
         """Like `last`, but only among the events of the node's current process."""
         event = self.last(before, *kinds, node=node)
         boundary = self.last(before, ev.NodeStarted, ev.NodeStopped, node=node)

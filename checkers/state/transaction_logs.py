@@ -69,7 +69,7 @@ class Appended(Written):
     event: ev.LogAppend
 
     def __init__(
-        self, partition: PartitionLedger, entry: LogEntry, event: ev.LogAppend, previous: "Appended | None"
+        self, partition: PartitionLedger, entry: LogEntry, event: ev.LogAppend, previous: Appended | None
     ) -> None:
         super().__init__(partition, entry, event, event.producer or ())
         self.verdict: str | None
@@ -78,14 +78,14 @@ class Appended(Written):
         self.previous = previous
         self.ended_by: list[Appended] = []
 
-    def earlier(self) -> Iterator["Appended"]:
+    def earlier(self) -> Iterator[Appended]:
         """Yield the producer's earlier records and markers in this log, the latest first."""
         each = self.previous
         while each is not None:
             yield each
             each = each.previous
 
-    def open_records(self) -> list["Appended"]:
+    def open_records(self) -> list[Appended]:
         """Return the producer's records between its last marker and this offset, the earliest first."""
         found = []
         for each in self.earlier():
@@ -95,7 +95,7 @@ class Appended(Written):
         return found[::-1]
 
     @property
-    def final_marker(self) -> "Appended | None":
+    def final_marker(self) -> Appended | None:
         """The marker that ends this record in the committed log."""
         return next((marker for marker in self.ended_by if self.partition.is_committed(marker.entry)), None)
 
@@ -110,7 +110,7 @@ class LoggedState(Written):
     event: ev.TxnStateWritten
 
     def __init__(
-        self, partition: PartitionLedger, entry: LogEntry, event: ev.TxnStateWritten, previous: "LoggedState | None"
+        self, partition: PartitionLedger, entry: LogEntry, event: ev.TxnStateWritten, previous: LoggedState | None
     ) -> None:
         super().__init__(partition, entry, event, (event.producer_id, event.producer_epoch))
         self.name: str = event.state
@@ -118,7 +118,7 @@ class LoggedState(Written):
         self.partitions: Sequence[str] = event.partitions
         self.previous = previous
 
-    def first_ongoing(self) -> "LoggedState":
+    def first_ongoing(self) -> LoggedState:
         """Return the state with which the transaction began. A failed append of a decision may lie between."""
         first = state = self
         while state.previous is not None and state.previous.name in OPEN:

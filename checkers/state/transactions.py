@@ -17,11 +17,12 @@ from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
+#: A type parameter would be inferred as invariant, because of `_replace`.
 _E = TypeVar("_E", bound=Event, covariant=True)
 _Operation = ev.TransactionalOperation | ev.Produce | ev.Poll | ev.FinalRead | ev.FinalOffsets
 
 
-class CompletedCall(NamedTuple, Generic[_E]):
+class CompletedCall(NamedTuple, Generic[_E]):  # noqa: UP046
     """A completed operation."""
 
     invocation: Event

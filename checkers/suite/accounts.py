@@ -14,7 +14,6 @@ claim stays open.
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
-from typing import TypeVar
 
 from fencepost.checkers.core.claims import APPLICATION, Claim, ClaimId, ClaimKind, Claims, Count
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -31,7 +30,6 @@ from fencepost.histories.vocabulary.declaration import Declared
 
 #: The events of a history by their names.
 ByKind = Mapping[str, Sequence[Event]]
-E = TypeVar("E", bound=Declared)
 
 _ACCOUNTED = (Count.READ_BACK, Count.LOST, Count.EXPECTED_LOSSES, Count.EXPIRED, Count.NOT_READ)
 _THINGS = {ClaimKind.ACKNOWLEDGED_RECORDS: "record", ClaimKind.COMMITTED_OFFSETS: "offset commit"}
@@ -53,7 +51,7 @@ def by_kind(events: Sequence[Event]) -> ByKind:
     return grouped
 
 
-def all_of(events: ByKind, kind: type[E]) -> Iterator[E]:
+def all_of[E: Declared](events: ByKind, kind: type[E]) -> Iterator[E]:
     """Yield the events of one class, in their order."""
     return (event for event in events.get(kind.F, ()) if isinstance(event, kind))
 

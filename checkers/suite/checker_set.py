@@ -262,7 +262,7 @@ class _Group:
         for routes in self._routes:
             routes.clear()
 
-    def successor(self, events: Iterable[Event]) -> "_Group":
+    def successor(self, events: Iterable[Event]) -> _Group:
         """Return a group of new checkers for the rest of a migration. Its state begins with these earlier events."""
         group = _Group(self.header, MIGRATION, self._kinds, self._state.policy, self.view)
         for event in filter(None, map(self.view, events)) if self.view else events:

@@ -22,12 +22,12 @@ _CONFIGS = (
 )
 
 
-def _value(item: "Field[Any]", value: Any) -> str:
+def _value(item: Field[Any], value: Any) -> str:
     text = field_text(item, value)
     return "never" if text == str(NEVER) else text or "unset"
 
 
-def _entry(item: "Field[Any]") -> str:
+def _entry(item: Field[Any]) -> str:
     default, campaign = _value(item, item.default), _value(item, item.metadata["campaign"])
     return f"{item.metadata['property']}={default}" + ("" if campaign == default else f" ({campaign})")
 

@@ -3,6 +3,7 @@
 import ast
 import inspect
 import re
+from annotationlib import Format
 from collections.abc import Iterator
 from dataclasses import is_dataclass
 from functools import cache, cached_property
@@ -74,7 +75,7 @@ def signature(name: str, value: Any) -> str:
     if inspect.isclass(value) and issubclass(value, BaseException):
         return f"class {name}({value.__base__.__name__})"
     types = _types(value)
-    parameters = inspect.signature(value).parameters.values()
+    parameters = inspect.signature(value, annotation_format=Format.FORWARDREF).parameters.values()
     texts = [_parameter(one, types.get(one.name)) for one in parameters if one.name != "self"]
     result = f" -> {types['return']}" if "return" in types else ""
     line = f"{name}({', '.join(texts)}){result}"

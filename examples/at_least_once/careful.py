@@ -30,7 +30,7 @@ with closing(consumer):
                 sys.exit(order.error().str())
             try:
                 invoice = json.dumps({"order": json.loads(order.value())["id"]})
-            except (KeyError, TypeError, ValueError):
+            except KeyError, TypeError, ValueError:
                 continue
             producer.produce("invoices", invoice, order.key(), on_delivery=lambda error, _: errors.append(error))
         producer.flush()

@@ -42,7 +42,7 @@ def parse(record):
         return None
     try:
         return json.loads(record.value)["id"]
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
 
 
@@ -52,7 +52,7 @@ async def store(order_id):
         writer.write(b"%d\n" % order_id)
         await reader.readexactly(1)
         writer.close()
-    except (OSError, EOFError):
+    except OSError, EOFError:
         if "ignore-ledger-errors" not in SWITCHES:
             raise
 
@@ -129,7 +129,7 @@ class Numbering(ConsumerRebalanceListener):
         try:
             await self.send(outputs)
             await self.producer.send_offsets_to_transaction(position, GROUP)
-        except (GroupAuthorizationFailedError, TopicAuthorizationFailedError):
+        except GroupAuthorizationFailedError, TopicAuthorizationFailedError:
             await self.producer.abort_transaction()
             await asyncio.sleep(1)
             return False

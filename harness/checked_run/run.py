@@ -32,10 +32,10 @@ _STEP_US = 500_000
 
 
 def run(
-    spec: "RunSpec",
+    spec: RunSpec,
     *,
     until_failure: bool = False,
-    until_rules: "Collection[str]" = (),
+    until_rules: Collection[str] = (),
     watch: ProgressListener = NO_PROGRESS,
     is_one_of_many: bool = False,
 ) -> RunResult:
@@ -78,7 +78,7 @@ def examined(run: EngineRun, position: int = 0, watch: ProgressListener = NO_PRO
     return result
 
 
-def injects_no_fault(spec: "RunSpec") -> bool:
+def injects_no_fault(spec: RunSpec) -> bool:
     """Return whether every fault of the spec is skipped; False if the model crashes. Runs up to the first fault."""
     execution = Execution(spec)
     for until_us in range(_STEP_US, execution.phases.heal_us + _STEP_US, _STEP_US):

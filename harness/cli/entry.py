@@ -163,7 +163,7 @@ def main() -> NoReturn:
         with gc_for_a_command():
             code = _exit_code()
         sys.stdout.flush()
-    except (BrokenPipeError, SystemExit):
+    except BrokenPipeError, SystemExit:
         # The reader closed the pipe. click and rich turn that into exit code 1, which would mean `invalid` here.
         _drop_output()
         code = EXIT_CLOSED_PIPE
@@ -194,7 +194,7 @@ def _exit_code() -> int:
         for line in error.lines():
             _say(line)
         return error.exit_code
-    except (KeyboardInterrupt, click.Abort):
+    except KeyboardInterrupt, click.Abort:
         _say("interrupted")
         return EXIT_UNKNOWN
     except BrokenPipeError:

@@ -6,7 +6,7 @@ import shlex
 import sys
 from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 from click.core import ParameterSource
@@ -23,8 +23,6 @@ if TYPE_CHECKING:
     from fencepost.harness.application.deployment.security import Users
     from fencepost.harness.runtime.pool import MakePool
     from fencepost.harness.simulation.plugins.plugin import Plugin
-
-Command = TypeVar("Command", bound=Callable[..., Any])
 
 
 class Option:
@@ -44,18 +42,18 @@ class Option:
         """The name of the Python parameter that receives the option's value."""
         return self._names.split()[-1].removeprefix("--").replace("-", "_")
 
-    def here(self, note: str = "", unset: str = "", **settings: Any) -> "Option":
+    def here(self, note: str = "", unset: str = "", **settings: Any) -> Option:
         """Return the option with one command's default, and with a note on what is special there."""
         return Option(self._names, self._kind, f"{self._meaning} {note}".strip(), unset, **self._settings | settings)
 
-    def __call__(self, command: Command) -> Command:
+    def __call__[Command: Callable[..., Any]](self, command: Command) -> Command:
         settings = {"is_flag": True} if self._kind is FLAG else {"type": self._kind}
         text = f"{self._meaning}  [default: {self._unset}]" if self._unset else self._meaning
         settings |= {"help": text, "show_default": not self._unset, **self._settings}
         return click.option(*self._names.split(), cls=SingleOption, **settings)(command)
 
 
-def declared(*options: Option) -> Callable[[Command], Command]:
+def declared[Command: Callable[..., Any]](*options: Option) -> Callable[[Command], Command]:
     """Return a decorator that adds these options, in this order."""
 
     def add(command: Command) -> Command:
@@ -140,7 +138,7 @@ MODEL = (
 )
 
 
-def _users(context: click.Context, parameter: click.Parameter, texts: tuple[str, ...]) -> "Users | tuple[()]":
+def _users(context: click.Context, parameter: click.Parameter, texts: tuple[str, ...]) -> Users | tuple[()]:
     if not texts or context.resilient_parsing:
         return ()
     from fencepost.harness.application.deployment.security import read_users
@@ -262,7 +260,7 @@ RESUME = Option("--resume", FLAG, "Continue an interrupted test. Give the same o
 
 
 @contextlib.contextmanager
-def pools(dask: str | None, jobs: int) -> Iterator["MakePool"]:
+def pools(dask: str | None, jobs: int) -> Iterator[MakePool]:
     """Yield the factory of worker pools for the value of `--dask`. Raises InputError if the cluster cannot be used.
 
     In the block, SIGTERM and SIGHUP act as Ctrl-C, so a CI job that is cancelled still gets its results.
@@ -292,7 +290,7 @@ def _checked_junit(context: click.Context, _: click.Parameter, path: Path | None
     return path
 
 
-def _plugins(context: click.Context, _: click.Parameter, paths: tuple[Path, ...]) -> "tuple[Plugin, ...]":
+def _plugins(context: click.Context, _: click.Parameter, paths: tuple[Path, ...]) -> tuple[Plugin, ...]:
     if not paths or context.resilient_parsing:
         return ()
     from fencepost.harness.results.runs.rule_files import rules_of

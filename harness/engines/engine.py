@@ -91,7 +91,7 @@ class EngineRun(ABC):
             return False
         return any(violation.rule == rule for result in self.results for violation in result.violations)
 
-    def compare_with(self, baseline: "EngineRun") -> None:  # noqa: B027  The model asks a baseline at each decision.
+    def compare_with(self, baseline: EngineRun) -> None:  # noqa: B027  The model asks a baseline at each decision.
         """Note in the header and in `findings` where a patch has differed from its baseline. Both runs have ended."""
 
     def leave_open(self, kind: GapKind, why: str) -> None:

@@ -77,7 +77,7 @@ def _is_whole(folder: Path) -> bool:
         if not (text := (folder / _CONTENTS).read_text()):
             return has_readable_jars(folder)
         return all(_checksum(folder / name) == checksum for name, checksum in dict(json.loads(text)).items())
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return False
 
 

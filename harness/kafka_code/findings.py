@@ -102,5 +102,5 @@ class CodeFindings(NamedTuple):
             return cls(
                 first, thrown, broke, fixed, both, unclear, slowed_nodes=slowed, unapplied=unapplied, new_errors=errors
             )
-        except (LookupError, TypeError, ValueError):
+        except LookupError, TypeError, ValueError:
             raise InputError("the stored run: kafka_findings is damaged; run it again") from None

@@ -45,7 +45,7 @@ class Examples:
     reasons: why some were set aside.
     """
 
-    series: "Series"
+    series: Series
     reasons: Counter[str]
 
 
@@ -141,16 +141,16 @@ class PytestContext:
     width: int | None = None
     examples: dict[Hashable, Examples] | None = None
     notes: list[str] | None = None
-    summary: "SessionSummary | None" = None
-    progress: "ExampleProgress | None" = None
-    item: "pytest.Item | None" = None
+    summary: SessionSummary | None = None
+    progress: ExampleProgress | None = None
+    item: pytest.Item | None = None
     users: dict[str, str] = field(default_factory=dict)
     clusters: list[OpenedCluster] = field(default_factory=list)
     on_live: Callable[[], None] | None = None
     after_test: list[Callable[[], None]] = field(default_factory=list)
     unread: UnreadRuns = field(default_factory=UnreadRuns)
-    settings: "ClusterSettings | None" = None
-    generated: "GeneratedCluster | None" = None
+    settings: ClusterSettings | None = None
+    generated: GeneratedCluster | None = None
     unmatched: dict[str, str | None] = field(default_factory=dict)
     on_failure: deque[Callable[[BaseException], None]] = field(default_factory=lambda: deque(maxlen=_REPLAYED_RUNS))
 

@@ -11,30 +11,19 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-#: The names that Hypothesis has used in `sys.monitoring` (Python 3.12 and later), which has six tool slots.
+#: The names that Hypothesis has used in `sys.monitoring`, which has six tool slots.
 _NAMES, _PLACES = ("hypothesis", "scrutineer"), range(6)
 
 
 @contextmanager
 def untraced() -> Iterator[None]:
     """Suspend Hypothesis' tracer inside the block. Debuggers and coverage tools are unaffected."""
-    if sys.version_info >= (3, 12):
-        monitoring = sys.monitoring
-        followed = {tool: monitoring.get_events(tool) for tool in _PLACES if monitoring.get_tool(tool) in _NAMES}
-        for tool in followed:
-            monitoring.set_events(tool, monitoring.events.NO_EVENTS)
-        try:
-            yield
-        finally:
-            for tool, events in followed.items():
-                monitoring.set_events(tool, events)
-    else:
-        tracing = sys.gettrace()
-        if not type(getattr(tracing, "__self__", None)).__module__.startswith("hypothesis."):
-            yield
-            return
-        sys.settrace(None)
-        try:
-            yield
-        finally:
-            sys.settrace(tracing)
+    monitoring = sys.monitoring
+    followed = {tool: monitoring.get_events(tool) for tool in _PLACES if monitoring.get_tool(tool) in _NAMES}
+    for tool in followed:
+        monitoring.set_events(tool, monitoring.events.NO_EVENTS)
+    try:
+        yield
+    finally:
+        for tool, events in followed.items():
+            monitoring.set_events(tool, events)

@@ -135,7 +135,7 @@ def check_history(
         if not was_frozen:
             gc.unfreeze()  # reading freezes all objects, and the caller's garbage must be collected again
     verdict = verdict_word(outcome.verdict)
-    data = outcome_to_data(outcome) | {"verdict": verdict}
+    data: dict[str, Any] = outcome_to_data(outcome) | {"verdict": verdict}
     analysis = None if outcome.searched is None or not outcome.is_recording else outcome.searched.analysis
     return HistoryResult(verdict, outcome.evidence, data["violations"], data, analysis, summary)
 

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from fencepost.harness.run_options.given import ClusterOptions
 from fencepost.harness.runtime.extras import install_hint
@@ -54,7 +54,6 @@ if TYPE_CHECKING:
     from fencepost.harness.cluster_files.described.description import Description, Node
     from fencepost.harness.cluster_files.reading.forms import Form
 
-Read = TypeVar("Read")
 _EXAMPLES = {
     "--broker-property": "min.insync.replicas=2",
     "--topic-config": "min.insync.replicas=2",
@@ -80,10 +79,10 @@ class Configuration:
     consumers: GivenProperties = field(default_factory=GivenProperties)
     source: str = "options"
     release: str | None = None
-    described: "Description | None" = field(default=None, repr=False, compare=False)
+    described: Description | None = field(default=None, repr=False, compare=False)
 
     @property
-    def description(self) -> "Description":
+    def description(self) -> Description:
         """The cluster as it was read; empty if nothing was."""
 
         from fencepost.harness.cluster_files.described.description import Description
@@ -110,7 +109,7 @@ class Configuration:
         ]
 
 
-def describe_cluster(options: ClusterOptions) -> "Description":
+def describe_cluster(options: ClusterOptions) -> Description:
     """Read the cluster from --cluster-file, --server-properties and --env-file, or from --bootstrap-server.
 
     Raises InputError if it cannot be read.
@@ -131,7 +130,7 @@ def describe_cluster(options: ClusterOptions) -> "Description":
     return _running_cluster(options.bootstrap_server, options.command_config)
 
 
-def _running_cluster(bootstrap_server: str, command_config: Path | None) -> "Description":
+def _running_cluster(bootstrap_server: str, command_config: Path | None) -> Description:
     if find_spec("kafka") is None:
         raise InputError(f"--bootstrap-server needs kafka-python, which is not installed; {install_hint('real')}")
     from fencepost.harness.cluster_files.reading.command_config import read_command_config
@@ -144,7 +143,7 @@ def _running_cluster(bootstrap_server: str, command_config: Path | None) -> "Des
         return read_running_cluster(addresses(bootstrap_server), security, progress)
 
 
-def properties_of(path: Path, form: "Form") -> list[Property]:
+def properties_of(path: Path, form: Form) -> list[Property]:
     """Return the properties of a file. Raises PropertyError if the file is not of the given form."""
 
     from fencepost.harness.cluster_files.reading.forms import recognize
@@ -155,7 +154,7 @@ def properties_of(path: Path, form: "Form") -> list[Property]:
     return file.properties
 
 
-def mode_of_nodes(nodes: "Iterable[Node]") -> Mode | None:
+def mode_of_nodes(nodes: Iterable[Node]) -> Mode | None:
     """Return the mode that the nodes' files imply, or None. Raises PropertyError if they imply different modes."""
     modes = {mode: source for source, properties in nodes if (mode := mode_of_file(properties)) is not None}
     if len(modes) > 1:
@@ -166,7 +165,7 @@ def mode_of_nodes(nodes: "Iterable[Node]") -> Mode | None:
     return next(iter(modes), None)
 
 
-def mode_of(options: ClusterOptions, description: "Description | None", schedule: GivenSchedule | None) -> Mode:
+def mode_of(options: ClusterOptions, description: Description | None, schedule: GivenSchedule | None) -> Mode:
     """Return the mode from --mode, the files or the schedule. Raises InputError if they contradict each other."""
     asked, nodes = options.mode, description.nodes if description else []
     files = mode_of_nodes(nodes)
@@ -251,11 +250,11 @@ def shape_of(options: ClusterOptions, mode: Mode, configuration: Configuration, 
     return shape
 
 
-def read_configuration(options: ClusterOptions, description: "Description | None", mode: Mode) -> Configuration:
+def read_configuration(options: ClusterOptions, description: Description | None, mode: Mode) -> Configuration:
     """Read all files and properties. Raises PropertyError with one line for each problem."""
     wrong: list[str] = []
 
-    def read(nothing: Callable[[], Read], reader: Callable[..., Read], *arguments: Any) -> Read:
+    def read[Read](nothing: Callable[[], Read], reader: Callable[..., Read], *arguments: Any) -> Read:
         """Call a reader. If it fails, note why and return an empty result, so that all problems are reported."""
         try:
             return reader(*arguments)
@@ -293,7 +292,7 @@ def read_configuration(options: ClusterOptions, description: "Description | None
     return configuration
 
 
-def _read_brokers(options: ClusterOptions, description: "Description | None", mode: Mode) -> GivenCluster:
+def _read_brokers(options: ClusterOptions, description: Description | None, mode: Mode) -> GivenCluster:
     """Return the cluster of the files, with the settings of --broker-property in place of theirs."""
     cluster = GivenCluster()
     if description and description.nodes:
@@ -314,7 +313,7 @@ def _read_brokers(options: ClusterOptions, description: "Description | None", mo
     return cluster
 
 
-def _read_ensemble(path: Path | None, description: "Description | None", mode: Mode) -> GivenZooKeeper:
+def _read_ensemble(path: Path | None, description: Description | None, mode: Mode) -> GivenZooKeeper:
     if description is None:
         return GivenZooKeeper()
     if path is not None:

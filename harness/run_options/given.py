@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self, TypeVar, dataclass_transform
+from typing import TYPE_CHECKING, Any, Self, dataclass_transform
 
 from fencepost.histories.modes import Mode
 
@@ -43,13 +43,10 @@ class Options:
         return cls(**{name: value for name, value in parameters.items() if value is not None})
 
 
-_Own = TypeVar("_Own", bound=Options)
-
-
-def reads(kind: type[_Own]) -> Callable[[Callable[[_Own], int]], Callable[..., int]]:
+def reads[Own: Options](kind: type[Own]) -> Callable[[Callable[[Own], int]], Callable[..., int]]:
     """Return the innermost decorator of a command, which passes it all its options as one object."""
 
-    def decorate(command: Callable[[_Own], int]) -> Callable[..., int]:
+    def decorate(command: Callable[[Own], int]) -> Callable[..., int]:
         return wraps(command)(lambda **parameters: command(kind.of(parameters)))
 
     return decorate
@@ -59,7 +56,7 @@ class VerdictOptions(Options):
     """The options for how the verdict is decided, printed and stored."""
 
     no_excuses: bool = False
-    plugins: "tuple[Plugin, ...]" = ()
+    plugins: tuple[Plugin, ...] = ()
     store: Path = DEFAULT_STORE
     junit: Path | None = None
     verbose: bool = False

@@ -92,8 +92,8 @@ class RunOptions(NamedTuple):
     not_modelled: list[str]
     may_decide: dict[str, str]
     further: FurtherSettings
-    topics: tuple["DescribedTopic", ...] = ()
-    weak_partitions: tuple["WeakPartitions", ...] = ()
+    topics: tuple[DescribedTopic, ...] = ()
+    weak_partitions: tuple[WeakPartitions, ...] = ()
     release: str | None = None
     auto_offset_reset: str | None = None
     notes: tuple[str, ...] = ()
@@ -136,7 +136,7 @@ def build_spec(
     any_release: bool = False,
     is_campaign: bool = False,
     is_single_run: bool = False,
-    description: "Description | None" = None,
+    description: Description | None = None,
 ) -> RunOptions:
     """Build the spec from the options.
 
@@ -296,7 +296,7 @@ def _spec(
     )
 
 
-def _check_static_quorum(spec: RunSpec, description: "Description") -> None:
+def _check_static_quorum(spec: RunSpec, description: Description) -> None:
     """Raise InputError for a fault that changes the voters, if the user's files fix them."""
 
     from fencepost.harness.cluster_files.described.description import values_of
@@ -347,7 +347,7 @@ def _run_options(
     return answer if configuration.described is None else _with_description(answer, configuration.described)
 
 
-def _with_description(answer: RunOptions, description: "Description") -> RunOptions:
+def _with_description(answer: RunOptions, description: Description) -> RunOptions:
 
     from fencepost.harness.cluster_files.described.fitted import real_racks
     from fencepost.harness.cluster_files.described.placement import weak_partitions

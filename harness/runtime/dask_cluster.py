@@ -9,7 +9,6 @@ A worker that sends no heartbeat is frozen. Dask removes it only after minutes, 
 """
 
 import contextlib
-import inspect
 import logging
 import math
 import pickle
@@ -85,7 +84,7 @@ class DaskCluster:
     @contextlib.contextmanager
     def connect(
         cls, address: str, jobs: int, version: Callable[[], str], say: Callable[[str], None]
-    ) -> Iterator["DaskCluster"]:
+    ) -> Iterator[DaskCluster]:
         """Connect to the scheduler at `address`, or start `jobs` workers if it is `LOCAL`.
 
         Raises InputError without Dask, for an unreachable scheduler, and for a worker with another version.
@@ -106,7 +105,7 @@ class DaskCluster:
                     raise cluster.refusal(f"the worker {worker}", theirs)
             yield cluster
 
-    def pool(self, jobs: int, task: Callable[[Any], Any]) -> "DaskPool":
+    def pool(self, jobs: int, task: Callable[[Any], Any]) -> DaskPool:
         """Return a pool that uses all workers, whatever `jobs` is."""
         return DaskPool(self, task)
 
@@ -126,10 +125,9 @@ class DaskCluster:
         now, silence_s = time.monotonic(), max(_SILENCE_S, _SILENCE_PER_WORKER_S * self.workers)
         if now < self._watched + silence_s / 3:
             return
-        # Since Dask 2025.4 the scheduler lists only a few workers unless it is asked for all.
-        every = {"n_workers": -1} if "n_workers" in inspect.signature(self.client.scheduler_info).parameters else {}
+        # The scheduler lists only a few workers unless it is asked for all.
         with self.asking():
-            identity = self.client.sync(self.client.scheduler.identity, callback_timeout=2 * _ANSWER_S, **every)
+            identity = self.client.sync(self.client.scheduler.identity, callback_timeout=2 * _ANSWER_S, n_workers=-1)
         workers, known, self._watched = identity["workers"], self._heartbeats, now
         self._heartbeats = {}
         for address, worker in workers.items():

@@ -190,7 +190,7 @@ class Pool:
             worker = by_connection[connection]  # type: ignore[index]
             try:
                 message = worker.connection.recv()
-            except (EOFError, OSError):
+            except EOFError, OSError:
                 death = self._handle_death(worker)
                 if worker.busy:  # An idle worker's last item already has its result.
                     yield death

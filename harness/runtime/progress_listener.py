@@ -2,9 +2,6 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 class ProgressListener:
@@ -28,7 +25,7 @@ class ProgressListener:
         """Return a context in which other code may write to the terminal."""
         return nullcontext()
 
-    def each(self, items: Iterable[T]) -> Iterator[T]:
+    def each[T](self, items: Iterable[T]) -> Iterator[T]:
         """Yield the items, and report progress for each."""
         for number, item in enumerate(items):
             self.at(number)

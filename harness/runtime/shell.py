@@ -160,7 +160,7 @@ def _track_quotes(opened: list[str], token: str) -> None:
 
 
 def _wait(
-    process: "subprocess.Popen[bytes]", limit_s: float, survives_interrupt: bool, must_end: Callable[[], bool]
+    process: subprocess.Popen[bytes], limit_s: float, survives_interrupt: bool, must_end: Callable[[], bool]
 ) -> int | None:
     deadline_s = time.monotonic() + limit_s
     try:
@@ -177,7 +177,7 @@ def _wait(
         raise
 
 
-def _kill(process: "subprocess.Popen[bytes]") -> None:
+def _kill(process: subprocess.Popen[bytes]) -> None:
     """Kill a command and its children. That may fail if they run as another user."""
     with contextlib.suppress(OSError, subprocess.TimeoutExpired):
         if os.name == "posix":

@@ -9,15 +9,12 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import count
 from types import TracebackType
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 from fencepost.harness.runtime.pool import MakePool, NotYet, Pool, TaskResult
 
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
-
-class Workers(Generic[Item, Result]):
+class Workers[Item, Result]:
     """A context manager that runs `task`, a module-level function, in a pool; for one local job, in this process."""
 
     def __init__(self, task: Callable[[Item], Result], jobs: int = 1, make_pool: MakePool = Pool) -> None:

@@ -76,9 +76,9 @@ class SeedOutcome:
     virtual_us: int = 0
     faults: str | None = None
     unstored: str | None = None
-    spec: "RunSpec | None" = None
+    spec: RunSpec | None = None
     away: OutageStats = field(default_factory=OutageStats)
-    result: "RunResult | None" = None
+    result: RunResult | None = None
     notes: list[str] = field(default_factory=list)
     details: list[Detail] = field(default_factory=list)
     extra: dict[str, Any] = field(default_factory=dict)
@@ -87,9 +87,9 @@ class SeedOutcome:
     claims: list[Claim] = field(default_factory=list)
     branches: BranchCounts = field(default_factory=BranchCounts)
     refusals: Counter[str] = field(default_factory=Counter)
-    branch: "RunResult | None" = None
+    branch: RunResult | None = None
     case: str | None = None
-    private: "RunReport | None" = None
+    private: RunReport | None = None
     figures: Figures = field(default_factory=dict)
     kafka_findings: CodeFindings | None = None
     kafka_probes: Mapping[str, str] = field(default_factory=dict)
@@ -181,7 +181,7 @@ class SeedOutcome:
         }
 
     @classmethod
-    def from_data(cls, data: dict[str, Any]) -> "SeedOutcome":
+    def from_data(cls, data: dict[str, Any]) -> SeedOutcome:
         """The inverse of `to_data`. Raises LookupError, TypeError, ValueError or AttributeError for other data."""
         # Only format 1 has the field `trouble`.
         data = _from_format_1(data) if "trouble" in data else data

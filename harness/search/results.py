@@ -68,13 +68,13 @@ class SystemUnderTest(ABC):
         """Return whether the tested program was edited since `identity` described it."""
         return False
 
-    def rounds(self, campaign: "Campaign") -> Iterator[Round]:
+    def rounds(self, campaign: Campaign) -> Iterator[Round]:
         """Yield the rounds. Whenever the next is asked for, `campaign` has all results so far. Raises InputError."""
         config, first = campaign.config, campaign.next_number
         if config.seeds:
             yield Round(None, (self.case_of(config, seed) for seed in range(first, first + config.seeds)), config.seeds)
 
-    def case_of(self, config: "CampaignConfig", seed: int) -> Case:
+    def case_of(self, config: CampaignConfig, seed: int) -> Case:
         """Return the case of a seed. A subject that leaves the round of seeds to this class must override it."""
         raise NotImplementedError
 
@@ -86,7 +86,7 @@ class SystemUnderTest(ABC):
         """Return how the subject chooses its cases, as fields of the campaign's summary."""
         return {"guided": False}
 
-    def store_for_worker(self, config: "CampaignConfig", case: Case, outcome: SeedOutcome) -> None:
+    def store_for_worker(self, config: CampaignConfig, case: Case, outcome: SeedOutcome) -> None:
         """Store the run behind an outcome if its worker is remote, and so cannot reach the store."""
         if config.is_remote and config.stores(outcome) and not outcome.run_directory:
             # Remote workers are used only if runs repeat exactly, so the case can run again here.
@@ -104,7 +104,7 @@ class SystemUnderTest(ABC):
         """Return why this number of runs cannot test what was asked for, or None."""
         return None
 
-    def gaps(self, campaign: "Campaign") -> list[Gap]:
+    def gaps(self, campaign: Campaign) -> list[Gap]:
         """Return why the campaign's runs together have not tested what was asked for."""
         return [Gap(GapKind.UNFINISHED, why)] if (why := self.untested(campaign.done)) else []
 

@@ -153,7 +153,7 @@ def _read_batch(line: str, where: str) -> SeedRange:
         data = json.loads(line)
         written = data.get("format", FORMAT)
         batch = SeedRange(**{name: value for name, value in data.items() if name in SeedRange.__slots__})
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         raise InputError(f"{where}: this is not a line of a soak log; move the file away to start a new one") from None
     if written != FORMAT:
         raise InputError(f"{where}: format {written!r:.60} cannot be read; this Fencepost reads format {FORMAT}")
@@ -270,7 +270,7 @@ def _git(folder: Path, *arguments: str) -> str | None:
     """Run git in a folder and return its output, or None if it fails."""
     try:
         result = subprocess.run(["git", "-C", str(folder), *arguments], capture_output=True, text=True, check=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return None
     return result.stdout.strip()
 

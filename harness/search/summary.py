@@ -47,7 +47,7 @@ def store_campaign(campaign: Campaign, overview: Overview | None = None) -> Path
             return path == campaign.summary
         try:
             earlier = read_json(path) if path.stat().st_size <= _MOST_READ_BYTES else None
-        except (InputError, OSError):
+        except InputError, OSError:
             return False
         return (
             isinstance(earlier, dict)

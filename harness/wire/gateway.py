@@ -47,7 +47,7 @@ _USES_TLS = "the client uses TLS; add " + flags.TLS
 class ApplicationHost(ClientNode):
     """The host of one application instance."""
 
-    gateway: "Gateway"
+    gateway: Gateway
 
     def shut_down(self) -> None:
         """Keep the connections: the application gets SIGTERM, and needs them to end cleanly."""

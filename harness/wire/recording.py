@@ -113,7 +113,7 @@ def read_recording(path: Path) -> Recording:
                 raise InputError(f"{path}: version {version} cannot be read; this Fencepost reads version {VERSION}")
             spec = wire_spec_from_data(json.loads(file.readline(_MAX_SPEC_BYTES)), str(path))
             return Recording(spec, tuple(_inputs(file, 2 * spec.limits.stored_bytes)))
-    except (EOFError, RecursionError, ValueError, gzip.BadGzipFile, struct.error, zlib.error):
+    except EOFError, RecursionError, ValueError, gzip.BadGzipFile, struct.error, zlib.error:
         raise InputError(f"{path}: the recording is damaged; run the application again") from None
     except OSError as error:
         raise InputError(f"{path}: the recording cannot be read: {error.strerror}") from None

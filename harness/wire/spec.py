@@ -228,6 +228,6 @@ def wire_spec_from_data(data: Any, where: str) -> WireSpec:
             schemas={key: one if isinstance(one, str) else PayloadSchema.from_data(one) for key, one in schemas},
         )
         check_wire_spec(spec, where)
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         raise InputError(f"{where}: the spec of the cluster is damaged") from None
     return spec

@@ -160,7 +160,7 @@ class NameMapping:
         given = self.result_meanings.items()
         return next((one for name, one in given if normalize_name(self.functions.get(name, name)) in synonyms(f)), None)
 
-    def with_results(self, meanings: Mapping[str, ResultMeaning]) -> "NameMapping":
+    def with_results(self, meanings: Mapping[str, ResultMeaning]) -> NameMapping:
         """Return a copy with the meanings of further functions' results."""
         other = copy(self)
         other.result_meanings = self.result_meanings | {normalize_name(f): meaning for f, meaning in meanings.items()}

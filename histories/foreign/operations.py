@@ -38,7 +38,7 @@ class FileLine(int):
     first_index: ClassVar[int]
 
     @classmethod
-    def of(cls, file: str, first_index: int) -> "type[FileLine]":
+    def of(cls, file: str, first_index: int) -> type[FileLine]:
         """Return the type of one file's lines. An attribute of each line would need more memory than its operation."""
         return type(cls.__name__, (cls,), {"__slots__": (), "file": file, "first_index": first_index})
 

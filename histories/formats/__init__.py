@@ -103,7 +103,7 @@ def read_operations(
 
 def _read_parts(
     source: Source | tuple[Path, ...], format_: str | None, name: str | None, reading: ReadContext
-) -> Generator[Iterator[HistoryOp], None, None]:
+) -> Generator[Iterator[HistoryOp]]:
     """Yield the operations of each file. They must be used up before the next file is asked for."""
     parts = checked_files(source) if isinstance(source, tuple) else parts_of(source)
     joined = JoinedFiles(reading) if isinstance(source, tuple) else None

@@ -44,7 +44,7 @@ def read_watches(paths: Sequence[Path], reading: ReadContext) -> None:
             for number, watch in read_values(lines):
                 try:
                     reading.watch_events += _events(watch, path.parent.name)
-                except (AttributeError, KeyError, TypeError):
+                except AttributeError, KeyError, TypeError:
                     raise lines.error(
                         "a watch is expected, whose Events have a Type, a Key and a Revision", number
                     ) from None

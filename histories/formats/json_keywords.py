@@ -116,7 +116,7 @@ def _edn_key(key: Any) -> Any:
         try:
             (only,) = read_piece(f"{{{key} nil}}", Lines(io.BytesIO(), "key"))
             return next(iter(only))
-        except (HistoryError, ValueError):
+        except HistoryError, ValueError:
             return key
     return keyword(key)
 

@@ -49,7 +49,7 @@ def _plain_objects(block: str) -> list[Any] | None:
         return None
     try:
         values: list[Any] = _DECODER.decode(f"[{','.join(rows)}]")
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     if len(values) != len(rows) or {*map(type, values)} != {dict}:
         return None
@@ -69,7 +69,7 @@ def _line_by_line(lines: Lines, unmark: Unmark | None, pauses: bool) -> Iterator
         if line[0] == "{":  # one object on one line
             try:
                 value, end = _SCAN(line, 0)
-            except (ValueError, StopIteration, RecursionError):
+            except ValueError, StopIteration, RecursionError:
                 end = _NOWHERE
             if line[end:] in ("\n", ""):
                 yield lines.number, _read(lines, line, value, unmark)

@@ -44,7 +44,7 @@ def message(line: str) -> str:
         return line
     try:
         return str(json.loads(line)["message"]) + "\n"
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         return line
 
 

@@ -88,5 +88,9 @@ class NumberedFunctions:
             return
         assumed = tuple(f for _, f in uses)
         for names in permutations(OF_MAP if assumed[0] in OF_MAP else OF_REGISTER, len(uses)):
-            if names != assumed and taken.isdisjoint(names) and not any(map(_Use.misfit, uses.values(), names)):
+            if (
+                names != assumed
+                and taken.isdisjoint(names)
+                and not any(map(_Use.misfit, uses.values(), names, strict=False))
+            ):
                 reading.numberings.append(Numbering(tuple(number for number, _ in uses), assumed, names))

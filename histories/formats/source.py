@@ -284,7 +284,7 @@ def _paced(file: IO[bytes], reading: ReadContext | None) -> IO[bytes]:
     try:
         if stat.S_ISREG(os.fstat(file.fileno()).st_mode):
             return file
-    except (OSError, ValueError):  # a stream in memory
+    except OSError, ValueError:  # a stream in memory
         return file
     return io.BufferedReader(_Pipe(file.fileno(), reading.pace), _BUFFER_BYTES)
 

@@ -61,7 +61,7 @@ def has_answers(calls: Sequence[Call], checkable: Checkable, reading: ReadContex
 
 def _answering_commands(
     calls: Sequence[Call], checkable: Checkable, reading: ReadContext
-) -> Iterator[tuple["_Command", ResultMeaning | None, list[int]]]:
+) -> Iterator[tuple[_Command, ResultMeaning | None, list[int]]]:
     """Yield each command that has answers, with the meaning that the user gave them, and the places of its calls."""
     for f in dict.fromkeys(call.f for call in calls):
         meaning, own = reading.names.result_meaning(f), checkable.get(f, {})

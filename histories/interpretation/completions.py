@@ -99,7 +99,7 @@ def _agrees(call: Call) -> bool:
 def _fills(argument: Any, result: Any) -> bool:
     """Return whether the result equals the argument. A nil in the argument matches anything."""
     if isinstance(argument, list | tuple) and isinstance(result, list | tuple):
-        return len(argument) == len(result) and all(map(_fills, argument, result))
+        return len(argument) == len(result) and all(map(_fills, argument, result, strict=False))
     return argument is None or bool(argument == result)
 
 
@@ -127,7 +127,7 @@ def _compare_transaction(call: Call) -> None:
         or not all(isinstance(step, list) and len(step) == 3 and step[0] in _WRITES + _READS for step in argument)
     ):
         return
-    if len(argument) != len(result) or not all(map(_is_same_step, argument, result)):
+    if len(argument) != len(result) or not all(map(_is_same_step, argument, result, strict=False)):
         raise LineError(
             f"line {call.line}: txn was invoked with {literal(argument):.60} but completed with other "
             f"micro-operations, {literal(result):.60}; only the values of reads may differ"

@@ -50,7 +50,7 @@ def _spellings(name: Any) -> list[Hashable]:
         return [name]
     try:
         return [name, _frozen(json.loads(name))]
-    except (RecursionError, ValueError):
+    except RecursionError, ValueError:
         return [name, name.removeprefix(":")]  # a keyword of EDN
 
 

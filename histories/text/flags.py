@@ -48,7 +48,7 @@ class Phrase(str):
     _spellings: tuple[str, ...]
 
     @classmethod
-    def of(cls, typed: str, in_test: str, in_coroutine: str | None = None) -> "Phrase":
+    def of(cls, typed: str, in_test: str, in_coroutine: str | None = None) -> Phrase:
         phrase = cls(typed)
         phrase._spellings = typed, in_test, in_coroutine or in_test
         return phrase
@@ -59,11 +59,11 @@ class Phrase(str):
     def __str__(self) -> str:
         return self  # so that `str(error)` keeps the spellings
 
-    def __add__(self, other: str) -> "Phrase":
+    def __add__(self, other: str) -> Phrase:
         endings = other._spellings if isinstance(other, Phrase) else (other,) * len(Interface)
-        return Phrase.of(*map(add, self._spellings, endings))
+        return Phrase.of(*map(add, self._spellings, endings, strict=False))
 
-    def __radd__(self, other: str) -> "Phrase":
+    def __radd__(self, other: str) -> Phrase:
         return Phrase.of(other, other) + self
 
 

@@ -15,7 +15,7 @@ each lack a part of that (model/bugs/coordinator_loads.py).
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Any, ClassVar, Generic, Protocol, TypeVar
+from typing import Any, ClassVar, Protocol
 
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.randomness import Stream
@@ -50,9 +50,6 @@ class LogReader(Protocol):
         """See `CoordinatorLog.read_log`."""
 
 
-S = TypeVar("S", bound=Shard)
-
-
 class ReplayError(Exception):
     """A record of the log cannot be applied, so the partition cannot be served."""
 
@@ -77,7 +74,7 @@ class Unloading(Enum):
 
 
 @dataclass(slots=True, eq=False)
-class Load(Generic[S]):
+class Load[S: Shard]:
     """The reading of one partition into `shard`, which need not be the coordinator's present state.
 
     position: the offset after the last record that it has read. log_end_offset: as of its last step.
@@ -88,7 +85,7 @@ class Load(Generic[S]):
     log_end_offset: int = 0
 
 
-class LoadingCoordinator(Generic[S]):
+class LoadingCoordinator[S: Shard]:
     """The partitions of one topic that a broker coordinates; a listener of the replica manager."""
 
     topic: ClassVar[str]

@@ -41,14 +41,14 @@ class _Dirty(NamedTuple):
     newest_us: int
 
     @classmethod
-    def before(cls, segment: Segment, log: ReplicaLog) -> "_Dirty":
+    def before(cls, segment: Segment, log: ReplicaLog) -> _Dirty:
         """Return the empty sums to which this first segment is added."""
         batches, batch = log.batches(), segment.batches[0]
         compacted_bytes = sum(one.size_bytes for one in batches[: log.batches_below(log.compacted_end)])
         time_us = batch.max_timestamp_us
         return cls(batches[0], log.compacted_end, compacted_bytes, batch, batch.base_offset, 0, time_us, time_us)
 
-    def with_segment(self, segment: Segment) -> "_Dirty":
+    def with_segment(self, segment: Segment) -> _Dirty:
         return self._replace(
             last=segment.batches[-1],
             end_offset=segment.end_offset,

@@ -89,7 +89,7 @@ class VerificationGuard:
         self.created_us = created_us
 
 
-def _move_high_watermark(partition: "PartitionCore", offset: int) -> None:
+def _move_high_watermark(partition: PartitionCore, offset: int) -> None:
     if offset != partition.high_watermark:
         partition.witness.record_high_watermark(offset)
         partition._high_watermark = offset

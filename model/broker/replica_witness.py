@@ -372,7 +372,7 @@ def _sent_names(request: ProduceRequest) -> dict[str, Any]:
     """Like `record_names`, for the records of a request."""
     if request.payload is not None:
         return {"records": [request.payload.name], "count": request.payload.record_count}
-    return {"records": list(map(_name, request.keys or repeat(None), request.values))}
+    return {"records": list(map(_name, request.keys or repeat(None), request.values, strict=False))}
 
 
 def record_names(batch: RecordBatch) -> dict[str, Any]:

@@ -1,7 +1,7 @@
 """The state of a client's operations in progress."""
 
+import sys
 from collections.abc import Callable
-from itertools import count
 from typing import Any
 
 from fencepost.histories.event import INFO, INVOKE
@@ -79,7 +79,8 @@ class ProcessIds:
 
     def __init__(self, index: int, clients: int) -> None:
         self._low = iter(range(index + clients, index + _FIRST_ROUND * clients, clients))
-        self._high = count(index + _FIRST_ROUND * clients, clients)
+        # `advise` pickles a cluster, which `itertools.count` does not allow.
+        self._high = iter(range(index + _FIRST_ROUND * clients, sys.maxsize, clients))
         self._free: list[int] = []
 
     def new(self) -> int:

@@ -159,7 +159,7 @@ def property_text(name: str, value: Any) -> str:
     return field_text(modelled_fields()[name], value)
 
 
-def _defaults(profile: str, names: "Mapping[str, Field[Any]]") -> dict[str, Any]:
+def _defaults(profile: str, names: Mapping[str, Field[Any]]) -> dict[str, Any]:
     """Return the profile's value for each property."""
     if profile == KAFKA_TIMEOUTS:
         times = {name: item.default for name, item in names.items() if item.metadata["unit"] in TIME_UNITS}
@@ -196,7 +196,7 @@ def _producer_values(profile: str, values: Mapping[str, Any], given: Mapping[str
     return taken
 
 
-def _shortened(item: "Field[Any]", value: Any) -> Any:
+def _shortened(item: Field[Any], value: Any) -> Any:
     """Return a time divided by SHORTENED_BY. Other values, and times that mean "unset" or "never", are unchanged."""
     is_time = item.metadata["unit"] in TIME_UNITS and item.metadata["property"] not in _NOT_SHORTENED
     if not is_time or value is None or value < 0 or value >= NEVER:

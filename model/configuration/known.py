@@ -104,31 +104,31 @@ class Definition:
 
 
 @cache
-def modelled_fields() -> dict[str, "Field[Any]"]:
+def modelled_fields() -> dict[str, Field[Any]]:
     """Property name -> the field of KafkaConfig or ClientConfig that holds it."""
     return {item.metadata["property"]: item for config in (KafkaConfig, ClientConfig) for item in fields(config)}
 
 
 @cache
-def server_fields() -> dict[str, "Field[Any]"]:
+def server_fields() -> dict[str, Field[Any]]:
     """Property name -> the field of KafkaConfig that holds it."""
     return {item.metadata["property"]: item for item in fields(KafkaConfig)}
 
 
 @cache
-def client_fields() -> dict[str, "Field[Any]"]:
+def client_fields() -> dict[str, Field[Any]]:
     """Property name -> the field of ClientConfig that holds it."""
     return {item.metadata["property"]: item for item in fields(ClientConfig)}
 
 
 @cache
-def old_consumer_fields() -> dict[str, "Field[Any]"]:
+def old_consumer_fields() -> dict[str, Field[Any]]:
     """Property name -> the field of OldConsumerConfig that holds it. One of these names is also a broker property."""
     return {item.metadata["property"]: item for item in fields(OldConsumerConfig)}
 
 
 @cache
-def zookeeper_fields() -> dict[str, "Field[Any]"]:
+def zookeeper_fields() -> dict[str, Field[Any]]:
     """Property name -> the field of ZooKeeperConfig that holds it."""
     return {item.metadata["property"]: item for item in fields(ZooKeeperConfig)}
 

@@ -397,7 +397,7 @@ class ZooKeeperConfig:
     write_work_us: int = _us("fencepost.work.zookeeper.write.us")
 
 
-def field_text(item: "Field[Any]", value: Any) -> str:
+def field_text(item: Field[Any], value: Any) -> str:
     """Format a field's value as it would be written in a properties file. None becomes ""."""
     metadata = item.metadata
     if value is None:

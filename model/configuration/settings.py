@@ -44,6 +44,6 @@ class Settings:
     def flag(self, name: str) -> bool:
         return self.text(name).lower() == "true"
 
-    def list(self, name: str) -> "list[str]":
+    def list(self, name: str) -> list[str]:
         """Return the non-empty entries of a comma-separated value."""
         return [entry for entry in re.split(r"\s*,\s*", self.text(name).strip()) if entry]

@@ -102,7 +102,7 @@ def _check_numeric(item: Property, definition: Definition) -> None:
         raise refused(item, f"{what} from {low} to {high}{alone}{unit}")
 
 
-def _checked(item: Property, holder: "Field[Any]") -> int | bool | str:
+def _checked(item: Property, holder: Field[Any]) -> int | bool | str:
     metadata = holder.metadata
     unit = metadata["unit"]
     if unit == "flag":

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from fencepost.histories.errors import PluginError
 from fencepost.model.kernel.changes import component_of, is_users, overrides_of
+from fencepost.model.kernel.patches import returns_bool
 
 #: The recorded text of an answer or an argument has at most this length.
 _LONGEST = 60
@@ -61,7 +62,7 @@ def source_line(change: type, name: str) -> str:
 
 def _watching(change: type, name: str) -> Callable[..., Any]:
     member, label = inspect.getattr_static(change, name), f"{change.__name__}.{name}"
-    is_check = getattr(getattr(component_of(change), name), "__annotations__", {}).get("return") is bool
+    is_check = returns_bool(getattr(component_of(change), name))
     line = source_line(change, name)
 
     def method(component: Any, *arguments: Any, **named: Any) -> Any:
@@ -116,7 +117,7 @@ def _ask_kafka(component: Any, name: str, arguments: tuple[Any, ...], named: dic
     component.change_activity.asks_kafka = True
     try:
         return _call(member, component, arguments, named)
-    except (LookupError, AttributeError, TypeError):
+    except LookupError, AttributeError, TypeError:
         return _NOT_ASKED  # the change has led to a state or an argument for which Kafka has no answer
     finally:
         component.change_activity.asks_kafka = False

@@ -59,7 +59,7 @@ def assigned_by(members: Iterable[object], unless_read: bool = False) -> set[str
 def _attribute_uses(code: CodeType, owner: tuple[str, ...]) -> Iterator[dis.Instruction]:
     instructions = (one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG")
     for load, use in pairwise(instructions):
-        # Since Python 3.13, one instruction may load two variables. `self.n += 1` copies and swaps the owner.
+        # One instruction may load two variables. `self.n += 1` copies and swaps the owner.
         loaded = load.argval[-1:] if isinstance(load.argval, tuple) else (load.argval,)
         is_owner = loaded == owner and ("FAST" in load.opname or "DEREF" in load.opname)
         if use.opname.endswith("_ATTR") and (is_owner or (load.opname == "SWAP" and use.opname == "STORE_ATTR")):

@@ -8,14 +8,12 @@ a component directly. It calls the run's composer, which adds the bugs that are 
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from copy import copy
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.model.kernel.change_activity import ChangeActivity, watched
 from fencepost.model.kernel.changes import component_of
 from fencepost.model.kernel.fencing_checks import counting_refusals
 from fencepost.model.kernel.patches import counting_acts, in_calling_order
-
-T = TypeVar("T")
 
 
 class Composer:
@@ -47,7 +45,7 @@ class Composer:
         self._refusals = refusals
         self._composed: dict[type, type] = {}
 
-    def __call__(self, base: type[T]) -> type[T]:
+    def __call__[T](self, base: type[T]) -> type[T]:
         """Return `base` or its variant, with all of its patches mixed in."""
         composed = self._composed.get(base)
         if composed is None:
@@ -57,23 +55,23 @@ class Composer:
             self._composed[base] = composed
         return composed
 
-    def with_variants(self, variants: Mapping[type, type]) -> "Composer":
+    def with_variants(self, variants: Mapping[type, type]) -> Composer:
         """Return a composer with the same patches and these variants too."""
         return Composer(
             self._patches, {**self._variants, **variants}, self._refusals, self._acts, self._changes, self.activity
         )
 
-    def with_patches_of(self, other: "Composer") -> "Composer":
+    def with_patches_of(self, other: Composer) -> Composer:
         """Return a composer like this one, but with the other's patches."""
         composer = copy(self)
         composer._patches, composer._composed = other._patches, {}
         return composer
 
-    def counting(self, refusals: Counter[str] | None, acts: Counter[type] | None = None) -> "Composer":
+    def counting(self, refusals: Counter[str] | None, acts: Counter[type] | None = None) -> Composer:
         """Return a composer with the same patches and variants, which counts refusals or acts."""
         return Composer(self._patches, self._variants, refusals, acts, self._changes, self.activity)
 
-    def with_changes(self, changes: Sequence[type], comparable: Sequence[str]) -> "Composer":
+    def with_changes(self, changes: Sequence[type], comparable: Sequence[str]) -> Composer:
         """Return a composer that also mixes in these changes. comparable: as in `ChangeActivity`."""
         activity = ChangeActivity(changes, comparable)
         return Composer(self._patches, self._variants, self._refusals, self._acts, changes, activity)

@@ -40,7 +40,7 @@ class Reply:
 
     __slots__ = ("connection", "correlation")
 
-    def __init__(self, connection: "Connection", correlation: int) -> None:
+    def __init__(self, connection: Connection, correlation: int) -> None:
         self.connection = connection
         self.correlation = correlation
 
@@ -84,7 +84,7 @@ class Reply:
         if connection.alive:
             connection.transmit(TO_CLIENT, (MESSAGE, message))
 
-    def when_closed(self, callback: "Callable[[Connection], None]") -> None:
+    def when_closed(self, callback: Callable[[Connection], None]) -> None:
         """Call back when the server learns that the connection has closed. It replaces an earlier callback."""
         self.connection.on_close = callback
 

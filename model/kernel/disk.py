@@ -16,12 +16,10 @@ the journal: a truncation of the metadata log, and the deletion of old segments.
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, ClassVar, Generic, NamedTuple, Protocol, TypeVar
+from typing import Any, ClassVar, NamedTuple, Protocol
 
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.kernel.scheduler import Scheduler, Timer
-
-V = TypeVar("V")
 
 
 class DurableFile(Protocol):
@@ -44,7 +42,7 @@ class DurableFile(Protocol):
         """Apply a power loss. Return a description of the lost data, or None if nothing was lost."""
 
 
-class LogFile(Generic[V]):
+class LogFile[V]:
     """An append-only log of entries, addressed by offset. End offsets are exclusive.
 
     entries: the content as seen through the page cache. The first entry is at `start_offset`.
@@ -206,7 +204,7 @@ class LogFile(Generic[V]):
             self._marks = self._marks[len(old) :]
 
 
-class Cell(Generic[V]):
+class Cell[V]:
     """A small file that is replaced as a whole (temporary file, fsync, atomic rename)."""
 
     CONTENT: ClassVar[str] = "state"

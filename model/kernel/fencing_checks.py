@@ -6,12 +6,10 @@ marked with `@fencing_check`.
 
 from collections import Counter
 from collections.abc import Callable
-from typing import Any, TypeVar
-
-_Check = TypeVar("_Check", bound=Callable[..., Any])
+from typing import Any
 
 
-def fencing_check(method: _Check) -> _Check:
+def fencing_check[Check: Callable[..., Any]](method: Check) -> Check:
     """Mark a component's method as a fencing check, so that a campaign reports it if it never refuses anything."""
     vars(method)["is_fencing_check"] = True
     return method

@@ -33,7 +33,7 @@ class IdlePoll:
     began_us: int
     wait_us: int
     round_us: int
-    on_end: Callable[["IdlePoll", int], None]
+    on_end: Callable[[IdlePoll, int], None]
     on_wake: OnWake
     context: tuple[Any, ...]
 

@@ -51,7 +51,7 @@ class Node(Process):
         self.disk.on_failure = self._on_disk_failure
         network.add(self)
 
-    def take_over_host(self, former: "Node") -> None:
+    def take_over_host(self, former: Node) -> None:
         """Replace the stopped node `former` on its host. The disk, the clock and the active faults carry over."""
         assert self.node_id == former.node_id
         assert not former.running

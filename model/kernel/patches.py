@@ -5,17 +5,16 @@ that returns a bool. A patch *acts* when a check answers differently from the me
 other of its methods runs.
 """
 
+from annotationlib import Format, get_annotations
 from collections import Counter
 from collections.abc import Callable, Sequence
 from graphlib import CycleError, TopologicalSorter
 from itertools import permutations
 from types import FunctionType
-from typing import Any, TypeVar
-
-_Method = TypeVar("_Method", bound=Callable[..., bool])
+from typing import Any
 
 
-def changes_state(method: _Method) -> _Method:
+def changes_state[Method: Callable[..., bool]](method: Method) -> Method:
     """Mark a patch's method that returns a bool and has side effects.
 
     `counting_acts` then does not also call the overridden method to compare their answers.
@@ -24,8 +23,13 @@ def changes_state(method: _Method) -> _Method:
     return method
 
 
+def returns_bool(member: object) -> bool:
+    """Return whether a member of a class is a method that is declared so."""
+    return callable(member) and get_annotations(member, format=Format.FORWARDREF).get("return") is bool
+
+
 def _is_check(method: FunctionType) -> bool:
-    return method.__annotations__.get("return") is bool and not hasattr(method, "changes_state")
+    return returns_bool(method) and not hasattr(method, "changes_state")
 
 
 def _overrides(patch: type) -> dict[str, FunctionType]:

@@ -35,14 +35,14 @@ class Stalls:
         """Return the actual delay of a timer that is set now."""
         return delay_us if delay_us < _SHORTEST_TIMER_US else delay_us + self.timer_lag_us
 
-    def enqueue_if_blocked(self, node: "Process", request: Any, reply: Any) -> bool:
+    def enqueue_if_blocked(self, node: Process, request: Any, reply: Any) -> bool:
         """Queue the request if the queue is blocked or not yet drained. Return whether it was queued."""
         if not self.full_queues and node.incarnation not in self._queues:
             return False
         self._queues.setdefault(node.incarnation, []).append((request, reply))
         return True
 
-    def drain(self, node: "Process") -> None:
+    def drain(self, node: Process) -> None:
         """Deliver the queued requests in order."""
         for request, reply in self._queues.pop(node.incarnation, ()):
             node.deliver(request, reply)

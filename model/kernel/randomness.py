@@ -9,9 +9,6 @@ import hashlib
 import random
 from collections.abc import Sequence
 from operator import itemgetter
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 class Stream:
@@ -42,11 +39,11 @@ class Stream:
         """Return True with probability numerator / denominator."""
         return self.below(denominator) < numerator
 
-    def choice(self, items: Sequence[T]) -> T:
+    def choice[T](self, items: Sequence[T]) -> T:
         """Return one item, chosen uniformly."""
         return items[self.below(len(items))]
 
-    def weighted(self, items: Sequence[tuple[T, int]]) -> T:
+    def weighted[T](self, items: Sequence[tuple[T, int]]) -> T:
         """Return one item of the (item, weight) pairs, with a probability proportional to its weight."""
         value = self.below(sum(map(itemgetter(1), items)))
         for item, weight in items:
@@ -55,11 +52,11 @@ class Stream:
                 return item
         raise AssertionError("unreachable: the value is below the sum of the weights")
 
-    def sample(self, items: Sequence[T], count: int) -> list[T]:
+    def sample[T](self, items: Sequence[T], count: int) -> list[T]:
         """Return `count` different items in random order."""
         return self.shuffled(items)[:count]
 
-    def shuffled(self, items: Sequence[T]) -> list[T]:
+    def shuffled[T](self, items: Sequence[T]) -> list[T]:
         """Return a shuffled copy (Fisher-Yates)."""
         copy = list(items)
         for last in range(len(copy) - 1, 0, -1):

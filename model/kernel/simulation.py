@@ -2,14 +2,12 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.disk import Disk
 from fencepost.model.kernel.randomness import Stream, Streams
 from fencepost.model.kernel.scheduler import Scheduler
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +64,7 @@ class Simulation:
         self._disks: dict[int, Disk] = {}
         self._shared: dict[type, Any] = {}
 
-    def shared(self, cls: type[T]) -> T:
+    def shared[T](self, cls: type[T]) -> T:
         """Return this run's only instance of `cls`, which is created without arguments on first use.
 
         Higher layers keep state here that belongs to the whole run and not to one node, such as the brokers' racks.

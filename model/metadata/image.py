@@ -56,7 +56,7 @@ class PartitionRegistration(NamedTuple):
     eligible_leader_replicas: tuple[int, ...]
     last_known_elr: tuple[int, ...]
 
-    def merge(self, change: records.PartitionChangeRecord) -> "PartitionRegistration":
+    def merge(self, change: records.PartitionChangeRecord) -> PartitionRegistration:
         """Return the state after applying a change record (PartitionRegistration.merge)."""
         leader_changes = change.leader != records.NO_LEADER_CHANGE
         return PartitionRegistration(

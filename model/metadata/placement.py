@@ -12,12 +12,10 @@ them from `simulation.shared(Placement)`.
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import count, zip_longest
-from typing import TypeVar
 
 from fencepost.model.kernel.randomness import Stream
 
 Assignments = list[tuple[int, ...]]
-T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -112,7 +110,7 @@ def _alternated(groups: Sequence[Sequence[int]]) -> list[int]:
     return [broker for row in zip_longest(*groups) for broker in row if broker is not None]
 
 
-def rotated(items: Sequence[T], by: int) -> list[T]:
+def rotated[T](items: Sequence[T], by: int) -> list[T]:
     """Return the items rotated to start at index `by`."""
     shift = by % len(items) if items else 0
     return [*items[shift:], *items[:shift]]

@@ -40,7 +40,7 @@ class NodeSettings:
     def __getitem__(self, name: str) -> str:
         return self.values.get(name) or ""
 
-    def changed(self, changes: Changes) -> "NodeSettings":
+    def changed(self, changes: Changes) -> NodeSettings:
         """Return the settings after an edit of the file."""
         return replace(self, values={**self.values, **changes})
 

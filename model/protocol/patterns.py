@@ -58,7 +58,7 @@ def matches(pattern: str, text: str) -> bool:
 def _compiled(pattern: str) -> list[_State] | None:
     try:
         states, end = _alternatives(pattern, 0, "") if len(pattern) <= MAX_STATES else ([], 0)
-    except (re.error, ValueError, RecursionError):
+    except re.error, ValueError, RecursionError:
         return None
     return states if end == len(pattern) else None
 

@@ -113,7 +113,7 @@ class CheckOp(NamedTuple):
 class MultiOp(NamedTuple):
     """Apply all operations atomically, or none of them."""
 
-    operations: tuple["CreateOp | DeleteOp | SetDataOp | CheckOp", ...]
+    operations: tuple[CreateOp | DeleteOp | SetDataOp | CheckOp, ...]
 
 
 class CreateSessionOp(NamedTuple):
@@ -202,7 +202,8 @@ class ZkResult:
     value: Any = None
     stat: Stat | None = None
     path: str | None = None
-    results: tuple["ZkResult", ...] | None = None
+    # With quotes, the search for the epochs in a message does not follow this cycle.
+    results: tuple["ZkResult", ...] | None = None  # noqa: UP037
 
 
 # --- messages ---------------------------------------------------------------------------------------------------------

@@ -39,7 +39,7 @@ class ElectionState(NamedTuple):
     voted_id: int | None = None
 
 
-def _move_high_watermark(replica: "Replica", offset: int | None) -> None:
+def _move_high_watermark(replica: Replica, offset: int | None) -> None:
     if offset is not None:
         replica.witness.record_high_watermark(offset)
     replica._high_watermark = offset

@@ -43,7 +43,7 @@ class ZkClientNode(ClientNode):
         servers: tuple[int, ...],
         recorder: Recorder,
         clients: int,
-        consumer_type: Callable[["ZkClientNode"], Consumer],
+        consumer_type: Callable[[ZkClientNode], Consumer],
     ) -> None:
         super().__init__(node_id, name, simulation, network, index, config, (), recorder, clients)
         self.consumer_config = consumer_config

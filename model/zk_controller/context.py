@@ -32,7 +32,7 @@ class LeaderAndIsr(NamedTuple):
     controller_epoch: int
 
     @classmethod
-    def of(cls, znode: PartitionStateZnode, version: int) -> "LeaderAndIsr":
+    def of(cls, znode: PartitionStateZnode, version: int) -> LeaderAndIsr:
         """Build the state from a znode and its version."""
         return cls(
             znode.leader, znode.leader_epoch, znode.isr, znode.leader_recovery_state, version, znode.controller_epoch
@@ -44,9 +44,7 @@ class LeaderAndIsr(NamedTuple):
             self.leader, self.leader_epoch, controller_epoch, self.isr, self.leader_recovery_state
         )
 
-    def with_leader(
-        self, leader: int, isr: tuple[int, ...], leader_recovery_state: str | None = None
-    ) -> "LeaderAndIsr":
+    def with_leader(self, leader: int, isr: tuple[int, ...], leader_recovery_state: str | None = None) -> LeaderAndIsr:
         """Return the state with a new leader or ISR. The leader epoch rises even if the leader stays."""
         return LeaderAndIsr(
             leader,
@@ -57,7 +55,7 @@ class LeaderAndIsr(NamedTuple):
             self.controller_epoch,
         )
 
-    def written(self, partition_epoch: int, controller_epoch: int) -> "LeaderAndIsr":
+    def written(self, partition_epoch: int, controller_epoch: int) -> LeaderAndIsr:
         """Return the state as a controller has written it."""
         return LeaderAndIsr(
             self.leader, self.leader_epoch, self.isr, self.leader_recovery_state, partition_epoch, controller_epoch
@@ -81,7 +79,7 @@ class ReplicaAssignment(NamedTuple):
         """The replicas after the reassignment."""
         return tuple(replica for replica in self.replicas if replica not in self.removing)
 
-    def reassign_to(self, target: tuple[int, ...]) -> "ReplicaAssignment":
+    def reassign_to(self, target: tuple[int, ...]) -> ReplicaAssignment:
         """Return the intermediate assignment for a move from the original replicas to `target`."""
         origin = self.origin
         return ReplicaAssignment(

@@ -103,7 +103,7 @@ class KafkaZkClient:
     session_listeners: notified of a session expiry, in order.
     """
 
-    def __init__(self, node: Node, max_in_flight: int, make_session: Callable[["KafkaZkClient"], ZkSession]) -> None:
+    def __init__(self, node: Node, max_in_flight: int, make_session: Callable[[KafkaZkClient], ZkSession]) -> None:
         self.node = node
         self._max_in_flight = max_in_flight
         self._make_session = make_session

@@ -36,7 +36,7 @@ class ChangeRecord:
     child_count: int
     acl: zk.Acls
 
-    def with_children(self, cversion: int, child_count: int) -> "ChangeRecord":
+    def with_children(self, cversion: int, child_count: int) -> ChangeRecord:
         return ChangeRecord(self.version, cversion, self.aversion, self.owner, child_count, self.acl)
 
 

@@ -85,7 +85,7 @@ class ErrorTxn(NamedTuple):
 class MultiTxn(NamedTuple):
     """Several changes under one zxid; when one failed, every part is an `ErrorTxn`."""
 
-    parts: tuple["CreateTxn | DeleteTxn | SetDataTxn | CheckTxn | ErrorTxn", ...]
+    parts: tuple[CreateTxn | DeleteTxn | SetDataTxn | CheckTxn | ErrorTxn, ...]
 
 
 Body = (

@@ -4,14 +4,11 @@ A data watch is on a znode, which need not exist. A child watch is on a znode's 
 """
 
 from collections.abc import Callable, Iterable
-from typing import Generic, TypeVar
 
 from fencepost.model.protocol.zookeeper import CHILD, DELETED, WatchEvent
 
-C = TypeVar("C")
 
-
-class Watches(Generic[C]):
+class Watches[C]:
     """Watches by path, for connections of type C. It calls `notify(connection, event)` for each watch that fires."""
 
     def __init__(self, notify: Callable[[C, WatchEvent], None]) -> None:

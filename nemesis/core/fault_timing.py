@@ -74,7 +74,7 @@ class FaultTiming:
         """Return how many episodes this run gets for so many in the default duration. A shorter run gets as many."""
         return max(count, count * self.length_percent // 100)
 
-    def normalized(self) -> "FaultTiming":
+    def normalized(self) -> FaultTiming:
         """Return a copy whose timeouts are ordered as in Kafka's defaults, so that they form valid ranges.
 
         The fetch timeout is at most half the session timeout. The replica lag is at least the session timeout.

@@ -33,7 +33,7 @@ class WrongFaultError(InputError):
     kind: str | None = None
 
     @classmethod
-    def of(cls, error: FaultError) -> "WrongFaultError":
+    def of(cls, error: FaultError) -> WrongFaultError:
         wrong = cls(str(error))
         wrong.kind = error.kind
         return wrong

@@ -121,7 +121,7 @@ _MISSING = {
 }
 
 
-def parse(text: str, start: Start) -> "Tree[Token]":
+def parse(text: str, start: Start) -> Tree[Token]:
     """Return the tree of a text. Raises InputError, which names the first word that does not fit."""
     from lark import UnexpectedCharacters, UnexpectedToken
 
@@ -139,7 +139,7 @@ def parse(text: str, start: Start) -> "Tree[Token]":
 
 
 @cache
-def parser(start: Start) -> "Lark":
+def parser(start: Start) -> Lark:
     """Return the parser for a rule. It is built on first use, because most runs have no written fault."""
     from lark import Lark
 
@@ -162,7 +162,7 @@ def _either(roles: Iterable[str]) -> str:
     return "(" + "|".join(role.replace("-", r"(-|\s+)") for role in sorted(roles, key=len, reverse=True)) + ")s?"
 
 
-def _as_whole_words(terminal: "TerminalDef") -> None:
+def _as_whole_words(terminal: TerminalDef) -> None:
     from lark.lexer import PatternRE
 
     if terminal.name not in ("_COMMA", "_SPACE"):

@@ -75,7 +75,7 @@ class Nodes:
     spared: str | None = None
 
     @classmethod
-    def of(cls, tree: "Tree[Token]") -> "Nodes":
+    def of(cls, tree: Tree[Token]) -> Nodes:
         """Read a tree of the grammar's rule `nodes`. Raises InputError."""
         parts = _subtrees(tree)
         groups = tuple(tuple(map(_member, _subtrees(group))) for group in parts if group.data == "group")
@@ -88,11 +88,11 @@ class Nodes:
         return None if further or self.spared else first
 
 
-def _subtrees(tree: "Tree[Token]") -> "list[Tree[Token]]":
+def _subtrees(tree: Tree[Token]) -> list[Tree[Token]]:
     return [child for child in tree.children if not isinstance(child, str)]
 
 
-def _member(tree: "Tree[Token]") -> Member:
+def _member(tree: Tree[Token]) -> Member:
     member = Member()
     for child in tree.children:
         if not isinstance(child, str):

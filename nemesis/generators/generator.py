@@ -48,7 +48,7 @@ class Context:
         """A name for the episode's next fault."""
         return f"{self.at_us}{'+' if self.spared else ''}/{len(self.earlier) + 1}"
 
-    def after(self, *faults: Fault) -> "Context":
+    def after(self, *faults: Fault) -> Context:
         """Return the context for the step that follows these faults."""
         return replace(self, earlier=(*self.earlier, *faults)) if faults else self
 

@@ -15,6 +15,6 @@ class Release(Enum):
     FINISHED_WORK = auto()
 
     @classmethod
-    def drawn(cls, rng: RandomSource) -> "Release":
+    def drawn(cls, rng: RandomSource) -> Release:
         """Return one at random."""
         return list(cls)[rng.below(len(cls))]

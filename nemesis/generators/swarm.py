@@ -13,7 +13,6 @@ If every schedule drew from everything, some faults would always mask others. Th
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
@@ -33,8 +32,6 @@ from fencepost.nemesis.generators.registry import (
 )
 from fencepost.nemesis.generators.steps import OTHER
 from fencepost.nemesis.schedule.reading import references, without_dangling
-
-T = TypeVar("T")
 
 
 def by_effect(kinds: Sequence[str]) -> dict[str, list[tuple[str, int]]]:
@@ -60,7 +57,7 @@ def coordinator_groups(timing: FaultTiming) -> tuple[tuple[GroupOf, int], ...]:
     )
 
 
-def _subset(rng: RandomSource, weighted: Sequence[tuple[T, int]]) -> list[tuple[T, int]]:
+def _subset[T](rng: RandomSource, weighted: Sequence[tuple[T, int]]) -> list[tuple[T, int]]:
     """Keep one item, chosen by weight, and each other item with the probability 1/2."""
     kept = rng.weighted([(item, item[1]) for item in weighted])
     return [item for item in weighted if item == kept or rng.chance(1, 2)]
@@ -84,7 +81,7 @@ class Swarm:
     @classmethod
     def of_all(
         cls, rng: RandomSource, timing: FaultTiming, entries: Sequence[GeneratorEntry], kinds: Sequence[str]
-    ) -> "Swarm":
+    ) -> Swarm:
         """Return the swarm with all of the run's groups, all these kinds, and the entries that fit the mode."""
         return cls(
             rng,
@@ -95,7 +92,7 @@ class Swarm:
             rng.choice(timing.partitions),
         )
 
-    def narrowed(self) -> "Swarm":
+    def narrowed(self) -> Swarm:
         """Return a swarm with a random subset of the entries, groups and kinds. It usually has a single group."""
         rng = self.rng
         chosen = [(rng.weighted(self.groups), 1)] if rng.chance(4, 5) else _subset(rng, self.groups)

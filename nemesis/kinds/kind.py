@@ -22,7 +22,7 @@ A new kind joins the default schedules, which changes the faults of existing see
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, ClassVar, Protocol, TypeVar
+from typing import Any, ClassVar, Protocol
 
 from fencepost.histories.fault_traits import TRAITS, TRAITS_BY_PLANE, Trait
 from fencepost.histories.modes import Mode
@@ -136,11 +136,11 @@ class Injection:
         """Cancel a `request`, unless the operator has begun it."""
         self.cluster.withdraw(operation | _RETRIED)
 
-    def after(self, delay_us: int, step: Callable[["Injection"], None]) -> None:
+    def after(self, delay_us: int, step: Callable[[Injection], None]) -> None:
         """Call `step` after `delay_us`, unless the fault has ended by then."""
         self.cluster.schedule(delay_us, self._step, step)
 
-    def _step(self, step: Callable[["Injection"], None]) -> None:
+    def _step(self, step: Callable[[Injection], None]) -> None:
         if not self.is_over:
             step(self)
 
@@ -266,10 +266,8 @@ class Kind:
 #: The kinds registered so far, by name. Use `fencepost.nemesis.kinds.KINDS`, which is complete.
 DEFINED: dict[str, Kind] = {}
 
-K = TypeVar("K", bound=type[Kind])
 
-
-def kind(cls: K) -> K:
+def kind[K: type[Kind]](cls: K) -> K:
     """Register a kind. Raises LookupError if it has no row in the table of traits."""
     assert cls.name not in DEFINED, cls.name
     if cls.name not in TRAITS:

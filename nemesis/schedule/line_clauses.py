@@ -104,7 +104,7 @@ def start_of(name: str) -> Start:
     return "election" if "election" in kind.needs else "on_topic"
 
 
-def _take(clauses: Clauses, tree: "Tree[Token]") -> None:
+def _take(clauses: Clauses, tree: Tree[Token]) -> None:
     rule, words = str(tree.data), [str(child) for child in tree.children if isinstance(child, str)]
     if rule in _OF_NODES:
         (nodes,) = tree.children

@@ -117,7 +117,6 @@ def test_a_checkout_gives_the_whole_package_by_way_of_an_sdist(tmp_path, links):
     native = {name for name in wanted if name.endswith((".c", ".h"))}
 
     with tarfile.open(_build("sdist", checkout)) as sdist:
-        sdist.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         sdist.extractall(tmp_path)
     unpacked = tmp_path / f"fencepost-{fencepost.__version__}"
     assert native

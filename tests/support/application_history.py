@@ -35,7 +35,7 @@ class Run:
         results: Any = (),
         error: str | None = None,
         **value: Any,
-    ) -> "Run":
+    ) -> Run:
         value = {"instance": 0, "connection": connection, "client_id": "app", "broker": 1, **value}
         self.now_us += 1000
         self.recorder.client(self.now_us, INVOKE, f, 0, key, value)
@@ -59,7 +59,7 @@ class Run:
         error: str | None = None,
         ids: Sequence[str] | None = None,
         instance: int = 0,
-    ) -> "Run":
+    ) -> Run:
         """Send a batch. state: its state in the final log, or None if it is not there."""
         name, end = f"b{len(self.recorder.events)}", self.ends.setdefault(to, 0)
         results = {"base_offset": None if not acks else end if offset is None else offset}
@@ -97,13 +97,13 @@ class Run:
             self.ends[to] += len(records)
         return self
 
-    def commit(self, offset: int, group: str = "g", transactional: bool = False, of: str = "in-0") -> "Run":
+    def commit(self, offset: int, group: str = "g", transactional: bool = False, of: str = "in-0") -> Run:
         return self.ask("app-commit", group, offsets={of: offset}, producer=[7, 0] if transactional else None)
 
-    def end(self, commit: bool, type_: str = OK) -> "Run":
+    def end(self, commit: bool, type_: str = OK) -> Run:
         return self.ask("app-end-transaction", "t", type_, producer=[7, 0], commit=commit)
 
-    def fetch(self, offset: int = 0, of: str = "in-0", connection: int = 1) -> "Run":
+    def fetch(self, offset: int = 0, of: str = "in-0", connection: int = 1) -> Run:
         return self.ask(
             "app-fetch",
             of,
@@ -113,29 +113,29 @@ class Run:
             batches=[["b0", 0, self.ends[of]]],
         )
 
-    def join(self, *partitions: str) -> "Run":
+    def join(self, *partitions: str) -> Run:
         self.ask("app-join", "g", topics=["in"], session_timeout_ms=6000, rebalance_timeout_ms=14_000)
         return self.ask("app-assignment", "g", partitions=list(partitions or ["in-0"]))
 
-    def leave(self) -> "Run":
+    def leave(self) -> Run:
         return self.ask("app-leave", "g")
 
-    def wait(self, seconds: float) -> "Run":
+    def wait(self, seconds: float) -> Run:
         self.now_us += int(seconds * SECOND_US)
         return self
 
-    def fault(self, seconds: int = 0, kind: str = "reset") -> "Run":
+    def fault(self, seconds: int = 0, kind: str = "reset") -> Run:
         self.now_us += 1000
         self.recorder.fault(
             self.now_us, kind, 1, {"fault": len(self.recorder.events), "nodes": [1], "duration_us": seconds * SECOND_US}
         )
         return self
 
-    def kill(self) -> "Run":
+    def kill(self) -> Run:
         self.fault(kind="kill").recorder.observe(self.now_us, "node-stopped", HOST, None, {"how": "kill"}, None, None)
         return self
 
-    def elect(self, end_offset: int = 0, replicas: int = 3, min_isr: int = 2, of: str = "out-0") -> "Run":
+    def elect(self, end_offset: int = 0, replicas: int = 3, min_isr: int = 2, of: str = "out-0") -> Run:
         self.recorder.observe(
             self.now_us,
             "leader-start",
@@ -147,11 +147,11 @@ class Run:
         )
         return self
 
-    def end_setup(self) -> "Run":
+    def end_setup(self) -> Run:
         self.first_event = len(self.recorder.events)
         return self
 
-    def delete(self, topic: str = "out") -> "Run":
+    def delete(self, topic: str = "out") -> Run:
         self.recorder.client(self.now_us, INVOKE, "delete-topic", 1, topic, {})
         self._observe_logs({name: self.logs.pop(name) for name in list(self.logs) if name.startswith(topic)})
         self.recorder.client(self.now_us, OK, "delete-topic", 1, topic, {})

@@ -66,4 +66,4 @@ def _fits(value: Any, annotation: Any) -> bool:
         return False
     if origin is Sequence:
         return all(_fits(item, parts[0]) for item in value)
-    return len(value) == len(parts) and all(map(_fits, value, parts))
+    return len(value) == len(parts) and all(map(_fits, value, parts, strict=False))

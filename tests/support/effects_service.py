@@ -51,7 +51,7 @@ async def main(when: str, work: str, topic: str = "orders", rejection: str = "ra
             for record in [record for batch in batches.values() for record in batch]:
                 try:
                     order = json.loads(record.value)
-                except (TypeError, ValueError):
+                except TypeError, ValueError:
                     order = {}
                 exec(work if order else rejection, names | order | {"record": record})
             while outbox:

@@ -2,9 +2,6 @@
 
 import os
 from collections.abc import Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
 
 IS_SOAK = "FENCEPOST_SOAK_EXAMPLES" in os.environ
 _IS_ALL = "FENCEPOST_SOAK_ALL" in os.environ
@@ -20,12 +17,12 @@ def all_scenarios_or(one: str) -> str:
     return "all" if _IS_ALL else one
 
 
-def spread(most: int, cases: Sequence[T]) -> list[T]:
+def spread[T](most: int, cases: Sequence[T]) -> list[T]:
     """Return all cases in `make soak-all`, and otherwise at most this many, from all over the list."""
     return list(cases) if _IS_ALL else evenly(most, cases)
 
 
-def evenly(most: int, cases: Sequence[T]) -> list[T]:
+def evenly[T](most: int, cases: Sequence[T]) -> list[T]:
     """Return at most this many cases, at equal distances from the first on."""
     number = min(most, len(cases))
     return [cases[place * len(cases) // number] for place in range(number)]

@@ -23,7 +23,7 @@ class FakeZooKeeper:
         self.writes: list[tuple[int, zk.Operation]] = []
         self.reads = 0
 
-    def session(self, node: Node, listener: Any) -> "FakeSession":
+    def session(self, node: Node, listener: Any) -> FakeSession:
         """A new, unconnected session for a node."""
         return FakeSession(self, node, listener)
 
@@ -65,7 +65,7 @@ class FakeZooKeeper:
 
     # --- operations -----------------------------------------------------------------------------------------------
 
-    def apply(self, operation: zk.Operation, session: "FakeSession | None") -> zk.ZkResult:
+    def apply(self, operation: zk.Operation, session: FakeSession | None) -> zk.ZkResult:
         if isinstance(operation, zk.MultiOp):
             return self._multi(operation, session)
         if isinstance(operation, zk.GetDataOp | zk.ExistsOp | zk.GetChildrenOp):
@@ -77,7 +77,7 @@ class FakeZooKeeper:
             self.writes.append((0 if session is None else session.node.node_id, operation))
         return result
 
-    def _multi(self, multi: zk.MultiOp, session: "FakeSession | None") -> zk.ZkResult:
+    def _multi(self, multi: zk.MultiOp, session: FakeSession | None) -> zk.ZkResult:
         before, self.zxid = (dict(self.nodes), dict(self.sequences)), self.zxid + 1
         results: list[zk.ZkResult] = []
         fired: list[tuple[str, str]] = []
@@ -97,7 +97,7 @@ class FakeZooKeeper:
     def _write(
         self,
         operation: Any,
-        session: "FakeSession | None",
+        session: FakeSession | None,
         fired: list[tuple[str, str]] | None = None,
     ) -> zk.ZkResult:
         path = operation.path
@@ -133,7 +133,7 @@ class FakeZooKeeper:
             fired += events
         return zk.ZkResult(stat=self._stat(path) if path in self.nodes else None, path=path)
 
-    def _read(self, operation: Any, session: "FakeSession | None") -> zk.ZkResult:
+    def _read(self, operation: Any, session: FakeSession | None) -> zk.ZkResult:
         path, node = operation.path, self.nodes.get(operation.path)
         is_children = isinstance(operation, zk.GetChildrenOp)
         if operation.watch and session is not None and (node is not None or isinstance(operation, zk.ExistsOp)):

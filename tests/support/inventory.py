@@ -15,6 +15,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from annotationlib import Format
 from collections.abc import Iterator
 from dataclasses import is_dataclass
 from enum import Enum
@@ -178,10 +179,12 @@ def _kept_for_plugins(name: str) -> list[str]:
     if thing not in DECISIONS:
         return ARGUMENTS[name].split() if name in ARGUMENTS else _takes(thing)
     _, methods, members = DECISIONS[thing]
-    calls = [
-        f"{method}({', '.join(inspect.signature(getattr(thing, method)).parameters)})" for method in methods.split()
-    ]
+    calls = [f"{method}({', '.join(_parameters(getattr(thing, method)))})" for method in methods.split()]
     return [*calls, *members.split()]
+
+
+def _parameters(function: Any) -> list[str]:
+    return list(inspect.signature(function, annotation_format=Format.FORWARDREF).parameters)
 
 
 def _takes(thing: Any) -> list[str]:
@@ -189,13 +192,13 @@ def _takes(thing: Any) -> list[str]:
         return []
     # The arguments of errors and enumerations are Python's own, and differ between its releases.
     is_standard = isinstance(thing, type) and issubclass(thing, BaseException | Enum) and not is_dataclass(thing)
-    takes = set[str]() if is_standard else {f"({name})" for name in inspect.signature(thing).parameters}
+    takes = set[str]() if is_standard else {f"({name})" for name in _parameters(thing)}
     if isinstance(thing, type):
         ours = (base for base in thing.__mro__ if base.__module__.startswith("fencepost"))
         takes |= {
             name
             for base in ours
-            for name in (*vars(base), *getattr(base, "__annotations__", ()))
+            for name in (*vars(base), *inspect.get_annotations(base, format=Format.FORWARDREF))
             if not name.startswith("_")
         }
         methods = [(name, getattr(thing, name, None)) for name in takes]

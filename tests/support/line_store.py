@@ -4,9 +4,6 @@ import contextlib
 import socketserver
 import threading
 from collections.abc import Iterator
-from typing import TypeVar
-
-S = TypeVar("S", bound=socketserver.BaseServer)
 
 
 class LineStore(socketserver.ThreadingTCPServer):
@@ -35,7 +32,7 @@ class _Handler(socketserver.StreamRequestHandler):
 
 
 @contextlib.contextmanager
-def serving(server: S) -> Iterator[S]:
+def serving[S: socketserver.BaseServer](server: S) -> Iterator[S]:
     """Serve in a thread during the block."""
     with server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()

@@ -12,24 +12,22 @@ KEYS = ("x", "y", "z")
 class LogHistory(ClientHistory):
     """Operations on logs. Records are written (offset, value), or value alone where the offset is unknown."""
 
-    def send(self, process: int, *, type_: str = "ok", **records: list[Any]) -> "LogHistory":
+    def send(self, process: int, *, type_: str = "ok", **records: list[Any]) -> LogHistory:
         """A `send` of these records, by key."""
         return self.txn(process, [sent(records)], type_, "send")
 
-    def poll(self, process: int, *polls: dict[str, list[Any]], type_: str = "ok", **extra: Any) -> "LogHistory":
+    def poll(self, process: int, *polls: dict[str, list[Any]], type_: str = "ok", **extra: Any) -> LogHistory:
         """A `poll` operation with one or more polls, each a dict from key to (offset, value) pairs."""
         return self.txn(process, [[polled(records)] for records in polls], type_, "poll", **extra)
 
-    def txn(
-        self, process: int, parts: list[list[Any]], type_: str = "ok", f: str = "txn", **extra: Any
-    ) -> "LogHistory":
+    def txn(self, process: int, parts: list[list[Any]], type_: str = "ok", f: str = "txn", **extra: Any) -> LogHistory:
         """A transaction of sends and polls."""
         result = [micro_operation for part in parts for micro_operation in part]
         argument = [["poll"] if part[0] == "poll" else ["send", part[1], _value(part[2])] for part in result]
         self.run(process, f, argument, result, type_, **extra)
         return self
 
-    def assign(self, process: int, *keys: str, f: str = "assign", type_: str = "ok", **extra: Any) -> "LogHistory":
+    def assign(self, process: int, *keys: str, f: str = "assign", type_: str = "ok", **extra: Any) -> LogHistory:
         """An assignment of these keys."""
         self.run(process, f, list(keys), list(keys), type_, **extra)
         return self

@@ -49,7 +49,7 @@ class MeasuredCosts:
             self._elapsed_s[row] += report.duration
             self._used_s[row] += cpu_s
 
-    def pytest_terminal_summary(self, terminalreporter: "pytest.TerminalReporter") -> None:
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         if hasattr(terminalreporter.config, "workerinput"):
             return
         if terminalreporter.config.option.extend_slow_list:

@@ -143,7 +143,7 @@ class MissingPrerequisites:
             self._skipped[tuple(report.missing)] += 1
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)  # so that it prints after all other summaries
-    def pytest_terminal_summary(self, terminalreporter: "pytest.TerminalReporter") -> Generator[None, None, None]:
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> Generator[None]:
         yield
         if self._skipped:
             terminalreporter.section("missing on this machine", yellow=True)

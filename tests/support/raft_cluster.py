@@ -77,7 +77,7 @@ class RaftNode(Node):
     raft: RaftReplica
     machine: StateMachine
 
-    def __init__(self, node_id: int, cluster: "RaftCluster") -> None:
+    def __init__(self, node_id: int, cluster: RaftCluster) -> None:
         super().__init__(node_id, f"raft {node_id}", cluster.simulation, cluster.network)
         self.cluster = cluster
 

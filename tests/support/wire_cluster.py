@@ -40,7 +40,7 @@ class WireCluster:
         (leader,) = self.execution.cluster.leaders_of(partition)
         return leader
 
-    def connect(self, broker_id: int | None = None, instance: int = 0) -> "WireConnection":
+    def connect(self, broker_id: int | None = None, instance: int = 0) -> WireConnection:
         """Connect to a broker; by default to the leader of orders-0."""
         number = next(self._numbers)
         self.execution.take(Kind.OPEN, number, [instance, self.leader() if broker_id is None else broker_id])

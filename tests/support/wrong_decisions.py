@@ -1,6 +1,7 @@
 """When and where a known bug's methods decide otherwise than the correct ones. Only tests may know this."""
 
 import inspect
+from annotationlib import Format
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from typing import Any, NamedTuple
@@ -67,7 +68,7 @@ def _watched(
     def spy(wrong: Callable[..., Any], correct: Callable[..., Any]) -> Callable[..., Any]:
         has_result = (
             compares
-            and inspect.signature(correct).return_annotation not in (None, "None")
+            and inspect.signature(correct, annotation_format=Format.FORWARDREF).return_annotation is not None
             and "super" not in wrong.__code__.co_names
         )
 

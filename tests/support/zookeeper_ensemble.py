@@ -40,7 +40,7 @@ class ClientHost(Node):
     def __init__(
         self,
         node_id: int,
-        ensemble: "Ensemble",
+        ensemble: Ensemble,
         servers: tuple[int, ...],
         chroot: str,
         identities: tuple[Identity, ...],

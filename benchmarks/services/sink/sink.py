@@ -20,7 +20,7 @@ def rows_of(records):
         try:
             order = json.loads(record.value())
             yield order["order_id"], order["cents"]
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             print(f"the record at offset {record.offset()} is no order")
 
 

@@ -200,7 +200,7 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[SeenRecord]], dict[str
                         )
             elif not isinstance(spelling, str):
                 raise ValueError
-        except (TypeError, ValueError, AttributeError):
+        except TypeError, ValueError, AttributeError:
             raise LineError(
                 f"line {call.line}, operation {call.index}: {literal(micro_operation):.80} is not a log "
                 f"micro-operation; "

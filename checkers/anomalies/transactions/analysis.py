@@ -9,7 +9,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import chain
-from typing import TypeVar
 
 from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.anomalies.transactions.consistency import PROCESS, REALTIME
@@ -23,12 +22,11 @@ from fencepost.checkers.anomalies.transactions.transaction import READ
 from fencepost.checkers.core.budget import Budget, Exhausted
 from fencepost.checkers.core.decision import Evidence
 
-_Item = TypeVar("_Item")
 #: A call of the budget can cost more than an item, because it measures the memory.
 _BATCH = 64
 
 
-def metered(items: Iterable[_Item], budget: Budget) -> Iterator[_Item]:
+def metered[Item](items: Iterable[Item], budget: Budget) -> Iterator[Item]:
     """Yield the items, and spend one unit of the budget for each. Later items are paid for in batches."""
     for number, item in enumerate(items):
         if number < _BATCH:

@@ -172,7 +172,7 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
                 if lists and not isinstance(third, tuple | None):
                     raise ValueError
                 operations.append((f, hashable(key), () if lists and third is None else third))
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise LineError(
                 f"line {call.line}, operation {call.index}: {literal(micro_operation)} is neither a read "
                 f'["r", key, value] '

@@ -33,7 +33,7 @@ class InputSteps:
         commits = (commit for name in partition.commits if name in self._groups for commit in partition.commits[name])
         self.commits = sorted(commits, key=lambda commit: commit.event.index)
 
-    def of(self, other: Stored) -> "InputSteps":
+    def of(self, other: Stored) -> InputSteps:
         """Return the steps of another input of the same service."""
         return InputSteps(self._reader, other, self._instances)
 

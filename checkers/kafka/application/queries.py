@@ -42,7 +42,7 @@ class ApplicationReader(RequestReader):
         self._origins: dict[tuple[str, int], dict[str | None, set[str]]] = {}
 
     @cached_property
-    def by_tokens(self) -> "ApplicationReader":
+    def by_tokens(self) -> ApplicationReader:
         """A view of the history in which the undeclared outputs are pipelines. Use it only at the end.
 
         A record's id there is that of the input whose unique values (tokens) it contains.

@@ -67,7 +67,7 @@ class LibraryComparison:
     compared: Counter[Rule] = field(default_factory=Counter)
     gaps: list[str] = field(default_factory=list)
 
-    def add_if_on_time(self, reports: "Reports", rule: Rule, damage: Damage) -> None:
+    def add_if_on_time(self, reports: Reports, rule: Rule, damage: Damage) -> None:
         """Add a finding that depends on timing. If the machine was too slow, it gives only UNKNOWN."""
         if why := reports.wire.app_header.environment_gap:
             self.gaps.append(f"{damage.what[0].lower()}{damage.what[1:]}, but {why}")

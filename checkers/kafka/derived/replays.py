@@ -6,7 +6,7 @@ A *summary* is what one kind of replay has found so far. A record of an internal
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import ClassVar, Generic, NamedTuple, Self, TypeVar
+from typing import ClassVar, NamedTuple, Self
 
 from fencepost.checkers.kafka.derived.log_transactions import ProducerBatches
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
@@ -31,10 +31,7 @@ class Summary(ABC):
         """Return a summary that can go on independently."""
 
 
-S = TypeVar("S", bound=Summary)
-
-
-class ResumedReplay(Generic[S]):
+class ResumedReplay[S: Summary]:
     """Keeps a summary at the high watermark, below which a log is seldom cut.
 
     After such a cut, or a compaction, it begins again with the records that are left.

@@ -28,7 +28,7 @@ class Party(Enum):
     CLUSTER = "The cluster"
     PROTOCOL = "Kafka's protocol"
 
-    def blamed(self, evidence: str = "", advice: str = "") -> "Blame":
+    def blamed(self, evidence: str = "", advice: str = "") -> Blame:
         """Blame this party. Give `advice` only if the evidence shows that it helps."""
         return Blame(self, evidence, advice)
 

@@ -15,11 +15,8 @@ The checks of duplicates and of order use this. A `Send` is one attempt to produ
 from collections import Counter, deque
 from collections.abc import Collection, Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from fencepost.checkers.kafka.guarantees.traffic import Send
-
-K = TypeVar("K", bound=Hashable)
 
 
 @dataclass(slots=True, eq=False)
@@ -80,7 +77,7 @@ def by_timestamp(sends: Iterable[Send], wanted: Collection[str]) -> dict[tuple[s
     )
 
 
-def _intents(copies: Iterator[tuple[K, Send]], counts_restarts: bool) -> dict[K, Intent]:
+def _intents[K: Hashable](copies: Iterator[tuple[K, Send]], counts_restarts: bool) -> dict[K, Intent]:
     intents: dict[K, Intent] = {}
     for identity, send in copies:
         if identity not in intents:

@@ -113,7 +113,8 @@ class ClientEpochs(BaseChecker):
         """Note the epoch in a successful response to InitProducerId or EndTxn."""
         if event.error is None and (request := self.state.exchanges.answered).api not in ("add", "verify"):
             producer, producer_epoch = event.producer
-            self._successions.add((*request.producer, producer_epoch))
+            asked_id, asked_epoch = request.producer
+            self._successions.add((asked_id, asked_epoch, producer_epoch))
             self._given[event.node][_of_producer(EpochKind.PRODUCER, producer)] = SeenEpoch(producer_epoch, event.index)
 
     @handles()

@@ -16,7 +16,6 @@ no node goes back to an older epoch. In an event, `local_*` are the receiver's e
 
 from collections.abc import Iterator
 from types import MappingProxyType
-from typing import TypeVar
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
@@ -36,7 +35,6 @@ EPOCH_FENCING = Rule(
 )
 #: A message lists at most this many of the changes that a request made.
 MAX_CHANGES_SHOWN = 3
-_OfController = TypeVar("_OfController", bound=ev.ControllerEvent)
 
 
 class EpochFencing(BaseChecker):
@@ -101,7 +99,9 @@ class EpochFencing(BaseChecker):
                 event,
             )
 
-    def _last_of_sender(self, request: ev.RequestAccepted, kind: type[_OfController]) -> _OfController | None:
+    def _last_of_sender[OfController: ev.ControllerEvent](
+        self, request: ev.RequestAccepted, kind: type[OfController]
+    ) -> OfController | None:
         """Return the last event of this kind from the controller that has sent the request."""
         events = self.state.timeline.earlier(request.index, kind)
         return next((event for event in events if event.controller_epoch == request.controller_epoch), None)

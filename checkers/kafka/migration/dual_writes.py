@@ -165,7 +165,8 @@ class DualWrites(MigrationChecker, DeadlineChecker):
         earlier = timeline.earlier(mark.index, ev.MetadataWrite, node=writer)
         for write in reversed(list(takewhile(lambda one: one.end_offset > self._known_end, earlier))):
             if write.controller_epoch == mark.leader_epoch and write.end_offset <= mark.high_watermark:
-                records = [(offset, *record) for offset, record in enumerate(write.records, write.base_offset)]
+                numbered = enumerate(write.records, write.base_offset)
+                records = [(offset, kind, fields) for offset, (kind, fields) in numbered]
                 self._on_quorum(records, write.end_offset, event)
 
     @handles()

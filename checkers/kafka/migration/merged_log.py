@@ -55,7 +55,7 @@ class _Side(MetadataTables):
                 self.last_records[tuple(entry for entry, _ in entries_of(kind, fields))] = offset, kind, fields
         return new
 
-    def topics_unlike(self, other: "_Side") -> list[str]:
+    def topics_unlike(self, other: _Side) -> list[str]:
         """Return the ids of the topics that the other side lacks, or has with another id."""
         return [
             topic_id

@@ -49,7 +49,7 @@ class AcceptedCommit:
             return f"with zxid {self.position[0]:#x}"
         return f"in coordinator epoch {self.position[0]}, with its record at offset {self.position[1]},"
 
-    def __lt__(self, other: "AcceptedCommit") -> bool:
+    def __lt__(self, other: AcceptedCommit) -> bool:
         return self.position < other.position
 
 

@@ -5,7 +5,7 @@ typed records, for example with `read(Server, end.nodes["2"])`, and check that t
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 
 class Image(NamedTuple):
@@ -85,10 +85,9 @@ class Operator(NamedTuple):
 
 #: name of a field -> the class of the record that is nested in it
 _PARTS = {kind.__name__.lower(): kind for kind in (Raft, ZooKeeper, Controller, Broker, Cache)} | {"metadata": Image}
-T = TypeVar("T")
 
 
-def read(kind: Callable[..., T], data: Mapping[str, Any]) -> T:
+def read[T](kind: Callable[..., T], data: Mapping[str, Any]) -> T:
     """Return the data as a record of this kind. Raises TypeError if a required field is missing."""
     fields = {name: data[name] for name in kind.__annotations__ if name in data}
     fields |= {name: read(_PARTS[name], part) for name, part in fields.items() if name in _PARTS and part}

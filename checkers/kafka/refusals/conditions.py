@@ -6,7 +6,6 @@ The docstring of each public function is its row in the reference.
 import re
 from collections.abc import Sequence
 from itertools import islice
-from typing import TypeVar
 
 from fencepost.checkers.kafka.recovery.rivals import has_rival, last_refusal
 from fencepost.checkers.kafka.refusals.facts import may_lack_brokers
@@ -17,7 +16,6 @@ from fencepost.histories import vocabulary as ev
 
 #: Even a healthy cluster can miss a time limit that is shorter than this.
 SHORT_US = 200_000
-_State = TypeVar("_State", ev.ShareGroupChanged, ev.ConsumerGroupChanged)
 #: Kafka's defaults. A classic group has no limit in the model.
 _MAX_SIZES = {"group.share.max.size": 200, "group.consumer.max.size": 2**31 - 1}
 
@@ -50,7 +48,9 @@ def may_be_full(request: FailedRequest) -> bool:
     return max(sizes, default=0) >= int(request.header.properties.get(name, _MAX_SIZES[name]))
 
 
-def _states(request: FailedRequest, kind: type[_State]) -> list[_State]:
+def _states[
+    S: (ev.ShareGroupChanged, ev.ConsumerGroupChanged),
+](request: FailedRequest, kind: type[S]) -> list[S]:
     """Return the states that the group has had during the operation."""
     states = request.state.timeline.all(kind, key=request.group)
     earlier = sum(state.index < request.invocation.index for state in states)

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import takewhile
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from fencepost.checkers.kafka.registers.committed import Kind, RegisterKey, Version
 from fencepost.checkers.kafka.registers.effects import ChangeRequest, SettingRequest, resource_of
@@ -25,7 +25,6 @@ from fencepost.histories.event import FAIL, OK
 from fencepost.histories.header import Header
 from fencepost.histories.zxids import QUORUM_BASE
 
-_Forward = TypeVar("_Forward", ev.ForwardAnswered, ev.ForwardUnanswered)
 #: A client records these errors as indeterminate, because an earlier attempt may have caused them. The attempt that
 #: got the error has ended.
 _REFUSALS = frozenset(
@@ -154,7 +153,9 @@ class RequestPaths:
             limits += map(self._first_commit_after, read_offsets(self._timeline, path, invocation.index, request.end))
         return min([invocation.index, *limits])
 
-    def _forwards(self, kind: type[_Forward], request: Request, until: int) -> Iterator[_Forward]:
+    def _forwards[Forward: (ev.ForwardAnswered, ev.ForwardUnanswered)](
+        self, kind: type[Forward], request: Request, until: int
+    ) -> Iterator[Forward]:
         invocation = request.invocation
         operation, names = _as_received(invocation)
         meanwhile = takewhile(lambda event: event.index < until, self._timeline.later(invocation.index, kind))

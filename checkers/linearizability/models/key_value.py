@@ -103,7 +103,7 @@ class KeyValue(EffectModel):
         argument: Any = operation.argument
         return argument[0] if operation.f.endswith(("put", "append")) else argument  # type: ignore[no-any-return]
 
-    def as_whole(self) -> "KeyValue":
+    def as_whole(self) -> KeyValue:
         return self
 
 

@@ -60,7 +60,7 @@ class SearchStrategy(NamedTuple):
     min_concurrency: int = 0
     min_crashed: int = 0
 
-    def suits(self, part: "SearchablePart") -> bool:
+    def suits(self, part: SearchablePart) -> bool:
         """Return whether the search is worth running on this part."""
         return part.width >= self.min_concurrency and (not self.min_crashed or part.crashed_count >= self.min_crashed)
 

@@ -50,7 +50,7 @@ class Orders(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         try:
             status = place(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
-        except (psycopg.OperationalError, KafkaException):
+        except psycopg.OperationalError, KafkaException:
             status = HTTPStatus.SERVICE_UNAVAILABLE
         with suppress(ConnectionError):  # the customer has given up
             self.send_response_only(status)

@@ -1,4 +1,4 @@
-FROM python:3.13-slim
+FROM python:3.15-slim
 RUN pip install "confluent-kafka[avro]" "psycopg[binary]"
 WORKDIR /app
 COPY . .

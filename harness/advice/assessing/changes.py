@@ -10,7 +10,6 @@ service may fix a setting. `changed` returns a subject as it would be after some
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from math import ceil
-from typing import TypeVar
 
 from fencepost.harness.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.advice.results.rows import PAUSE_MINUTES
@@ -51,8 +50,6 @@ PRICES = {
     BROKERS: "more nodes",
     FLUSH: "an fsync for each write, which is slow; most operators use racks with separate power instead",
 }
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -208,7 +205,7 @@ def _with_nodes(subject: AdviceSubject, name: str, number: int) -> AdviceSubject
     return replace(subject, spec=replace(subject.spec, shape=shape))
 
 
-def needed(changes: Sequence[T], helps: Callable[[Sequence[T]], bool]) -> list[T]:
+def needed[T](changes: Sequence[T], helps: Callable[[Sequence[T]], bool]) -> list[T]:
     """Return the changes that are needed to help, dropping the most expensive first. All together must help."""
     left = list(changes)
     for change in reversed(changes):

@@ -69,7 +69,7 @@ class AdviceSubject:
     state: ReplicaState | None = None
     offsets_state: ReplicaState | None = None
     unmodelled: tuple[str, ...] = ()
-    repaired: "AdviceSubject | None" = None
+    repaired: AdviceSubject | None = None
     has_new_topics: bool = True
     limits: HostedLimits = field(default_factory=HostedLimits)
     own_settings: tuple[tuple[str, str], ...] = ()

@@ -1,7 +1,7 @@
 """The four measurements. Each acts on one benchmark cluster and returns figures in virtual microseconds."""
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.harness.advice.compare import assumptions
 from fencepost.harness.advice.compare.benchmark import Benchmark
@@ -10,7 +10,6 @@ from fencepost.histories.event import Event
 
 #: A measurement's figures by name, in microseconds.
 Figures = dict[str, int]
-E = TypeVar("E", bound=Event)
 
 #: How many topics are created and deleted.
 _TOPICS = 5
@@ -45,7 +44,7 @@ class _First:
     at_us: None until then.
     """
 
-    def __init__(self, benchmark: Benchmark, kind: type[E], matches: Callable[[E], bool]) -> None:
+    def __init__[E: Event](self, benchmark: Benchmark, kind: type[E], matches: Callable[[E], bool]) -> None:
         self._matches = matches
         self.at_us: int | None = None
         benchmark.recorder.listeners[kind] = self._on_observation

@@ -104,7 +104,7 @@ def _outcome_of_pause(spec: RunSpec, layout: Layout, active: int) -> FailureOutc
     return _started(spec, layout, active).outcome_of_pause(int(share * config_of(spec).kafka.offsets_retention_us))
 
 
-def _started(spec: RunSpec, layout: Layout, active: int) -> "ScriptedRun":
+def _started(spec: RunSpec, layout: Layout, active: int) -> ScriptedRun:
     """A run that is ready for its first fault. All scenarios of a cluster share this beginning, so it is copied.
 
     active: the position in the layout of the node that is the active controller.

@@ -194,7 +194,7 @@ def _in_pairs(layout: Layout) -> Iterator[ScenarioInRow]:
         for kinds in product(KINDS[1:], repeat=2):
             if pair in alike and KINDS.index(kinds[0]) < KINDS.index(kinds[1]):
                 continue
-            hits = sorted(map(Hit, kinds, pair), key=lambda hit: -KINDS.index(hit.kind))
+            hits = sorted(map(Hit, kinds, pair, strict=False), key=lambda hit: -KINDS.index(hit.kind))
             # The row is that of the harsher kind, and is worst if both nodes get that kind.
             is_harshest = kinds[0] == kinds[1] and kinds[0] in _KEY_KINDS
             # Records are most at risk with their leader, and metadata with two members of the quorum.
@@ -253,7 +253,7 @@ def _racks(layout: Layout) -> Iterator[ScenarioInRow]:
     for (held, members), kind in product(different.items(), KINDS):
         of_leader = next(iter(different))
         # The leader's rack covers every rack that holds no more nodes of any role.
-        is_key = kind in _KEY_KINDS and (held == of_leader or any(map(gt, held, of_leader)))
+        is_key = kind in _KEY_KINDS and (held == of_leader or any(map(gt, held, of_leader, strict=False)))
         hits = _hits(members, kind)
         yield ScenarioInRow("rack-disks" if kind == DISK else "rack", FailureScenario(hits, active), is_key)
         # The same failure while a broker of another rack is stopped.

@@ -38,7 +38,7 @@ class Simulator:
     After Ctrl-C or the loss of the workers, `interrupted` is set and each run that is not done has a gap.
     """
 
-    def __init__(self, workers: "Workers[ScenarioTask | RunSpec, FailureOutcome]", watch: ProgressListener) -> None:
+    def __init__(self, workers: Workers[ScenarioTask | RunSpec, FailureOutcome], watch: ProgressListener) -> None:
         self._workers = workers
         self._watch = watch
         self._done: dict[tuple[object, Case], FailureOutcome] = {}

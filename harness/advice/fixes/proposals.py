@@ -37,13 +37,13 @@ class Proposal:
         verb = "Set" if first.is_setting and first.name != ELR and not is_of_topics else "Use"
         return f"{verb} {joined(change_words(change, self.subject) for change in self.changes)}"
 
-    def covers(self, other: "Proposal") -> bool:
+    def covers(self, other: Proposal) -> bool:
         """Return whether this proposal includes all changes of the other."""
         return {(change.name, change.value) for change in self.changes} >= {
             (change.name, change.value) for change in other.changes
         }
 
-    def with_topics_of(self, other: "Proposal") -> "Proposal":
+    def with_topics_of(self, other: Proposal) -> Proposal:
         """Return this proposal extended to the other's topics, so that one sentence can describe both."""
         topics = tuple(dict.fromkeys((*self.subject.topics, *other.subject.topics)))
         has_new_topics = self.subject.has_new_topics or other.subject.has_new_topics

@@ -30,7 +30,7 @@ class RowResult:
     #: The same for its writes alone.
     write_caveats: tuple[str, ...] = ()
 
-    def with_caveat(self, caveat: str) -> "RowResult":
+    def with_caveat(self, caveat: str) -> RowResult:
         """The row with one more reason why it cannot pass."""
         return replace(self, caveats=(*self.caveats, caveat))
 

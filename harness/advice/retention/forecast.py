@@ -103,7 +103,7 @@ class RetentionForecast:
             row = replace(row, outcomes=tuple(blocked))
         return {**table, FULL_DISK: row}
 
-    def with_limits(self, replicas: Mapping[str, int], brokers: int) -> "RetentionForecast":
+    def with_limits(self, replicas: Mapping[str, int], brokers: int) -> RetentionForecast:
         """Propose limits that fit the volumes today, and also with these replicas by topic and this many brokers."""
 
         def grown(policy: Policy) -> Policy:

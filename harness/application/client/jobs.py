@@ -92,7 +92,7 @@ def jobs_of(
     shared = {"cooperative": rng.chance(1, 2), "properties": dict(properties)}
     if is_plain:
         members = dict.fromkeys(members, 1)
-    jobs = []
+    jobs: list[Job] = []
     for role in DriverRole:
         if not any(feature in unsupported for feature in ROLE_NEEDS[role]):
             jobs += [_job(Stream(seed, f"{role} {member}"), role, member) | shared for member in range(members[role])]

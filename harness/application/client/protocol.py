@@ -74,10 +74,10 @@ class Line:
         self.name = name or self.text("name")
 
     @classmethod
-    def read(cls, raw: bytes) -> "Line":
+    def read(cls, raw: bytes) -> Line:
         try:
             data = json.loads(raw)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             data = None
         if not isinstance(data, dict):
             quoted = "".join(last_lines(raw.decode(errors="replace"))[:1])[:_MAX_QUOTED]
@@ -106,7 +106,7 @@ class Line:
             raise ProtocolError(f"the field {field} of {self.name} must be a list of strings")
         return values
 
-    def items(self, field: str) -> list["Line"]:
+    def items(self, field: str) -> list[Line]:
         return [Line(entry, f"{field} of {self.name}") for entry in self.get(field, list)]
 
     def partition(self) -> str:

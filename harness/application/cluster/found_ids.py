@@ -57,7 +57,7 @@ def found_ids(execution: WireExecution, run_record: LiveClusterRecord) -> FoundI
     mutated_input = run_record.script.unusual or UnusualRecord("")
     old_ids = spec.hashes(spec.ids_of(mutated_input.droppable, mutated_input.topic, execution.schemas).found)
     items = (record_item(record, mutated_input.topic, execution.schemas) for record in mutated_input.droppable)
-    return FoundIds(by_batch, list(map(id_of, items, old_ids)) if mutated_input.topic in searched else ())
+    return FoundIds(by_batch, list(map(id_of, items, old_ids, strict=False)) if mutated_input.topic in searched else ())
 
 
 def _declared_ids(execution: WireExecution, run_record: LiveClusterRecord, spec: ContentSpec) -> dict[int, str | None]:

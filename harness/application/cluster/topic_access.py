@@ -10,7 +10,7 @@ import zlib
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from fencepost.harness.application.deployment.description import Expectations
 from fencepost.harness.application.processes.cluster_server import ClusterServer
@@ -27,7 +27,6 @@ from fencepost.histories.vocabulary import OWN_CLIENT_ID
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.nemesis.core.targets import is_topic
 
-T = TypeVar("T")
 #: Text is written as UTF-8.
 Data = bytes | str | None
 Headers = Mapping[str, Data] | Iterable[tuple[str, Data]]
@@ -312,7 +311,7 @@ def _batches(records: list[ClientRecord], batch_bytes: int = _BATCH_BYTES) -> It
     yield batch
 
 
-def with_retries(
+def with_retries[T](
     server: ClusterServer, topic: str, attempt: Callable[[], T], is_over: threading.Event | None = None
 ) -> T:
     """Repeat an attempt after LookupError or OSError: for a minute, or until `is_over`. Then raise InputError."""

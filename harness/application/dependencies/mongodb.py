@@ -14,7 +14,7 @@ from pymongo.errors import OperationFailure
 _SYSTEM = ("admin", "config", "local")
 
 
-def _is_ready(client: "MongoClient[Any]", address: str) -> bool:
+def _is_ready(client: MongoClient[Any], address: str) -> bool:
     with contextlib.suppress(OperationFailure):  # it is no replica set, or has been initiated
         client.admin.command("replSetInitiate", {"_id": "rs0", "members": [{"_id": 0, "host": address}]})
     return bool(client.admin.command("hello")["isWritablePrimary"])
@@ -24,7 +24,7 @@ def _as_text(value: object) -> str:
     return f"\\x{value.hex()}" if isinstance(value, bytes) else str(value)
 
 
-def _dump(client: "MongoClient[Any]") -> None:
+def _dump(client: MongoClient[Any]) -> None:
     for name in sorted(set(client.list_database_names()).difference(_SYSTEM)):
         sys.stdout.write(f"(database)\t{name}\n")
         for collection in client[name].list_collections():

@@ -87,7 +87,7 @@ def _run_scripts(dependency: Dependency, values: Mapping[str, str], limit_s: flo
 
 
 @contextlib.contextmanager
-def _stopping(process: "subprocess.Popen[bytes]") -> Iterator[None]:
+def _stopping(process: subprocess.Popen[bytes]) -> Iterator[None]:
     watchdog = subprocess.Popen(
         ["/bin/sh", "-c", _WATCHDOG, str(process.pid)],
         stdin=subprocess.PIPE,

@@ -94,7 +94,7 @@ class _Handler(HttpHandler):
             scheme, _, login = self.headers.get("Authorization", "").partition(" ")
             if scheme.lower() == "basic":
                 form["client_id"], _, form["client_secret"] = base64.urlsafe_b64decode(login).decode().partition(":")
-        except (RecursionError, ValueError):
+        except RecursionError, ValueError:
             form = None
         if self.may_be_from_web_page:
             raise _RefusedError(HTTPStatus.FORBIDDEN, "invalid_request", "it serves no web page, and only its own host")

@@ -3,9 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields
 from pathlib import Path
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)
@@ -45,12 +43,12 @@ class Arguments:
     finds_effects: bool | None = None
 
 
-def filled_from(kind: type[T], values: Mapping[str, Any]) -> T:
+def filled_from[T](kind: type[T], values: Mapping[str, Any]) -> T:
     """Return a dataclass with those of the values that are its fields, and not None."""
     names = {field.name for field in fields(kind)}  # type: ignore[arg-type]
     return kind(**{name: value for name, value in values.items() if name in names and value is not None})
 
 
-def first_given(*values: T | None, default: T) -> T:
+def first_given[T](*values: T | None, default: T) -> T:
     """Return the first value that is not None. Unlike with `or`, a zero or an empty text is then checked."""
     return next((value for value in values if value is not None), default)

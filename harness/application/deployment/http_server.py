@@ -21,7 +21,7 @@ class HttpServer(socketserver.ThreadingTCPServer):
     daemon_threads = allow_reuse_address = True
     request_queue_size = 128
 
-    def __init__(self, title: str, handler: "type[HttpHandler]", listener: Listener) -> None:
+    def __init__(self, title: str, handler: type[HttpHandler], listener: Listener) -> None:
         self.address_family = socket.AF_INET6 if ":" in listener.host else socket.AF_INET
         try:
             super().__init__((listener.host, listener.port), handler)

@@ -259,6 +259,6 @@ class LiveClusterRecord:
         """The part of the history after the setup and before the checking commands."""
         return slice(self.setup.first_event, self.last_event)
 
-    def with_gaps(self, *gaps: Gap) -> "LiveClusterRecord":
+    def with_gaps(self, *gaps: Gap) -> LiveClusterRecord:
         """Return a copy with further reasons against VALID."""
         return replace(self, gaps=(*self.gaps, *gaps))

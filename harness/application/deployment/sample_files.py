@@ -83,7 +83,7 @@ def _documents(text: str) -> Iterator[str]:
             yield text[following.start() : start]
     except json.JSONDecodeError as error:
         raise InputError(f"line {error.lineno}: it is not valid JSON ({error.msg}); correct that record") from None
-    except (RecursionError, ValueError):
+    except RecursionError, ValueError:
         raise InputError("a record is nested too deeply, or has too long a number; remove it") from None
 
 
@@ -168,7 +168,7 @@ def _record(number: int, fields: dict[str, str]) -> Sample:
         if name == "value_base64" and value is not None:
             value = base64.b64decode(value, validate=True)
         return Sample(value, _text(fields.get("key", "null")), _headers(fields.get("headers", "{}")), "key" in fields)
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise InputError(f"record {number}: headers must be an object, and value_base64 must be base64") from None
 
 

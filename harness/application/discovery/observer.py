@@ -33,7 +33,7 @@ _BACKOFF_US = 1_000_000
 def observe(
     plan: ApplicationPlan,
     seed: int,
-    new_observer: Callable[[LiveCluster, ProgressListener], "Observer"],
+    new_observer: Callable[[LiveCluster, ProgressListener], Observer],
     progress: ProgressListener,
 ) -> Discovery:
     """Run the plan's setup and services on a new cluster, and return what an observer has seen. Raises InputError."""

@@ -153,7 +153,7 @@ class Wiring:
         """The keys of the service's table that give it the values of files."""
         return {**self.files, "replace": self.replacements} if self.replacements else {**self.files}
 
-    def absorb(self, other: "Wiring") -> bool:
+    def absorb(self, other: Wiring) -> bool:
         """Count another container as an instance of this service if only their names differ. Return whether they do."""
         own, others = (
             {

@@ -74,7 +74,7 @@ class Effect(NamedTuple):
     most: int = 1
     values: Mapping[str, Mapping[str, Sequence[str]]] = {}
     has_order: bool = False
-    alternatives: "Sequence[Effect]" = ()
+    alternatives: Sequence[Effect] = ()
     keeps_last: bool = False
     is_long_lived: bool = False
     copies: str = ""

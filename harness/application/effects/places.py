@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from fnmatch import fnmatchcase
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from fencepost.histories.errors import InputError
 
@@ -20,7 +20,6 @@ _FOR_UNFINISHED_WORK = re.compile(
 )
 _VARIABLE = re.compile(rf"{UUID}|[\w.+-]+@[\w.-]+|[A-Za-z]*\d[A-Za-z\d]*|\b[a-f]{{8,}}\b")
 _LONGEST_NAME = 200
-_Stated = TypeVar("_Stated")
 _DATABASE = re.compile(r"(?<=^table:)[^#]*/|(?<=^redis:|^cache:)(?:[^/]+/)?\d+/")
 
 
@@ -153,7 +152,7 @@ class Demands(NamedTuple):
         return self.of(field_name) in (None, Demand.REQUIRED)
 
 
-def _stated_for(place: str, table: tuple[tuple[str, _Stated], ...]) -> _Stated | None:
+def _stated_for[Stated](place: str, table: tuple[tuple[str, Stated], ...]) -> Stated | None:
     matching = (value for name, value in table if ("#" in name) == ("#" in place) and matches(place, name))
     exact = dict(table)
     return exact.get(place) or exact.get(without_database(place)) or next(matching, None)

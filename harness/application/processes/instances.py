@@ -408,7 +408,7 @@ class Supervisor(ABC):
             self._read_last_lines(instance)
 
 
-def start_program(argv: Sequence[str], variables: Mapping[str, str], **options: Any) -> "subprocess.Popen[bytes]":
+def start_program(argv: Sequence[str], variables: Mapping[str, str], **options: Any) -> subprocess.Popen[bytes]:
     """Start a program with further environment variables, and these options of `Popen`. Raises InputError."""
     try:
         return subprocess.Popen(argv, env={"PYTHONUNBUFFERED": "1", **os.environ, **variables}, **options)

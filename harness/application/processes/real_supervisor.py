@@ -48,8 +48,6 @@ from fencepost.histories.event import Event
 
 #: The time between two looks at what no event announces.
 _POLL_S = 0.1
-#: macOS has it from Python 3.13 on.
-_CAN_AWAIT_EXIT = hasattr(os, "waitid")
 #: The limit for a command that kills, pauses or resumes an instance.
 _CONTROL_S = 20
 _MARK = "FENCEPOST_EXEC"
@@ -197,7 +195,7 @@ class RealSupervisor(Supervisor):
 
     def _wait_for_exit(self, process: SupervisedProcess, deadline_s: float) -> int:
         while process.poll() is None and (left_s := deadline_s - self._server.monotonic_s()) > 0:
-            self._is_due.wait(left_s if _CAN_AWAIT_EXIT else _POLL_S)
+            self._is_due.wait(left_s)
             self._is_due.clear()
         return process.wait(0)
 
@@ -216,7 +214,7 @@ class RealSupervisor(Supervisor):
         has_exit = any(
             instance.process and instance.process.pid in self._exited for instance in self._instances.values()
         )
-        if has_exit or not _CAN_AWAIT_EXIT or any(watch.needs_looks for watch in self._watches.values()):
+        if has_exit or any(watch.needs_looks for watch in self._watches.values()):
             return _POLL_S
         waiting = [instance for instance in self._instances.values() if instance.process is None and instance.is_up]
         due_us = [instance.due_us for instance in waiting if not (instance.is_done or instance.is_paused)]
@@ -323,8 +321,7 @@ class RealSupervisor(Supervisor):
         with self._server.locked():
             watch.on_start(process.pid)
             self._to_kill.add(instance.number)
-        if _CAN_AWAIT_EXIT:
-            threading.Thread(target=self._await_exit, args=(process.pid,), name="fencepost exit", daemon=True).start()
+        threading.Thread(target=self._await_exit, args=(process.pid,), name="fencepost exit", daemon=True).start()
         return process
 
     def _signal(self, instance: Instance, *numbers: int) -> None:

@@ -136,7 +136,7 @@ def is_seen_running(connection: socket.socket) -> bool:
     """Return whether the process at the other end can be found, and is neither stopped nor in a frozen cgroup."""
     try:
         link = _ends()[connection.getpeername()[1], connection.getsockname()[1]].link
-    except (OSError, KeyError):
+    except OSError, KeyError:
         return False
     for pid in _processes():
         with contextlib.suppress(OSError):

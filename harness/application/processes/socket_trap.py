@@ -92,7 +92,7 @@ class SocketTrap:
                         answer = _ANSWER.pack(call, 0, _CONTINUE)
                     else:
                         answer = _ANSWER.pack(call, -errno.ECONNREFUSED, 0)
-                except (OSError, OverflowError, ValueError):  # it must not reach whatever listens at the old address
+                except OSError, OverflowError, ValueError:  # it must not reach whatever listens at the old address
                     answer = _ANSWER.pack(call, -errno.EFAULT, 0)
                 fcntl.ioctl(listener, _SEND, answer)
         os.close(listener)

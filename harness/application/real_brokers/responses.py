@@ -67,7 +67,8 @@ class Responses:
     def _replace_addresses(self, values: Values) -> None:
         nodes = [*values.get("brokers", ()), *values.get("coordinators", ()), *values.get("node_endpoints", ())]
         for node in (values, *nodes):
-            address = self._context.addresses.get((self._host, node.get("node_id", node.get("broker_id"))))
+            node_id: Any = node.get("node_id", node.get("broker_id"))
+            address = self._context.addresses.get((self._host, node_id))
             if address is not None and "host" in node:
                 node["host"], node["port"] = address
 

@@ -50,7 +50,7 @@ class _RequestData:
     def page(self, items: Iterable[object]) -> list[object]:
         try:
             offset, limit = int(self.take("offset", 0)), int(self.take("limit", -1))
-        except (ArithmeticError, TypeError, ValueError):
+        except ArithmeticError, TypeError, ValueError:
             raise RegistryError(HTTPStatus.BAD_REQUEST, "offset and limit must be numbers") from None
         return list(items)[offset:][: limit if limit > 0 else None]
 
@@ -216,7 +216,7 @@ class RegistryApi:
                 for reference in listed
             )
             kind, text = Format(given.take("schemaType", Format.AVRO)), str.strip(given.take("schema"))
-        except (ArithmeticError, KeyError, TypeError, ValueError):
+        except ArithmeticError, KeyError, TypeError, ValueError:
             raise PayloadError("the body needs schema, and may have schemaType and references") from None
         return self._subjects.entry_of(kind, text, references)
 

@@ -74,7 +74,7 @@ class Registry:
             return normalized(self._api.schema(key).schema)
         try:
             return normalized(self._read(f"/schemas/{'ids' if key.isdecimal() else 'guids'}/{key}", f"schema {key}"))
-        except (AttributeError, KeyError, TypeError, ValueError):
+        except AttributeError, KeyError, TypeError, ValueError:
             raise PayloadError(f"the answer of {self._address} for schema {key} is not that of a registry") from None
 
     def encoder(self, given: TopicSchema) -> Encoder:
@@ -89,7 +89,7 @@ class Registry:
                 return Encoder(given.schema, int(self._registered(given.subject, given.schema)["id"]))
             except PayloadError as error:
                 raise InputError(f"{error}; check --schema-registry, and register the schema there first") from None
-            except (KeyError, TypeError, ValueError):
+            except KeyError, TypeError, ValueError:
                 raise InputError(f"{self._address} does not answer as a registry; check --schema-registry") from None
 
     def _read(self, path: str, what: str, depth: int = 0) -> PayloadSchema:

@@ -117,7 +117,7 @@ class ApplicationResult:
         """Return why this run and another without faults cannot serve as a baseline, or None if they agree."""
         return disagreement(self._record, other, self.outputs())
 
-    def with_gap(self, gap: Gap) -> "ApplicationResult":
+    def with_gap(self, gap: Gap) -> ApplicationResult:
         """Return the result of the same run with one more reason against VALID."""
         return check_application(self._execution, self._record.with_gaps(gap), self._lag)
 
@@ -126,16 +126,16 @@ class ApplicationResult:
         """The output topic or other outcome of each test input, by pipeline."""
         return {name: routes for result in self._run.results for name, routes in result.routes.items()}
 
-    def with_control(self, control: "ApplicationResult") -> "ApplicationResult":
+    def with_control(self, control: ApplicationResult) -> ApplicationResult:
         """Return the result of the same run, compared with one that had the same input and no faults."""
         return check_application(self._execution, replace(self._record, control=control.routes), self._lag)
 
-    def with_effects(self, effects: ExpectedEffects) -> "ApplicationResult":
+    def with_effects(self, effects: ExpectedEffects) -> ApplicationResult:
         """Check this run without faults again, now that it is known where the input must arrive."""
         plan = replace(self._record.plan, effects=effects)
         return check_application(self._execution, replace(self._record, plan=plan), self._lag)
 
-    def with_clock(self, clock: ClockRecord) -> "ApplicationResult":
+    def with_clock(self, clock: ClockRecord) -> ApplicationResult:
         """Return the same verdict with another record of the run's clock."""
         report = replace(self.report, application=_with_clock(self.report.application_facts, clock))
         return replace(self, report=report, _record=replace(self._record, clock=clock))

@@ -6,7 +6,7 @@ its writers show beside the cases.
 
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import ClassVar, Generic, TypeVar
+from typing import ClassVar
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.conclusion import Conclusion
@@ -95,11 +95,8 @@ class CaseResult:
         return None if self.outcome is None else self.outcome.run_directory
 
 
-Result = TypeVar("Result", bound=CaseResult)
-
-
 @dataclass
-class ExecResult(Generic[Result]):
+class ExecResult[Result: CaseResult]:
     """The cases of one command.
 
     stopped: why it ended early, or None.

@@ -122,7 +122,7 @@ class Time:
         return DeployedCluster(run_plan)
 
     def repeat(
-        self, plan: "ApplicationPlan", run: RunCase, run_directory: str | None
+        self, plan: ApplicationPlan, run: RunCase, run_directory: str | None
     ) -> tuple[ApplicationResult, str | None]:
         """Perform the run that is stored in `run_directory` again.
 
@@ -132,7 +132,7 @@ class Time:
         return plan.run(run, NO_PROGRESS), None
 
     def confirmed(
-        self, plan: "ApplicationPlan", run: RunCase, result: ApplicationResult, trouble: str, watch: ProgressListener
+        self, plan: ApplicationPlan, run: RunCase, result: ApplicationResult, trouble: str, watch: ProgressListener
     ) -> ApplicationResult:
         """Return the final result of a run. A subclass whose clock can cause failures repeats those in real time."""
         return result

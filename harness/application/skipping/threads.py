@@ -33,7 +33,7 @@ def read_proc(path: str) -> bytes:
 def _ids_in(folder: str) -> set[int]:
     try:
         return {int(name) for name in os.listdir(folder) if name.isdigit()}
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return set()
 
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, IntEnum, StrEnum, auto
 from fnmatch import fnmatchcase
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from fencepost.harness.application.running.plan import RunCase
 
@@ -42,10 +42,9 @@ class Row(NamedTuple):
 
 #: The manual's text for each row that is not a request.
 MANUAL: dict[str, str] = {}
-_Declared = TypeVar("_Declared")
 
 
-def in_manual(row: str, text: str) -> Callable[[_Declared], _Declared]:
+def in_manual[Declared](row: str, text: str) -> Callable[[Declared], Declared]:
     """Mark the function that yields the cases of a row, and give that row its text in `sweep.md`."""
     MANUAL[row] = text
     return lambda function: function
@@ -147,10 +146,10 @@ class SweepCase:
     is_slow: bool = False
     can_provoke: bool = True
     never: str | None = None
-    under: "SweepCase | None" = None
+    under: SweepCase | None = None
     phase: Phase = Phase.WORK
     is_also_at_work: bool = False
-    other_errors: "tuple[SweepCase, ...]" = ()
+    other_errors: tuple[SweepCase, ...] = ()
     needs_each_error: bool = False
     is_always_quick: bool = False
     if_unstated: str = ""

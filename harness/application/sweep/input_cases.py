@@ -38,7 +38,7 @@ def _changed(record: ClientRecord, **parts: Any) -> ClientRecord:
     return record._replace(**parts)
 
 
-def _among_usual_input(declared: "InputCase", swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
+def _among_usual_input(declared: InputCase, swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
     mutation = declared.unusual
     if declared.lacks_key and feed.topic in ApplicationHeader.of(swept.watched.run.header).compacted:
         return
@@ -55,7 +55,7 @@ def _among_usual_input(declared: "InputCase", swept: SweptService, feed: Feed) -
     yield replace(declared.case(swept, feed, run), proofs=(Proof.UNUSUAL_INPUT,), can_provoke=can_provoke)
 
 
-def _before_restart(declared: "InputCase", swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
+def _before_restart(declared: InputCase, swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
     """Yield the cases in which the service is restarted after the unusual input.
 
     A position that a service counts and stores for itself shows only when the service starts from it.
@@ -74,7 +74,7 @@ def can_flood(run_record: LiveClusterRecord, feed: Feed) -> bool:
     return is_fast and fixed_amount_us(run_record.plan, run_record.setup.feeds) is None
 
 
-def _flood(declared: "InputCase", swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
+def _flood(declared: InputCase, swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
     run_record = swept.watched.record
     # Records of one key that come together show whether it keeps the right one.
     overwrites = feed.topic in swept.overwritten_sources
@@ -88,7 +88,7 @@ def _flood(declared: "InputCase", swept: SweptService, feed: Feed) -> Iterator[S
         )
 
 
-def _new_partition(declared: "InputCase", swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
+def _new_partition(declared: InputCase, swept: SweptService, feed: Feed) -> Iterator[SweepCase]:
     if swept.plan.needs_baseline:  # keys move, which changes the right result of a service that keeps state
         return
     fault = Fault("add-partition", _METADATA_AGE_US + BEYOND_US, at_us=0, topic=feed.topic)
@@ -122,7 +122,7 @@ class InputCase:
     lacks_key: bool = False
     suffix: str = ""
     part_of: str | None = None
-    cases: Callable[["InputCase", SweptService, Feed], Iterator[SweepCase]] = _among_usual_input
+    cases: Callable[[InputCase, SweptService, Feed], Iterator[SweepCase]] = _among_usual_input
 
     @property
     def column(self) -> str:

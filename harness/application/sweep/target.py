@@ -59,7 +59,7 @@ class StepFault(NamedTuple):
     likelihood: Likelihood = Likelihood.MEDIUM
     instances: int = 1
     refuses: ErrorClass | None = None
-    other_errors: "tuple[StepFault, ...]" = ()
+    other_errors: tuple[StepFault, ...] = ()
     needs_each_error: bool = False
 
     @property

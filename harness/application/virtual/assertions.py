@@ -70,7 +70,7 @@ def watching_assertions(
         _report_raised(on_failure, arguments.exc_value)
         end_thread(arguments)
 
-    def report_and_warn(coroutine: "CoroutineType[Any, Any, Any]") -> None:
+    def report_and_warn(coroutine: CoroutineType[Any, Any, Any]) -> None:
         if (frame := coroutine.cr_frame) is not None and (location := assertion_after(frame, frame.f_lineno)):
             on_failure(
                 f"AssertionError: {coroutine.__name__}() was never awaited, so the assertion at {location} did not run"
@@ -165,7 +165,7 @@ def _asserts(statement: ast.stmt, names: Mapping[str, Any], searched: set[CodeTy
 def _tree(code: CodeType) -> ast.AST:
     try:
         (function,) = ast.parse(textwrap.dedent(_source(code))).body
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return ast.Pass()
     return function
 

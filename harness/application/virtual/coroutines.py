@@ -15,6 +15,7 @@ import sys
 import threading
 import traceback
 import unittest
+from annotationlib import Format
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from types import FrameType
 from typing import Any, NamedTuple, NoReturn
@@ -135,7 +136,7 @@ def _ending(application: Application, servers: str) -> Ending:
     async def main() -> Ending:
         work: Any = application
         if callable(work):
-            work = work(servers) if inspect.signature(work).parameters else work()
+            work = work(servers) if inspect.signature(work, annotation_format=Format.FORWARDREF).parameters else work()
         _watch_for_stop(work)
         return Ending(await work, waiting=_waiting(asyncio.get_running_loop()))
 

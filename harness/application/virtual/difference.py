@@ -13,7 +13,6 @@ import re
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 from pathlib import Path
-from typing import TypeVar
 
 from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.application.results.verdict import ApplicationResult
@@ -25,8 +24,6 @@ from fencepost.histories.event import Event
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, RECORDING, run_file
 from fencepost.histories.text.durations import duration, seconds
-
-T = TypeVar("T")
 
 #: These differ between any two runs, without an effect: memory addresses, and the run's directory.
 _INCIDENTAL = re.compile(r"0x[0-9a-f]{6,}|fencepost-run-\w+")
@@ -58,7 +55,7 @@ def difference(run_directory: Path, result: ApplicationResult, lines: Sequence[O
     return f"at {seconds(time_us)}, {sentence}"
 
 
-def _first_pair(before: Sequence[T], now: Sequence[T]) -> Iterator[tuple[T | None, T | None]]:
+def _first_pair[T](before: Sequence[T], now: Sequence[T]) -> Iterator[tuple[T | None, T | None]]:
     """Yield the first two items that differ, if any."""
     for pair in zip_longest(before, now):
         if pair[0] != pair[1]:

@@ -179,7 +179,7 @@ class _ForkServer:
     def fork(self, variables: Mapping[str, str], files: Descriptors) -> Child:
         try:
             pid = self._ask(FORK, dict(variables), files)
-        except (EOFError, OSError):
+        except EOFError, OSError:
             raise InputError(
                 f"{self._name}: it did not start in virtual time, which needs CPython 3.11 or newer with ctypes"
             ) from None
@@ -210,7 +210,7 @@ _fork_servers: dict[tuple[object, ...], _ForkServer] = {}
 
 def _start(
     program: Invocation, variables: Mapping[str, str], task: Mapping[str, object], **options: object
-) -> "subprocess.Popen[bytes]":
+) -> subprocess.Popen[bytes]:
     boot = boot_variables(task, {**os.environ, **variables}) | {"PYTHONUNBUFFERED": "1"}
     return start_program(program.words, {**variables, **boot}, cwd=program.directory, **options)
 
@@ -232,6 +232,6 @@ def _first_line(program: str) -> str:
     try:
         with open(shutil.which(program) or program, "rb") as file:
             line = file.readline(512)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
     return line.decode(errors="replace") if line.startswith(b"#!") else ""

@@ -41,7 +41,7 @@ class Prepared:
     failures: list[str] = field(default_factory=list)
     output: list[str] = field(default_factory=list)
 
-    def is_like(self, other: "Prepared") -> bool:
+    def is_like(self, other: Prepared) -> bool:
         """Return whether two setups have left the same topics and keys.
 
         Values and partitions do not count, because they may depend on the time or on chance.

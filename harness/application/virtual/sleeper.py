@@ -52,7 +52,7 @@ class Sleeper:
         try:
             self._its_turn.put(None)
             self._our_turn.get()
-        except (KeyboardInterrupt, SystemExit):
+        except KeyboardInterrupt, SystemExit:
             with suppress(Empty):  # The cleanup runs the simulation too, so the work should end its turn first.
                 self._our_turn.get(timeout=1)
             raise

@@ -102,7 +102,7 @@ def read_command(run_directory: Path) -> tuple[StoredCommand, bool] | None:
         is_own = signature is not None and signature == signature_of(data)
         line = data if data["format"] <= _LAST_WITH_LINE else kept_command(data["line"])
         command = _command_of(data, None if line is None else _line_of(line))
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         raise InputError(f"{path}: the stored command is damaged; delete this file to replay without it") from None
     return command, is_own
 

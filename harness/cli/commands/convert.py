@@ -4,7 +4,7 @@ import io
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, TypeVar
+from typing import IO, TYPE_CHECKING
 
 import click
 
@@ -27,7 +27,6 @@ from fencepost.histories.foreign.names import NameMapping, mapping_of
 if TYPE_CHECKING:
     from fencepost.histories.foreign.operations import HistoryOp
 
-T = TypeVar("T")
 
 #: The output formats for histories. `VIEWERS` has those for whole runs.
 WRITTEN = ("edn", "jsonl")
@@ -107,7 +106,7 @@ def convert(options: ConvertOptions) -> int:
         memory_error_as_input_error(history),
     ):
 
-        def ordered() -> Iterator["HistoryOp"]:
+        def ordered() -> Iterator[HistoryOp]:
             """Read the operations lazily, after the output is open."""
             watch.begin("reading", "lines")
             operations = in_order(watch.each(read_operations(history, options.format, reading=reading)))
@@ -179,7 +178,7 @@ def _write_text(history: Path, options: ConvertOptions) -> None:
         say(f"note: {note}", err=True)
 
 
-def _write(write: Callable[[T, IO[str]], None], operations: T, output: Path | None) -> None:
+def _write[T](write: Callable[[T, IO[str]], None], operations: T, output: Path | None) -> None:
     """Write to a new file, or to standard output."""
     if output is None:
         if isinstance(sys.stdout, io.TextIOWrapper):

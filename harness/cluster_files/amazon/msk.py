@@ -229,7 +229,7 @@ def _volumes(module: Module, cluster: Block, brokers: int) -> list[BrokerVolumes
     scalings = [one for one in module.blocks.inner("resource", "aws_appautoscaling_target") if "kafka:" in _text(one)]
     try:
         sizes = [size for block in (cluster, *scalings) for size in _sizes_gib(module, block)]
-    except (NotKnown, ValueError):
+    except NotKnown, ValueError:
         return [BrokerVolumes((), cluster.origin, brokers)]
     return [BrokerVolumes((size * GIB,), origin, brokers) for size, origin in sorted(sizes)[-1:] if size > 0]
 

@@ -31,7 +31,7 @@ def shown_blocks(text: str, source: str) -> list[Block]:
         top = json.loads(text)
         found = list(_resources(at(top, "planned_values", "root_module") or at(top, "values", "root_module")))
         blocks = [_resource(resource, found, source) for resource in found]
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise PropertyError(f"{source}: not valid JSON; give the whole output of `terraform show -json`") from None
     _refuse_unknown(top, source)
     return blocks

@@ -15,7 +15,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial, reduce
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from fencepost.harness.cluster_files.amazon.callers import reaches, text_of
 from fencepost.harness.cluster_files.amazon.shown import is_shown, shown_blocks
@@ -32,7 +32,6 @@ from fencepost.harness.cluster_files.syntax.hcl import (
 )
 from fencepost.model.configuration.properties_file import PropertyError, read_text
 
-T = TypeVar("T")
 JSON_VARIABLES = ".tfvars.json"
 _MOST_INSTANCES = 10_000
 _MOST_MODULES = 200
@@ -104,7 +103,7 @@ class Module:
             roots.setdefault(resource_type, Incomplete())[resource_name] = partial(self._resource, block)
         self.evaluator = Evaluator(roots, self._call.root)
 
-    def with_called(self) -> list["Module"]:
+    def with_called(self) -> list[Module]:
         """Return this module, and each instance of the local ones that concern Kafka. Raises PropertyError."""
         modules = [self]
         for module in modules:
@@ -122,7 +121,7 @@ class Module:
         folder = Path(os.path.normpath(self.folder / source))
         return folder if source.startswith(".") and os.path.isdir(folder) and any(folder.glob("*.tf")) else None
 
-    def _instances_of(self, block: Block, folder: Path) -> list["Module"]:
+    def _instances_of(self, block: Block, folder: Path) -> list[Module]:
         if self._call.depth >= _MOST_NESTED:
             raise PropertyError(f"{block.origin}: modules form a cycle, or nest more than {_MOST_NESTED} deep")
         if block.origin not in self._called:
@@ -147,7 +146,7 @@ class Module:
         """Return the instances of a block. If their number is not known, the block stands for all of them."""
         try:
             return list(self.instances(block))
-        except (NotKnown, TypeError, ValueError):
+        except NotKnown, TypeError, ValueError:
             return [block]
 
     def _variables(self, given: Mapping[str, Any]) -> Incomplete:
@@ -193,7 +192,7 @@ class Module:
         for own in names:
             yield _with_names(block, own)
 
-    def get(self, block: Block, name: str, convert: Callable[[Any], T]) -> T | None:
+    def get[T](self, block: Block, name: str, convert: Callable[[Any], T]) -> T | None:
         """The converted value of an attribute, or None without one. Raises PropertyError if it is not known."""
         expression = block.attributes.get(name)
         try:

@@ -54,10 +54,10 @@ class Guess(str):
     fact: stays unverified for as long as the guessed value is in effect.
     """
 
-    fact: "Fact"
+    fact: Fact
 
     @classmethod
-    def of(cls, fact: "Fact") -> Self:
+    def of(cls, fact: Fact) -> Self:
         """Return the origin for guessed values, with the unverified fact that reports the guess."""
         origin = cls("a guess")
         origin.fact = fact
@@ -103,7 +103,7 @@ class Fact:
         """The finding with the names of its nodes."""
         return self.finding.replace(NODES, joined(self.nodes)) if self.nodes else self.finding
 
-    def about(self, *nodes: str) -> "Fact":
+    def about(self, *nodes: str) -> Fact:
         """The same fact for these nodes."""
         return replace(self, nodes=tuple(dict.fromkeys(nodes)))
 

@@ -37,7 +37,7 @@ class Rule:
 
     origin: str
     #: Whether it covers the nodes of this site.
-    covers: Callable[["Site"], bool]
+    covers: Callable[[Site], bool]
     #: It only spreads the nodes, so it separates them only if there are enough machines.
     needs_machines: bool = False
 
@@ -64,7 +64,7 @@ class Site:
     #: The line that states `count`.
     counted_by: Property | None = None
 
-    def on_machine(self, name: str) -> "Site":
+    def on_machine(self, name: str) -> Site:
         """The site with all its nodes on this machine."""
         return replace(self, allowed={**self.allowed, HOSTNAME: frozenset({name})})
 

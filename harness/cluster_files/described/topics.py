@@ -39,7 +39,7 @@ class Partition:
     #: The replicas that are left after a running reassignment, if that takes some away.
     target: tuple[int, ...] = ()
 
-    def reassigning(self, adding: Sequence[int], removing: Sequence[int]) -> "Partition":
+    def reassigning(self, adding: Sequence[int], removing: Sequence[int]) -> Partition:
         """The partition during a reassignment. A replica that is being added does not count before it is in sync."""
         return replace(
             self,
@@ -104,7 +104,7 @@ def usual_replicas(placement: Iterable[Partition]) -> int | None:
     return max(counts, key=lambda replicas: (counts[replicas], replicas), default=None)
 
 
-def with_topic(spec: "RunSpec", topic: DescribedTopic) -> "RunSpec":
+def with_topic(spec: RunSpec, topic: DescribedTopic) -> RunSpec:
     """The spec whose topics all have the replicas and settings of this one. The spec's own `topic_config` wins.
 
     A minimum above the number of replicas is lowered to it, as Kafka does since 3.7 (KIP-966).
@@ -123,7 +123,7 @@ def with_topic(spec: "RunSpec", topic: DescribedTopic) -> "RunSpec":
     return replace(spec, topic_config=settings)
 
 
-def weakest(spec: "RunSpec", topics: Sequence[DescribedTopic]) -> DescribedTopic:
+def weakest(spec: RunSpec, topics: Sequence[DescribedTopic]) -> DescribedTopic:
     """The topic that loses data most easily on the spec's cluster, the first of equals.
 
     One replica is weakest. Then the lower minimum counts, then unclean elections, then fewer replicas, then no flushes.

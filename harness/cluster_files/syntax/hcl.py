@@ -70,7 +70,7 @@ class Expression:
         """The position for messages: "FILE line N"."""
         return f"{self.source} line {self.tree.meta.line}"
 
-    def parts(self) -> list["Expression"]:
+    def parts(self) -> list[Expression]:
         """The subtrees, without punctuation and comments."""
         return [
             Expression(child, self.source, self.names)
@@ -82,7 +82,7 @@ class Expression:
         """The text of a name, a number or a label."""
         return "".join(self.tree.scan_values(lambda _: True)).strip('"')
 
-    def given(self, names: Mapping[str, Any]) -> "Expression":
+    def given(self, names: Mapping[str, Any]) -> Expression:
         """The expression with more variables."""
         return Expression(self.tree, self.source, {**self.names, **names})
 
@@ -111,9 +111,9 @@ class Block:
     labels: tuple[str, ...]
     origin: str
     attributes: dict[str, Expression]
-    blocks: list["Block"]
+    blocks: list[Block]
 
-    def inner(self, *labels: str) -> list["Block"]:
+    def inner(self, *labels: str) -> list[Block]:
         """Return the nested blocks whose labels begin with the given ones."""
         return [block for block in self.blocks if block.labels[: len(labels)] == labels]
 
@@ -216,7 +216,7 @@ class Evaluator:
             raise NotKnown("an expression of a kind or size that is not evaluated")
         try:
             found = self.value(method(given, *given.parts()))
-        except (ArithmeticError, LookupError, TypeError, ValueError, AttributeError, RecursionError):
+        except ArithmeticError, LookupError, TypeError, ValueError, AttributeError, RecursionError:
             raise NotKnown("an expression that cannot be evaluated") from None
         if isinstance(found, str | list) and len(found) > (MOST_CHARACTERS if isinstance(found, str) else _MOST_ITEMS):
             raise NotKnown("a value that is too large")

@@ -77,7 +77,7 @@ class MeasuredBuild:
             return Header()
         return Header(kafka_code=self._code.to_data()).updated(coverage_header(self._code, (), self._hits, None))
 
-    def compare(self, baseline: "MeasuredBuild", sides: Callable[[], tuple[Side, Side]]) -> Header:
+    def compare(self, baseline: MeasuredBuild, sides: Callable[[], tuple[Side, Side]]) -> Header:
         """Note the first difference and the new exceptions in `findings`, and return the header's entries on them."""
         difference = first_difference(self._trace, baseline._trace)
         first = difference and different_decision(difference, *sides())

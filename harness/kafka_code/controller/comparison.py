@@ -108,7 +108,7 @@ class DecisionComparison:
         comparison = self
 
         class ComparingSource(DecisionSource):
-            def decisions(self, model: ModelDecisions) -> "ComparedDecisions":
+            def decisions(self, model: ModelDecisions) -> ComparedDecisions:
                 return ComparedDecisions(model, comparison)
 
         return {DecisionSource: ComparingSource}

@@ -24,7 +24,7 @@ class Hits:
     probes: dict[str, int] = field(default_factory=dict)
     interrupted: set[Place] = field(default_factory=set)
 
-    def add(self, other: "Hits") -> None:
+    def add(self, other: Hits) -> None:
         for name, bits in other.probes.items():
             self.probes[name] = self.probes.get(name, 0) | bits
         self.interrupted |= other.interrupted

@@ -8,6 +8,7 @@ overrides its number of brokers. `context` has pytest's options and the running 
 """
 
 import inspect
+from annotationlib import Format
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,7 +25,7 @@ from fencepost.harness.property.examples import warn_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import nearest
 
-_ARGUMENTS = (*inspect.signature(LiveCluster).parameters, "config")
+_ARGUMENTS = (*inspect.signature(LiveCluster, annotation_format=Format.FORWARDREF).parameters, "config")
 
 
 @dataclass(frozen=True, slots=True)

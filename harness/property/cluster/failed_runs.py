@@ -56,9 +56,7 @@ def is_shown() -> bool:
     return not currently_in_test_context() or is_final(current_example())
 
 
-def store_failed_application(
-    result: "ApplicationResult", with_records: bool, own_store: Path | str | None
-) -> str | None:
+def store_failed_application(result: ApplicationResult, with_records: bool, own_store: Path | str | None) -> str | None:
     """Store the run of the current test's coroutine. Return its directory, or None if it cannot be stored.
 
     own_store: the store that the test's marker names, if any.

@@ -173,7 +173,7 @@ class ClusterRun:
         print_report_line(page, directory, shown=context.store / directory.name)
         return text.getvalue().rstrip()
 
-    def assert_valid(self) -> "ClusterRun":
+    def assert_valid(self) -> ClusterRun:
         """Raise ClusterFailure unless the verdict is `valid`. The verdict `unknown` also fails.
 
         A Hypothesis example does not count if no generated fault was injected, or if its operations tested nothing.
@@ -348,7 +348,7 @@ class ClusterUnderTest:
         test = context.test if seed is None else f"{context.test} seed{seed}"
         return handed_to_test(run_for_test(spec, test, isinstance(faults, GeneratedFaults)))
 
-    def start(self, topics: Sequence[str] = TOPICS) -> "SteppedCluster":
+    def start(self, topics: Sequence[str] = TOPICS) -> SteppedCluster:
         """Start a cluster that the test drives step by step. Its `finish()` returns the checked run.
 
         topics: each gets two partitions.

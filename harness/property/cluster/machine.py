@@ -25,7 +25,7 @@ from copy import deepcopy
 from dataclasses import replace
 from functools import wraps
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from hypothesis import currently_in_test_context
 from hypothesis import strategies as st
@@ -59,10 +59,8 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.histories.user_rule import UserRule
 
-_Step = TypeVar("_Step", bound=Callable[..., Any])
 
-
-def _as_rule(step: _Step, **strategies: Any) -> _Step:
+def _as_rule[SomeStep: Callable[..., Any]](step: SomeStep, **strategies: Any) -> SomeStep:
     """Turn a method of `ClusterSteps` into a rule of a Hypothesis state machine.
 
     Hypothesis does not allow such a rule to return a value, so it calls a wrapper that drops the result. The user's own
@@ -79,10 +77,10 @@ def _as_rule(step: _Step, **strategies: Any) -> _Step:
     def method(*arguments: Any, **named: Any) -> Any:
         return step(*arguments, **named)
 
-    return cast("_Step", method)
+    return cast("SomeStep", method)
 
 
-def _by_machine(strategy: Callable[["ClusterMachine"], st.SearchStrategy[Any]]) -> st.SearchStrategy[Any]:
+def _by_machine(strategy: Callable[[ClusterMachine], st.SearchStrategy[Any]]) -> st.SearchStrategy[Any]:
     """Return a strategy that depends on the attributes of the running machine."""
     return st.runner().flatmap(strategy)
 

@@ -53,7 +53,7 @@ _FAR_US = UNTIL_HEALED_US
 class InjectedFault:
     """What `inject` returns: a fault that the test can look at, and end."""
 
-    def __init__(self, steps: "ClusterSteps", positions: range) -> None:
+    def __init__(self, steps: ClusterSteps, positions: range) -> None:
         self._steps = steps
         self._positions = positions
 

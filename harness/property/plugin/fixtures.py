@@ -47,7 +47,7 @@ class _Seed:
 class _Instance:
     """One of Fencepost's fixtures while it is set up, with the seed and markers that configured it."""
 
-    definition: "pytest.FixtureDef[Any]"
+    definition: pytest.FixtureDef[Any]
     request: Any
     origin: list[Any]
 
@@ -72,7 +72,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]", request: Any) -> Generator[None, object, object]:
+def pytest_fixture_setup(fixturedef: pytest.FixtureDef[Any], request: Any) -> Generator[None, object, object]:
     """Record the settings with which one of our fixtures is set up.
 
     If another fixture gets ours with `getfixturevalue`, make it end with ours. pytest does that only for arguments.
@@ -98,7 +98,7 @@ def in_use(owner: object) -> list[str]:
     return [marker for marker, instance in _instances.items() if instance.definition in active]
 
 
-def settings_of_cluster(item: pytest.Item) -> "ClusterSettings | None":
+def settings_of_cluster(item: pytest.Item) -> ClusterSettings | None:
     """Return the settings of the test's `cluster` fixture, or None if the test does not have it."""
     return getattr(getattr(item, "funcargs", {}).get("fencepost_cluster"), "settings", None)
 
@@ -129,31 +129,31 @@ def _origin(item: pytest.Item, marker: str) -> list[Any]:
 
 
 @pytest.fixture(scope="session")
-def cluster(fencepost_cluster: "ClusterUnderTest") -> "ClusterUnderTest":
+def cluster(fencepost_cluster: ClusterUnderTest) -> ClusterUnderTest:
     """A simulated Kafka cluster: `cluster.run(faults=..., workload=...).assert_valid()`."""
     return fencepost_cluster
 
 
 @pytest.fixture
-def live_cluster(fencepost_live_cluster: "LiveCluster") -> "LiveCluster":
+def live_cluster(fencepost_live_cluster: LiveCluster) -> LiveCluster:
     """A running cluster for real Kafka clients, with `start(...)`, `inject(...)` and `assert_valid()`."""
     return fencepost_live_cluster
 
 
 @pytest.fixture(scope="session")
-def virtual_cluster(fencepost_virtual_cluster: "CoroutineCluster") -> "CoroutineCluster":
+def virtual_cluster(fencepost_virtual_cluster: CoroutineCluster) -> CoroutineCluster:
     """Runs your coroutine inside the simulation: `virtual_cluster.run(application, faults)`."""
     return fencepost_virtual_cluster
 
 
 @pytest.fixture(scope="class")
-def fencepost_spec(fencepost_cluster: "ClusterUnderTest") -> "RunSpec":
+def fencepost_spec(fencepost_cluster: ClusterUnderTest) -> RunSpec:
     """The spec of the test's cluster."""
     return fencepost_cluster.spec
 
 
 @pytest.fixture(scope="session")
-def fencepost_cluster() -> "ClusterUnderTest":
+def fencepost_cluster() -> ClusterUnderTest:
     """Fencepost's `cluster`, for a project that has its own fixture of that name."""
     _require_libraries("cluster")
     item = _running()
@@ -170,7 +170,7 @@ def fencepost_cluster() -> "ClusterUnderTest":
     return _cluster_of(specs[0], given)
 
 
-def _cluster_of(spec: "RunSpec", given: dict[str, Any]) -> "ClusterUnderTest":
+def _cluster_of(spec: RunSpec, given: dict[str, Any]) -> ClusterUnderTest:
     from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 
     if "real_kafka" not in given:
@@ -181,7 +181,7 @@ def _cluster_of(spec: "RunSpec", given: dict[str, Any]) -> "ClusterUnderTest":
 
 
 @pytest.fixture
-def fencepost_live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
+def fencepost_live_cluster(request: pytest.FixtureRequest) -> Iterator[LiveCluster]:
     """Fencepost's `live_cluster`, for a project that has its own fixture of that name."""
     _require_libraries("live_cluster")
     from fencepost.harness.property.cluster.live import marked_cluster
@@ -213,7 +213,7 @@ def _refusing_live_marker() -> Iterator[None]:
 
 
 @pytest.fixture(scope="session")
-def fencepost_virtual_cluster() -> "CoroutineCluster":
+def fencepost_virtual_cluster() -> CoroutineCluster:
     """Fencepost's `virtual_cluster`, for a project that has its own fixture of that name."""
     _require_libraries("virtual_cluster")
     from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster
@@ -236,7 +236,7 @@ def _arguments(item: pytest.Item, marker: str) -> dict[str, Any]:
     return settings.arguments(settings.sources(item, marker), marker, item.nodeid)
 
 
-def _specs(item: pytest.Item) -> "list[RunSpec]":
+def _specs(item: pytest.Item) -> list[RunSpec]:
     from fencepost.harness.property.cluster.marker import specs_of
     from fencepost.histories.errors import FencepostError
 

@@ -9,6 +9,7 @@ have found a violation.
 import inspect
 import sys
 import warnings
+from annotationlib import Format
 from collections.abc import Callable, Generator, Hashable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
@@ -45,7 +46,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     """Run a test, and fail it if it has passed without evidence, as when too few of its examples tested anything.
 
     Check a run of `cluster`, and a `live_cluster` with faults, if the test has not asked for the verdict.
@@ -104,7 +105,7 @@ def _is_used_by(item: pytest.Item, opened: OpenedCluster) -> bool:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_fixture_setup(fixturedef: "pytest.FixtureDef[Any]") -> Generator[None, object, object]:
+def pytest_fixture_setup(fixturedef: pytest.FixtureDef[Any]) -> Generator[None, object, object]:
     """Put off checking the runs and clusters of a class, module or session fixture until that fixture ends.
 
     Any test that gets the fixture may still read their verdicts. So the clean-up steps, unread runs and clusters that
@@ -151,7 +152,7 @@ def pytest_runtest_makereport(
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, None, None]:
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None]:
     """Check the clusters and runs of the test and of the fixtures that have ended, if nobody has read the verdict."""
     shared = set(context.unread.shared)
     try:
@@ -220,8 +221,10 @@ def _failing_for_lost_assertions(item: pytest.Item) -> Iterator[None]:
 
 def _virtual_cluster_calls(item: pytest.Item) -> int | None:
     """Return the calls of `virtual_cluster.run` so far, or None unless the test itself takes that fixture."""
+    if not isinstance(item, pytest.Function):
+        return None
     for name in settings.own_names(item, "virtual_cluster"):
-        if isinstance(item, pytest.Function) and name in inspect.signature(item.obj).parameters:
+        if name in inspect.signature(item.obj, annotation_format=Format.FORWARDREF).parameters:
             return getattr(item.funcargs.get(name), "calls", None)
     return None
 
@@ -231,7 +234,7 @@ def _fail_for_unread(unread: list[Callable[[], str]], why: str) -> None:
         pytest.fail(f"{describe()}\n{why}. Add .assert_valid(), or read its .verdict.", pytrace=False)
 
 
-def _judge_live_cluster(live: "LiveCluster") -> None:
+def _judge_live_cluster(live: LiveCluster) -> None:
     from fencepost.harness.property.examples import warn_of
 
     for why in filter(None, [live.refusal, *live.unknown_topics]):

@@ -20,7 +20,7 @@ FIXTURES = {"fencepost": "cluster", "live_cluster": "live_cluster", "virtual_clu
 PREFIX = "fencepost_"
 
 
-def marker_of(definition: "pytest.FixtureDef[Any]") -> str | None:
+def marker_of(definition: pytest.FixtureDef[Any]) -> str | None:
     """Return the name of the marker that configures a fixture, or None if the fixture is not Fencepost's."""
     if reach(definition, "func.__module__") != f"{__package__}.fixtures":
         return None

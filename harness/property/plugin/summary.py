@@ -19,7 +19,7 @@ def pytest_sessionstart() -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     """On a terminal, show how many examples the test has run."""
     reporter = item.config.pluginmanager.get_plugin("terminalreporter")
     capture = item.config.pluginmanager.get_plugin("capturemanager")
@@ -59,7 +59,7 @@ def pytest_testnodedown(node: Any) -> None:
         context.summary.add_json(part)
 
 
-def pytest_terminal_summary(terminalreporter: "pytest.TerminalReporter", exitstatus: int) -> None:
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, exitstatus: int) -> None:
     """Print the summary, if all tests have passed and at least one run was valid."""
     if exitstatus == pytest.ExitCode.OK and context.summary is not None and context.summary.valid:
         terminalreporter.section("fencepost")

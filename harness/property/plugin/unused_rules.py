@@ -80,7 +80,7 @@ class UnusedRules:
         if any(self._lines.values()) and session.exitstatus == pytest.ExitCode.OK:
             session.exitstatus, context.summary = pytest.ExitCode.TESTS_FAILED, None
 
-    def pytest_terminal_summary(self, terminalreporter: "pytest.TerminalReporter") -> None:
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         if self._lines:
             terminalreporter.section("fencepost: unused rules")
         for line, fails in self._lines.items():

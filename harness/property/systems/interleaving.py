@@ -61,7 +61,7 @@ class Interleaving:
 class _YieldOnce:
     """An awaitable that yields once."""
 
-    def __await__(self) -> Generator[None, None, None]:
+    def __await__(self) -> Generator[None]:
         yield
 
 

@@ -123,8 +123,8 @@ class Recording:
     unit: str = "ns"
     disturbed: bool = False
     unclear: str = ""
-    refused: list["Call"] = field(default_factory=list)
-    refused_faults: list["Call"] = field(default_factory=list)
+    refused: list[Call] = field(default_factory=list)
+    refused_faults: list[Call] = field(default_factory=list)
     refusal: str = ""
     system: str = ""
     fault_refusal: str = ""
@@ -147,7 +147,7 @@ class Recording:
         """Whether every call was indeterminate although no fault was injected. Then nothing was tested."""
         return bool(self.operations) and not self.disturbed and all(operation.crashed for operation in self.operations)
 
-    def keep(self, system: "System", call: "Call", called: int, returned: int, outcome: "CallOutcome") -> None:
+    def keep(self, system: System, call: Call, called: int, returned: int, outcome: CallOutcome) -> None:
         """Record how a call ended."""
         invocation = HistoryOp(0, called, INVOKE, call.client, call.f, None, call.argument)
         if call.f in system.faults and not (outcome.kept and outcome.reached):
@@ -199,7 +199,7 @@ class Recording:
         """
         return analysis_of(self._checked(model, initial, options))
 
-    def assert_valid(self, model: str | Model, initial: Any = None, **options: Any) -> "Recording":
+    def assert_valid(self, model: str | Model, initial: Any = None, **options: Any) -> Recording:
         """Raise NotLinearizable, with the violation or the reason, unless the verdict of `check` is `valid`.
 
         A Hypothesis example that tests nothing is left out. The test fails if all its examples are.
@@ -215,7 +215,7 @@ class Recording:
         self._has_passed = True
         return self
 
-    def assert_linearizable(self, model: str | Model, initial: Any = None, **options: Any) -> "Recording":
+    def assert_linearizable(self, model: str | Model, initial: Any = None, **options: Any) -> Recording:
         """The same as `assert_valid`."""
         __tracebackhide__ = True
         return self.assert_valid(model, initial, **options)

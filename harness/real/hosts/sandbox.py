@@ -44,7 +44,7 @@ class Sandbox:
             host.preload.proxied_address = host.address
         return host
 
-    def __enter__(self) -> "Sandbox":
+    def __enter__(self) -> Sandbox:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -6,6 +6,7 @@ settings.
 """
 
 from dataclasses import replace
+from typing import Any
 
 from fencepost.harness.simulation.obstacles.real_obstacles import ELIGIBLE_LEADERS, UNUSED_FEATURES, stretch_factor
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
@@ -94,4 +95,5 @@ class Pace:
 
     def _client(self, config: ClientConfig) -> ClientConfig:
         names = [item.name for item in client_fields().values() if item.metadata["unit"] == "ms"]
-        return replace(config, **{name: min(getattr(config, name) * self.factor, _LONGEST * 1_000) for name in names})
+        times: dict[str, Any] = {name: min(getattr(config, name) * self.factor, _LONGEST * 1_000) for name in names}
+        return replace(config, **times)

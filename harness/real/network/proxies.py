@@ -92,7 +92,7 @@ class Proxies:
         try:
             link = self._nodes[source], self._nodes[address]
             answers, server = await asyncio.open_connection(address, port - PORT_SHIFT, local_addr=(source, 0))
-        except (KeyError, OSError):
+        except KeyError, OSError:
             break_connection(client)
             return
         await asyncio.gather(

@@ -13,7 +13,6 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from ipaddress import IPv4Address
 
-from fencepost.harness.real.system import linux
 from fencepost.harness.runtime.installed import installed_program
 
 _NETWORK = int(IPv4Address("10.0.0.0"))
@@ -127,15 +126,15 @@ class Network:
 def _inside(namespace: int) -> Iterator[None]:
     before = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
     try:
-        linux.enter(namespace)
+        os.setns(namespace)
         yield
     finally:
-        linux.enter(before)
+        os.setns(before)
         os.close(before)
 
 
 def _new_namespace() -> int:
-    linux.unshare(linux.NEW_NETWORK)
+    os.unshare(os.CLONE_NEWNET)
     return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
 
 

@@ -4,12 +4,9 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def within(limit_s: float, work: Callable[[], T]) -> T:
+def within[T](limit_s: float, work: Callable[[], T]) -> T:
     """Return or raise what `work` does. After the limit, raise TimeoutError and abandon its thread."""
     result: Future[T] = Future()
 

@@ -1,4 +1,4 @@
-"""Linux system calls that Python 3.11 lacks. Each raises OSError if the kernel refuses.
+"""Linux system calls that Python lacks. Each raises OSError if the kernel refuses.
 
 This module and its users must be importable on any system, because an existing cluster can be tested from anywhere.
 """
@@ -6,7 +6,6 @@ This module and its users must be importable on any system, because an existing 
 import ctypes
 import os
 
-NEW_MOUNTS, NEW_PROCESSES, NEW_USERS, NEW_NETWORK = 0x20000, 0x20000000, 0x10000000, 0x40000000
 REMOUNT, RECURSIVE, PRIVATE = 0x20, 0x4000, 0x40000
 _SET_PARENT_DEATH_SIGNAL = 1
 
@@ -15,16 +14,6 @@ def _call(name: str, *arguments: int | bytes | None) -> None:
     if getattr(ctypes.CDLL(None, use_errno=True), name)(*arguments) < 0:
         code = ctypes.get_errno()
         raise OSError(code, f"{name}: {os.strerror(code)}")
-
-
-def unshare(namespaces: int) -> None:
-    """Give the calling thread new namespaces. A new user namespace needs a process with a single thread."""
-    _call("unshare", namespaces)
-
-
-def enter(namespace: int) -> None:
-    """Move the calling thread, and all that it starts later, into the namespace of a file descriptor."""
-    _call("setns", namespace, 0)
 
 
 def mount(kind: str | None, folder: str, flags: int = 0, options: str = "") -> None:

@@ -75,11 +75,11 @@ def _separate() -> None:
     """Make the calling process root of a new user namespace, and its next child process 1."""
     user, group = os.getuid(), os.getgid()
     try:
-        linux.unshare(linux.NEW_USERS | linux.NEW_PROCESSES)
+        os.unshare(os.CLONE_NEWUSER | os.CLONE_NEWPID)
     except OSError:
         if user != 0:
             raise
-        linux.unshare(linux.NEW_PROCESSES)  # root needs no user namespace
+        os.unshare(os.CLONE_NEWPID)  # root needs no user namespace
         return
     Path("/proc/self/setgroups").write_text("deny", encoding="ascii")
     Path("/proc/self/uid_map").write_text(f"0 {user} 1", encoding="ascii")
@@ -88,7 +88,7 @@ def _separate() -> None:
 
 def _isolate() -> None:
     """Give the calling process its own mounts and network, and a /proc that shows only the new processes."""
-    linux.unshare(linux.NEW_MOUNTS | linux.NEW_NETWORK)
+    os.unshare(os.CLONE_NEWNS | os.CLONE_NEWNET)
     linux.mount(None, "/", linux.RECURSIVE | linux.PRIVATE)
     linux.mount("proc", "/proc")
 

@@ -97,7 +97,7 @@ class ZooKeeperSession:
         """ZooKeeper's session id, once connected."""
         return None if self._credentials is None else self._credentials[0]
 
-    def __enter__(self) -> "ZooKeeperSession":
+    def __enter__(self) -> ZooKeeperSession:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -38,7 +38,7 @@ class ZkLogEntry(NamedTuple):
         """Return the znodes on whose versions it is conditional."""
         return [reader.text() for kind, reader in self._parts() if kind == _CHECK]
 
-    def _parts(self) -> list[tuple[int, "JuteReader"]]:
+    def _parts(self) -> list[tuple[int, JuteReader]]:
         reader = JuteReader(self.body)
         if self.kind != _MULTI:
             return [(self.kind, reader)]
@@ -72,7 +72,7 @@ def transactions_in(content: bytes | bytearray, at: int = FILE_HEADER_BYTES) -> 
         yield at, ZkLogEntry(zxid, kind, bytes(content[begin + _TXN_HEADER : begin + size]), session)
 
 
-def _changes(zxid: int, kind: int, reader: "JuteReader") -> Iterator[ZnodeChange]:
+def _changes(zxid: int, kind: int, reader: JuteReader) -> Iterator[ZnodeChange]:
     if kind in (_CREATE, _CREATE2):
         yield ZnodeChange(reader.text(), reader.buffer(), 0, zxid)
     elif kind == _SET_DATA:

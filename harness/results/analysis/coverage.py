@@ -45,7 +45,7 @@ class Coverage:
     checked: dict[str, int] = field(default_factory=dict)
     fault_roles: dict[str, dict[str, int]] = field(default_factory=dict)
 
-    def add(self, other: "Coverage") -> None:
+    def add(self, other: Coverage) -> None:
         """Add another run's counts."""
         for counts in _COUNTS:
             for name, number in getattr(other, counts).items():
@@ -74,7 +74,7 @@ class Coverage:
         }
 
     @classmethod
-    def from_data(cls, data: Mapping[str, Any]) -> "Coverage":
+    def from_data(cls, data: Mapping[str, Any]) -> Coverage:
         """Read the result of `to_data`; an earlier release has fewer counts. Raises TypeError or ValueError."""
         coverage = cls()
         for counts in _COUNTS:

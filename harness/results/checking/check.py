@@ -419,6 +419,6 @@ def _anomalies(
     _take(report, outcome)
 
 
-def _take(report: "AnomalyReport", outcome: CheckOutcome) -> None:
+def _take(report: AnomalyReport, outcome: CheckOutcome) -> None:
     outcome.analysis, outcome.violated, outcome.evidence = report, bool(report.kinds), report.evidence
     outcome.summary = replace(outcome.summary, engine=report.engine, words=report.words(), notes=list(report.notes))

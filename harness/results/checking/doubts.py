@@ -58,7 +58,7 @@ def other_numbering(
         names = dict(zip(assumed, other, strict=True))
         with suppress(HistoryError):  # the model has no such function
             if is_violated([_renamed(call, names.get(call.f, call.f)) for call in calls]) != was_violated:
-                first, second = (",".join(map("{}={}".format, numbers, own)) for own in (assumed, other))
+                first, second = (",".join(map("{}={}".format, numbers, own, strict=False)) for own in (assumed, other))
                 return (
                     "the verdict depends on what the numbers of the functions mean; "
                     f"add --function {first} or --function {second}"

@@ -68,7 +68,7 @@ def model_descriptions() -> list[tuple[str, str]]:
     ]
 
 
-def anomaly_models() -> "Mapping[str, AnomalyModel]":
+def anomaly_models() -> Mapping[str, AnomalyModel]:
     """Import the anomaly models on demand, because the import takes as long as checking a short history."""
     from fencepost.checkers.anomaly_models import ANOMALY_MODELS
 

@@ -80,7 +80,7 @@ class CheckOutcome:
     """
 
     summary: CheckSummary = field(default_factory=CheckSummary)
-    analysis: "Analysis | AnomalyReport | None" = None
+    analysis: Analysis | AnomalyReport | None = None
     is_doubted: bool = False
     evidence: Evidence = field(default_factory=Evidence)
     violated: bool = False
@@ -95,12 +95,12 @@ class CheckOutcome:
         return verdict_of([self.claim])
 
     @property
-    def anomalies(self) -> "Sequence[Anomaly]":
+    def anomalies(self) -> Sequence[Anomaly]:
         """All that an anomaly checker has found, including the allowed ones."""
         return () if self.analysis is None or isinstance(self.analysis, Analysis) else self.analysis.anomalies
 
     @property
-    def shown_anomalies(self) -> "list[Anomaly]":
+    def shown_anomalies(self) -> list[Anomaly]:
         """The anomalies that are reported as violations."""
         return [] if self.is_doubted else [anomaly for anomaly in self.anomalies if anomaly.allowed is None]
 

@@ -82,7 +82,7 @@ def as_users_code(model: object) -> Iterator[None]:
     try:
         with redirect_stdout(sys.stderr):
             yield
-    except (FencepostError, Exhausted, MemoryError):
+    except FencepostError, Exhausted, MemoryError:
         raise
     except ModelError as error:
         raise InputError(str(error)) from error

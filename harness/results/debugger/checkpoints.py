@@ -57,7 +57,7 @@ class Checkpoints:
             return
         try:
             pickled = _WithoutHistory.dumps(execution)
-        except (pickle.PicklingError, AttributeError):
+        except pickle.PicklingError, AttributeError:
             # A pending callback is a local function. Running on from the previous checkpoint gives the same state.
             if self._taken:
                 return

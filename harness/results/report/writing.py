@@ -104,7 +104,7 @@ def write_page(path: Path, text: str) -> Path:
     return path
 
 
-def report_failure(result: "RunResult", report: RunReport) -> str | None:
+def report_failure(result: RunResult, report: RunReport) -> str | None:
     """Write the report of a stored run that is invalid. Return an error message if that fails, else None."""
     if result.run_directory is None or result.verdict != INVALID:
         return None

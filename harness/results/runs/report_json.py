@@ -6,7 +6,7 @@ refused if it is malformed. A part that only describes the run is then left out.
 
 from collections.abc import Callable, Mapping
 from dataclasses import asdict, fields, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -33,8 +33,6 @@ from fencepost.harness.runtime.private_state import keep_command
 from fencepost.harness.simulation.execution.crash import Crash
 from fencepost.harness.simulation.plugins.plugin import Plugin
 from fencepost.histories.errors import InputError
-
-T = TypeVar("T")
 
 _MALFORMED = (*MALFORMED_VIOLATION, ValueError)
 _KEYS = frozenset(
@@ -230,7 +228,7 @@ def _crash(data: Mapping[str, Any]) -> Crash:
     return Crash(error, where, _of_type(int, data.get("time_us")) or 0, details, bool(data.get("is_of_plugin")))
 
 
-def _part(read: Callable[[Any], T], data: object) -> T | None:
+def _part[T](read: Callable[[Any], T], data: object) -> T | None:
     """Return what `read` makes of a part, or None if that is missing or malformed."""
     try:
         return None if data is None else read(data)
@@ -238,11 +236,11 @@ def _part(read: Callable[[Any], T], data: object) -> T | None:
         return None
 
 
-def _each(read: Callable[[Any], T], data: object) -> list[T] | None:
+def _each[T](read: Callable[[Any], T], data: object) -> list[T] | None:
     return _part(lambda items: list(map(read, items)), data if isinstance(data, list) else None)
 
 
-def _of_type(kind: type[T], value: object) -> T | None:
+def _of_type[T](kind: type[T], value: object) -> T | None:
     return value if isinstance(value, kind) else None
 
 

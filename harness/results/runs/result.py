@@ -7,7 +7,7 @@ A claim is something that the run was to show, and a gap is a reason why it has 
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.conclusion import Conclusion
@@ -37,14 +37,12 @@ if TYPE_CHECKING:
     from fencepost.harness.simulation.spec.spec import RunSpec
     from fencepost.histories.event import Event
 
-T = TypeVar("T")
-R = TypeVar("R", bound="RunResult")
 #: The ids of the flaws behind each. They are empty if none explains it, and None if that is open.
 FlawsBySubject = dict[Subject, tuple[str, ...] | None]
 _CONFIRMED = "The run passes with a new producer epoch for each transaction, which repairs that flaw."
 
 
-class Deferred(Generic[T]):
+class Deferred[T]:
     """A descriptor for a field that may be given as a `partial`. That is called when the field is first read."""
 
     def __init__(self, default: T | partial[T]) -> None:
@@ -53,7 +51,7 @@ class Deferred(Generic[T]):
     def __set_name__(self, _: type, name: str) -> None:
         self._name = name
 
-    def __get__(self, result: "RunResult | None", _: type | None = None) -> T:
+    def __get__(self, result: RunResult | None, _: type | None = None) -> T:
         if result is None:  # `dataclass` asks for the default
             return cast("T", self._default)
         own = vars(result)
@@ -61,7 +59,7 @@ class Deferred(Generic[T]):
             own[self._name] = own[self._name]()
         return cast("T", own[self._name])
 
-    def __set__(self, result: "RunResult", value: T | partial[T]) -> None:
+    def __set__(self, result: RunResult, value: T | partial[T]) -> None:
         vars(result)[self._name] = value
 
 
@@ -90,15 +88,15 @@ class RunResult:
     fingerprint: identifies the code that has decided a run of whole Kafka.
     """
 
-    spec: "RunSpec"
+    spec: RunSpec
     header: Header
-    events: "Sequence[Event]"
+    events: Sequence[Event]
     results: list[Result]
     verdict: Verdict
     coverage: Deferred[Coverage] = Deferred(partial(Coverage))
     kernel_events: int = 0
     end_us: int = 0
-    crash: "Crash | None" = None
+    crash: Crash | None = None
     stopped_at: int | None = None
     notes: list[str] = field(default_factory=list)
     run_directory: Path | None = None
@@ -106,18 +104,18 @@ class RunResult:
     digest: Deferred[str] = Deferred("")
     evidence: Evidence = field(default_factory=Evidence)
     explained: dict[int, Explanation] = field(default_factory=dict)
-    gaps: "Sequence[Gap]" = ()
-    claims: "Sequence[Claim]" = ()
+    gaps: Sequence[Gap] = ()
+    claims: Sequence[Claim] = ()
     flaws_by_rule: dict[str, tuple[str, ...]] = field(default_factory=dict)
     rules_without_change: list[str] | None = None
-    violations_without_change: "Sequence[ReportedViolation]" = ()
-    figures: "Figures" = field(default_factory=dict)
+    violations_without_change: Sequence[ReportedViolation] = ()
+    figures: Figures = field(default_factory=dict)
     controller_flaws: FlawsBySubject = field(default_factory=dict)
     flaws_by_subject: FlawsBySubject = field(default_factory=dict)
     inherited: set[Subject] = field(default_factory=set)
     logs: dict[str, str] = field(default_factory=dict, repr=False)
     fingerprint: str | None = None
-    _trials: "list[Trial]" = field(default_factory=list, init=False, compare=False, repr=False)
+    _trials: list[Trial] = field(default_factory=list, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         self.verdict = verdict_word(self.verdict)
@@ -146,16 +144,16 @@ def cluster_of(result: RunResult) -> ClusterUnderTest | ServersUnderTest:
     return result._cluster()
 
 
-def trials_of(result: RunResult) -> "list[Trial]":
+def trials_of(result: RunResult) -> list[Trial]:
     """Return the extra runs that were made for a result. Later ones are added to this list."""
     return result._trials
 
 
-def finish(
-    make: "Callable[..., R]",
+def finish[R: "RunResult"](
+    make: Callable[..., R],
     header: Header,
-    events: "Sequence[Event]",
-    gaps: "Iterable[Gap]" = (),
+    events: Sequence[Event],
+    gaps: Iterable[Gap] = (),
     *,
     results: list[Result] | None = None,
     watch: ProgressListener = NO_PROGRESS,
@@ -181,7 +179,7 @@ def finish(
     )
 
 
-def settle_suspected_flaws(header: Header, results: "Sequence[Result]") -> None:
+def settle_suspected_flaws(header: Header, results: Sequence[Result]) -> None:
     """Update the violations that name a flaw with what an extra run has shown. Either way, they remain violations."""
 
     def settled(violation: Violation) -> Violation:
@@ -195,13 +193,13 @@ def settle_suspected_flaws(header: Header, results: "Sequence[Result]") -> None:
             result.violations[:] = [settled(one) if one.flaw else one for one in result.violations]
 
 
-def gap_of_crash(crash: "Crash") -> Gap:
+def gap_of_crash(crash: Crash) -> Gap:
     """Return a crash as a reason for UNKNOWN."""
     return Gap(GapKind.PLUGIN_FAILED if crash.is_of_plugin else GapKind.CRASH, crash.words())
 
 
 def check_events(
-    header: Header, events: "Sequence[Event]", watch: ProgressListener, user_rules: "Sequence[UserRule]" = ()
+    header: Header, events: Sequence[Event], watch: ProgressListener, user_rules: Sequence[UserRule] = ()
 ) -> list[Result]:
     """Run all checkers over a complete history."""
     return run_checkers(
@@ -209,7 +207,7 @@ def check_events(
     )
 
 
-def _with_progress(events: "Sequence[Event]", watch: ProgressListener) -> "Iterator[Event]":
+def _with_progress(events: Sequence[Event], watch: ProgressListener) -> Iterator[Event]:
     watch.begin("checking", "events", len(events))
     yield from watch.each(events)
     watch.begin("checking the clients' operations")

@@ -51,7 +51,7 @@ _EXPLAINED_PER_RULE = 3
 def store_run(
     result: RunResult,
     store: Path,
-    not_modelled: "Sequence[str]" = (),
+    not_modelled: Sequence[str] = (),
     name: str | None = None,
     test: str | None = None,
     shrunk_from: str | None = None,
@@ -81,7 +81,7 @@ def store_run(
     return result.run_directory
 
 
-def report_of(result: RunResult, not_modelled: "Sequence[str]" = ()) -> RunReport:
+def report_of(result: RunResult, not_modelled: Sequence[str] = ()) -> RunReport:
     """Return the verdict of a run with its evidence, and with an explanation of its violations."""
     is_simulation = result.header.target is None and result.header.application is None
     start = partial(Execution, result.spec) if is_simulation else None
@@ -128,8 +128,8 @@ def verdict_report(
     conclusion: Conclusion,
     digest_: str,
     header: Header,
-    events: "Sequence[Event]",
-    results: "Sequence[Result]",
+    events: Sequence[Event],
+    results: Sequence[Result],
     explained: dict[int, Explanation] | None = None,
     start: StartRun | None = None,
 ) -> RunReport:
@@ -165,8 +165,8 @@ def verdict_report(
 
 def _explained_violations(
     header: Header,
-    events: "Sequence[Event]",
-    results: "Sequence[Result]",
+    events: Sequence[Event],
+    results: Sequence[Result],
     explained: dict[int, Explanation],
     start: StartRun | None,
 ) -> list[ReportedViolation]:

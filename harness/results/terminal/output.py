@@ -81,16 +81,16 @@ def debug_line(replay: str) -> str:
 
 
 def print_run(
-    result: "RunResult",
+    result: RunResult,
     report: RunReport,
     verbose: bool = False,
-    cluster: "ClusterUnderTest | None" = None,
+    cluster: ClusterUnderTest | None = None,
     warnings: Iterable[str] = (),
     setup: Screen | None = None,
     effects: Sequence[FaultEffect] | None = None,
     figures: Mapping[str, Sequence[str]] | None = None,
     is_generated: bool = False,
-    given: "RunSpec | None" = None,
+    given: RunSpec | None = None,
 ) -> None:
     """Print the verdict of a run with its cause, what was checked, and the commands that show more.
 
@@ -140,7 +140,7 @@ def print_run(
     screen.show()
 
 
-def _downtime_of_steps(result: "RunResult") -> list[str]:
+def _downtime_of_steps(result: RunResult) -> list[str]:
     """Return the worst outage that each step of a procedure has caused."""
     steps, worst = [event.words for event in result.events if isinstance(event, StepBegan)], result.away.worst_by_cause
     lines = [outage_words(worst[step], result.header.times_divided_by) for step in steps if step in worst]
@@ -150,7 +150,7 @@ def _downtime_of_steps(result: "RunResult") -> list[str]:
     return lines + scale
 
 
-def asked_guarantees(spec: "RunSpec") -> list[ClaimKind]:
+def asked_guarantees(spec: RunSpec) -> list[ClaimKind]:
     """Return the guarantees that a spec's workload can be about, if the user has chosen or written that workload."""
     return [ClaimKind.TRANSACTIONS, ClaimKind.SHARE_GROUPS] if spec.workload_kind or spec.workload else []
 
@@ -161,7 +161,7 @@ def is_brief(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> bool:
 
 
 def _add_passed_run(
-    screen: Screen, result: "RunResult", report: RunReport, cluster: "ClusterUnderTest", given: "RunSpec"
+    screen: Screen, result: RunResult, report: RunReport, cluster: ClusterUnderTest, given: RunSpec
 ) -> None:
     """Add what was simulated and where the details are. Written faults and steps also get their downtime."""
     assert report.run is not None
@@ -176,7 +176,7 @@ def _add_passed_run(
         screen.command("details", f"fencepost report {shlex.quote(report.run_directory)}")
 
 
-def add_simulated(screen: Screen, cluster: "ClusterUnderTest", nodes: str, given: "RunSpec") -> None:
+def add_simulated(screen: Screen, cluster: ClusterUnderTest, nodes: str, given: RunSpec) -> None:
     """Add the release and the model in one line. What the user has chosen in `given` is described in full."""
     if cluster.is_own or given.release is not None or cluster.model is None or cluster.model.is_as_released:
         add_cluster(screen, cluster)
@@ -188,7 +188,7 @@ def add_simulated(screen: Screen, cluster: "ClusterUnderTest", nodes: str, given
     screen.listed("simulated", [f"{cluster.title}, {nodes}, without most known bugs{planted}; {timeouts}", *of_user])
 
 
-def add_written_notes(screen: Screen, spec: "RunSpec") -> None:
+def add_written_notes(screen: Screen, spec: RunSpec) -> None:
     """Add what may surprise the author of a schedule: an ambiguous target, and timeouts that are scaled."""
     screen.listed("hint", target_hints(spec.schedule))
     if has_short_timeouts(spec):
@@ -196,7 +196,7 @@ def add_written_notes(screen: Screen, spec: "RunSpec") -> None:
         screen.listed("note", [f"{scaled}; --profile kafka-timeouts has Kafka's own"])
 
 
-def _add_run(screen: Screen, result: "RunResult", with_nodes: bool) -> None:
+def _add_run(screen: Screen, result: RunResult, with_nodes: bool) -> None:
     """Add what was checked, and the size of the run.
 
     with_nodes: also say how many nodes the cluster had. Set it if the row `config` does not say so.
@@ -216,7 +216,7 @@ def _add_run(screen: Screen, result: "RunResult", with_nodes: bool) -> None:
 
 
 def _add_run_details(
-    screen: Screen, result: "RunResult", report: RunReport, figures: Mapping[str, Sequence[str]]
+    screen: Screen, result: RunResult, report: RunReport, figures: Mapping[str, Sequence[str]]
 ) -> None:
     """Add the coverage of a run, its downtime, and the faults that were skipped."""
     facts, coverage = report.run, result.coverage
@@ -239,12 +239,12 @@ def _add_run_details(
     screen.listed("digest", [result.digest], Shown.VERBOSE)
 
 
-def add_cluster(screen: Screen, cluster: "ClusterUnderTest") -> None:
+def add_cluster(screen: Screen, cluster: ClusterUnderTest) -> None:
     """Add the release and the nodes, then the user's settings; with --verbose, the generated ones too."""
     screen.listed("config", cluster.lines(with_generated=screen.verbose))
 
 
-def add_model(screen: Screen, cluster: "ClusterUnderTest", verdict: Verdict) -> None:
+def add_model(screen: Screen, cluster: ClusterUnderTest, verdict: Verdict) -> None:
     """Add the engine, the release and the timeouts, and whether the model had the release's flaws or their fixes."""
     screen.listed("engine", [cluster.about])
     if cluster.model is None:
@@ -293,7 +293,7 @@ def print_detail(page: Printer, label: str, lines: Iterable[str], style: str = "
     page.listed(f"{label:<9}", lines, style=style)
 
 
-def print_cluster(cluster: "ClusterUnderTest", warnings: Iterable[str] = ()) -> None:
+def print_cluster(cluster: ClusterUnderTest, warnings: Iterable[str] = ()) -> None:
     """Print the configuration, its unexpected effects, and warnings about it."""
     page = Printer()
     print_detail(page, "config", cluster.lines())
@@ -309,7 +309,7 @@ def shortened(lines: list[str], what: str, verbose: bool) -> list[str]:
     return [*lines[:MAX_SHOWN], f"and {count(len(lines) - MAX_SHOWN, f'more {what}')} (--verbose shows all)"]
 
 
-def print_check(checked: "Rechecked", verbose: bool = False, page: Path | None = None) -> None:
+def print_check(checked: Rechecked, verbose: bool = False, page: Path | None = None) -> None:
     """Print the verdict on a stored run, then how many checkers came to each verdict; name those that object."""
     report = checked.report
     add_verdict(screen := Screen(verbose=verbose), report, shown_by="--verbose shows them")

@@ -32,7 +32,7 @@ _DIGEST_DIGITS = 16
 _PARTITION_FACTS = ("role", "leader_epoch", "partition_epoch", "isr", "high_watermark", "log_end_offset")
 
 
-def replay_data(result: "Replay") -> dict[str, Any]:
+def replay_data(result: Replay) -> dict[str, Any]:
     """Return the JSON of a replay. If the model has changed and the replay differs, it has the stored violations."""
     shows_stored = result.verdict == "unknown"
     return {
@@ -58,7 +58,7 @@ def replay_data(result: "Replay") -> dict[str, Any]:
     }
 
 
-def print_replay(result: "Replay", verbose: bool = False) -> None:
+def print_replay(result: Replay, verbose: bool = False) -> None:
     """Print "identical" or the first difference, the run's own verdict, and whether the user's program ran."""
     screen = Screen(verbose=verbose)
     if result.verdict == "unknown":
@@ -73,7 +73,7 @@ def print_replay(result: "Replay", verbose: bool = False) -> None:
     screen.show()
 
 
-def _add_run_verdict(screen: Screen, result: "Replay") -> None:
+def _add_run_verdict(screen: Screen, result: Replay) -> None:
     """Add the stored verdict with its reason. It is also that of the replay only if the two are identical."""
     verdict, violations = result.run_verdict, result.violations
     broken = f"  {rules_words(violations)}" if violations else ""
@@ -86,13 +86,13 @@ def _add_run_verdict(screen: Screen, result: "Replay") -> None:
         screen.listed("unknown", result.report.reasons[:1])
 
 
-def _retest(result: "Replay") -> str | None:
+def _retest(result: Replay) -> str | None:
     """Return the command that tests a fix, if this user has it."""
     kept = kept_command(result.report.retest_signature)
     return kept if isinstance(kept, str) else result.report.retest
 
 
-def _add_recorded(screen: Screen, result: "Replay") -> None:
+def _add_recorded(screen: Screen, result: Replay) -> None:
     """Say that the user's program did not run, and how to run it."""
     screen.listed(
         "program", ["did not run; a replay uses its recorded requests, and cannot test a fix"], style="yellow"
@@ -103,7 +103,7 @@ def _add_recorded(screen: Screen, result: "Replay") -> None:
         screen.listed("retest", ["repeat the command or the test that made this run"])
 
 
-def add_comparison(screen: Screen, result: "Replay") -> None:
+def add_comparison(screen: Screen, result: Replay) -> None:
     """Add "identical", or the first difference."""
     changed = changed_words(plugins_in(result.header), kafka_code_in(result.header))
     if result.difference is None:
@@ -121,7 +121,7 @@ def add_comparison(screen: Screen, result: "Replay") -> None:
     screen.listed("note", result.notes, style="yellow")
 
 
-def _add_stored(screen: Screen, result: "Replay") -> None:
+def _add_stored(screen: Screen, result: Replay) -> None:
     """Add why the replay is not the stored run, then the stored verdict."""
     from fencepost.harness.results.runs.replay import SINCE
 
@@ -140,12 +140,12 @@ def _add_stored(screen: Screen, result: "Replay") -> None:
     screen.quote("events", map(str.strip, numbered_lines(result.breaking, names)))
 
 
-def moment_data(moment: "Moment") -> dict[str, Any]:
+def moment_data(moment: Moment) -> dict[str, Any]:
     """Return the JSON of `replay --at`."""
     return {"time_us": moment.time_us, "why": moment.why, "replayed": moment.is_replayed, **moment.state}
 
 
-def print_moment(moment: "Moment") -> None:
+def print_moment(moment: Moment) -> None:
     """Print every node's roles, epochs, ISRs, high watermarks and log end offsets."""
     page = Printer()
     names = NodeNames(moment.header)

@@ -102,7 +102,7 @@ class Screen:
         """Add a program's output, such as a traceback. Only its last line is wrapped; others lose their middle."""
         self._add(_Row(_Form.QUOTE, label, list(lines), shown))
 
-    def extend(self, other: "Screen") -> None:
+    def extend(self, other: Screen) -> None:
         """Add the rows of another screen."""
         self._rows += other._rows
 

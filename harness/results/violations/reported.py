@@ -26,12 +26,12 @@ class BaselineViolation(NamedTuple):
     message: str
 
     @classmethod
-    def nearest(cls, violation: "ReportedViolation", of_baseline: Iterable["ReportedViolation"]) -> Self | None:
+    def nearest(cls, violation: ReportedViolation, of_baseline: Iterable[ReportedViolation]) -> Self | None:
         """Return the baseline's violation of this rule that is most like this one, if there is any."""
         same = [cls(one.time_us, one.node, one.key, one.message) for one in of_baseline if one.rule == violation.rule]
         return min(same, key=lambda one: (one.key != violation.key, not one.is_same_as(violation)), default=None)
 
-    def is_same_as(self, violation: "ReportedViolation") -> bool:
+    def is_same_as(self, violation: ReportedViolation) -> bool:
         """Return whether both have the same time, node and key."""
         return (self.time_us, self.node, self.key) == (violation.time_us, violation.node, violation.key)
 

@@ -79,7 +79,7 @@ def named_by(item: pytest.Item) -> list[str]:
     return list(reach(item, "_fixtureinfo.initialnames", ()))
 
 
-def active(owner: object) -> Mapping[str, "pytest.FixtureDef[Any]"]:
+def active(owner: object) -> Mapping[str, pytest.FixtureDef[Any]]:
     """Return the fixtures that a test, or the test of a request, has got so far."""
     found = reach(owner, "_request._fixture_defs" if isinstance(owner, pytest.Item) else "_fixture_defs")
     return found if isinstance(found, Mapping) else {}

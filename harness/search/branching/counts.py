@@ -26,7 +26,7 @@ class BranchCounts:
     def tried(self) -> int:
         return self.handovers.total()
 
-    def add(self, other: "BranchCounts") -> None:
+    def add(self, other: BranchCounts) -> None:
         """Add the counts of another seed."""
         self.handovers.update(other.handovers)
         self.finished += other.finished

@@ -53,7 +53,7 @@ class SweepTimes(NamedTuple):
     begin_us: int
 
     @classmethod
-    def of(cls, spec: RunSpec) -> "SweepTimes":
+    def of(cls, spec: RunSpec) -> SweepTimes:
         """Return the times for a spec's settings and seed."""
         config = config_of(spec)
         kafka = config.kafka

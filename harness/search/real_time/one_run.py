@@ -99,14 +99,14 @@ def _outcome_of_child(job: RealJob) -> SeedOutcome:
     return outcome
 
 
-def _start(notes: int) -> "subprocess.Popen[bytes]":
+def _start(notes: int) -> subprocess.Popen[bytes]:
     command = [sys.executable, "-P", "-c", f"from {__name__} import serve; serve({notes})"]
     return subprocess.Popen(
         command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True, pass_fds=[notes]
     )
 
 
-def _end(job: RealJob, child: "subprocess.Popen[bytes]") -> None:
+def _end(job: RealJob, child: subprocess.Popen[bytes]) -> None:
     # Without namespaces, the kernel would not end the servers with their parent.
     if not job.has_own_servers or namespaces.why_not():
         child.terminate()

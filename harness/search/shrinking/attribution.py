@@ -161,7 +161,7 @@ def _reused(rule: str, named: Sequence[Flaws], earlier: Sequence[Attribution], a
     return next(iter(here + found), ())
 
 
-def _flaws_behind(reruns: "_Reruns", rule: str) -> Flaws | None:
+def _flaws_behind(reruns: _Reruns, rule: str) -> Flaws | None:
     """Return the fewest flaws that make the shrunk run break the rule; none if it needs none, or too many."""
     # Each flaw less makes the later attempts fewer, and the failure less sensitive to timing.
     needed = reruns.fewest(rule, reruns.trials.answer)

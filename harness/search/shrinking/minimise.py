@@ -7,18 +7,15 @@ only values that it generated itself.
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from math import prod
-from typing import TypeVar
-
-T = TypeVar("T")
 
 #: Takes sublists in the order in which to try them. Returns the index of the first for which the test holds, or None.
-FirstThatHolds = Callable[[Iterable[list[T]]], int | None]
+type FirstThatHolds[T] = Callable[[Iterable[list[T]]], int | None]
 
 #: The initial estimate: this many items are needed, but at most this fraction of all.
 _NEEDED, _LARGEST_PART = 4, 0.4
 
 
-def minimise(items: Sequence[T], first_that_holds: FirstThatHolds[T]) -> list[T]:
+def minimise[T](items: Sequence[T], first_that_holds: FirstThatHolds[T]) -> list[T]:
     """Return a sublist, in the original order, for which the test holds and from which no single item can be removed.
 
     The test is assumed to hold for the full list. The empty list is tried first.
@@ -28,7 +25,7 @@ def minimise(items: Sequence[T], first_that_holds: FirstThatHolds[T]) -> list[T]
     return _without_singles(_without_groups(list(items), first_that_holds), first_that_holds)
 
 
-def _without_groups(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list[T]:
+def _without_groups[T](kept: list[T], first_that_holds: FirstThatHolds[T]) -> list[T]:
     """Remove groups of items until every remaining item was needed when it was tried."""
     needed = [min(_LARGEST_PART, _NEEDED / max(1, len(kept)))] * len(kept)
     while len(kept) > 1:
@@ -42,7 +39,7 @@ def _without_groups(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list[
     return kept
 
 
-def _without_singles(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list[T]:
+def _without_singles[T](kept: list[T], first_that_holds: FirstThatHolds[T]) -> list[T]:
     """Remove single items, cycling from the last to the first, until each remaining item is needed."""
     begin = len(kept) - 1
     while len(kept) > 1:
@@ -65,7 +62,7 @@ class _Guesses:
         self._needed = needed
         self.made: list[tuple[set[int], list[float]]] = []
 
-    def sublists(self, items: list[T]) -> Iterator[list[T]]:
+    def sublists[T](self, items: list[T]) -> Iterator[list[T]]:
         """Yield the list without each group in turn, assuming that all earlier attempts failed."""
         while gone := _best_group(self._needed):
             self.made.append((gone, self._needed))

@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise, takewhile
 from operator import attrgetter
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.shrinker import Shrinker
@@ -31,7 +31,6 @@ from fencepost.nemesis.core.targets import is_partition
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import referred_to
 
-_Timed = TypeVar("_Timed", Fault, Op)
 _Pass = Callable[[Shrinker], None]
 
 #: The number of seeds to try for each candidate, once a single seed makes no more progress.
@@ -202,9 +201,9 @@ def drop_the_beginning(shrinker: Shrinker) -> None:
             return
 
 
-def _without(entries: Sequence[_Timed], from_us: int, by_us: int) -> list[_Timed]:
+def _without[Timed: (Fault, Op)](entries: Sequence[Timed], from_us: int, by_us: int) -> list[Timed]:
     """Drop the faults or operations that start in a period, and move the later ones earlier by its length."""
-    kept: list[_Timed] = []
+    kept: list[Timed] = []
     for entry in entries:
         if entry.at_us is None or entry.at_us >= from_us + by_us:
             kept.append(_earlier(entry, by_us))
@@ -213,10 +212,11 @@ def _without(entries: Sequence[_Timed], from_us: int, by_us: int) -> list[_Timed
     return kept
 
 
-def _earlier(entry: _Timed, by_us: int) -> _Timed:
+def _earlier[Timed: (Fault, Op)](entry: Timed, by_us: int) -> Timed:
     if isinstance(entry, Op):
         times = vars(entry.only("at_us", "latest_us", "until_output_after_us"))
-        return entry | Op(**{name: max(0, time_us - by_us) for name, time_us in times.items() if time_us})
+        moved: dict[str, Any] = {name: max(0, time_us - by_us) for name, time_us in times.items() if time_us}
+        return entry | Op(**moved)
     begin_us = max(0, entry.begin_us - by_us)
     return triggered(entry, replace(entry.at_point, from_us=begin_us)) if entry.at_point else at_time(entry, begin_us)
 
@@ -294,7 +294,7 @@ def close_gaps(shrinker: Shrinker) -> None:
 def _close(shrinker: Shrinker, gap_us: int, from_us: int) -> bool:
     """Try to move everything from `from_us` on earlier, by nearly the whole gap before it or by half of it."""
 
-    def earlier(entries: Sequence[_Timed], by_us: int) -> list[_Timed]:
+    def earlier[Timed: (Fault, Op)](entries: Sequence[Timed], by_us: int) -> list[Timed]:
         return [_earlier(entry, by_us) if (entry.at_us or 0) >= from_us else entry for entry in entries]
 
     if gap_us <= 2 * _SHORT_GAP_US:

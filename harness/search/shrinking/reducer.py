@@ -10,7 +10,7 @@ import shutil
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -68,10 +68,7 @@ class Tried:
     difference: str | None = None
 
 
-TriedRun = TypeVar("TriedRun", bound=Tried)
-
-
-class Reducer(Generic[TriedRun]):
+class Reducer[TriedRun: Tried]:
     """Repeats one failure and shrinks it.
 
     result: the failure. It always has the smallest failing run so far.
@@ -205,7 +202,9 @@ class Reducer(Generic[TriedRun]):
             yield attempt
 
 
-def reduce_each(reducers: Iterable[Reducer[TriedRun]], shrinks: bool, errors: list[str]) -> Iterator[Reducer[TriedRun]]:
+def reduce_each[TriedRun: Tried](
+    reducers: Iterable[Reducer[TriedRun]], shrinks: bool, errors: list[str]
+) -> Iterator[Reducer[TriedRun]]:
     """Run the reducers in turn, and yield each when it has ended. Ctrl-C ends all of it.
 
     errors: gets a line for each that an error has ended. It keeps its result so far.

@@ -182,7 +182,7 @@ class Shrinker:
     rule: str
     best: FailedRun
     budget_seconds: float
-    progress: Callable[["Shrinker"], None]
+    progress: Callable[[Shrinker], None]
     before: Size
     runner: CandidateRunner
     began: float = field(default_factory=time.monotonic)

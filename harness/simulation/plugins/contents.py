@@ -2,6 +2,7 @@
 
 import inspect
 import sys
+from annotationlib import Format
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -92,9 +93,11 @@ def _check_signature(change: type, component: type, name: str) -> None:
         return
     if inspect.iscoroutinefunction(method):
         raise PluginError(f"{change.__name__}.{name} is never awaited; take out async")
-    arguments = inspect.getfullargspec(original).args
+    parameters = inspect.signature(original, annotation_format=Format.FORWARDREF).parameters.values()
+    arguments = [one.name for one in parameters if one.kind <= one.POSITIONAL_OR_KEYWORD]
+    named = dict.fromkeys(one.name for one in parameters if one.kind == one.KEYWORD_ONLY)
     try:
-        inspect.signature(method).bind(*arguments, **dict.fromkeys(inspect.getfullargspec(original).kwonlyargs))
+        inspect.signature(method, annotation_format=Format.FORWARDREF).bind(*arguments, **named)
     except TypeError:
         expected = "self, *arguments" if name == "__init__" else ", ".join(arguments)
         raise PluginError(f"{change.__name__}.{name} must take the arguments ({expected})") from None

@@ -3,15 +3,13 @@
 import inspect
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.model.kernel.randomness import Stream
 
 PartKind = Literal["target", "fault", "workload"]
-_Target = TypeVar("_Target", bound=Callable[[Any], int | Iterable[int] | None])
-_Generator = TypeVar("_Generator", bound=Callable[["RunInfo"], Iterable[Any]])
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +29,9 @@ class RunInfo:
     duration_us: int
 
 
-def target(function: _Target) -> _Target:
+def target[SomeTarget: Callable[[Any], int | Iterable[int] | None]](
+    function: SomeTarget,
+) -> SomeTarget:
     """Make a target of a function that gets the `ClusterState` at the moment of a fault.
 
     It returns a node id, several of which the seed chooses one, or None to skip the fault. The fault is also skipped
@@ -41,7 +41,9 @@ def target(function: _Target) -> _Target:
     return function
 
 
-def fault(function: _Generator) -> _Generator:
+def fault[SomeGenerator: Callable[["RunInfo"], Iterable[Any]]](
+    function: SomeGenerator,
+) -> SomeGenerator:
     """Make a fault of a function that gets a `RunInfo`, and returns or yields existing faults.
 
     Each is a `Fault`, a dict as in a schedule file, or a line such as "kill broker for 1s". Their times count from the
@@ -51,7 +53,9 @@ def fault(function: _Generator) -> _Generator:
     return function
 
 
-def workload(function: _Generator) -> _Generator:
+def workload[SomeGenerator: Callable[["RunInfo"], Iterable[Any]]](
+    function: SomeGenerator,
+) -> SomeGenerator:
     """Make a workload of a function that gets a `RunInfo`, and returns or yields operations as in a schedule file."""
     _mark(function, "workload", "run")
     return function

@@ -51,7 +51,7 @@ class Plugin:
     removed_overrides: tuple[str, ...] = ()
 
     @property
-    def contents(self) -> "Contents":
+    def contents(self) -> Contents:
         """What the file defines. Raises InputError if only a stored run names it."""
         from fencepost.harness.simulation.plugins.contents import contents_of
 
@@ -194,7 +194,7 @@ def other_code(stored: Sequence[Plugin], given: Sequence[Plugin]) -> list[str]:
     return sentences
 
 
-def functions_in(plugins: Iterable[Plugin], kind: "PartKind") -> dict[str, Callable[..., Any]]:
+def functions_in(plugins: Iterable[Plugin], kind: PartKind) -> dict[str, Callable[..., Any]]:
     """Return the targets, the faults or the workloads of the loaded plugins, by name."""
     return {
         name: function
@@ -238,7 +238,7 @@ def running(plugins: Sequence[Plugin]) -> Iterator[None]:
     try:
         with redirect_stdout(sys.stderr), naming_hung_line(files):
             yield
-    except (KeyboardInterrupt, PluginError):
+    except KeyboardInterrupt, PluginError:
         raise
     except BaseException as error:  # `sys.exit(0)` and `pytest.skip` would end in a pass
         if words := _raised_words(error, files):

@@ -58,7 +58,7 @@ def _imported_names(source: bytes, package: str) -> Iterator[str]:
     """Yield each name that may be an imported module, and the packages above it."""
     try:
         tree = ast.parse(source)
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         return  # executing it reports that
     for node in ast.walk(tree):
         if isinstance(node, ast.Import | ast.ImportFrom):

@@ -172,7 +172,7 @@ class RunSpec:
         object.__setattr__(self, "user_rules", with_code(self.user_rules, rules))
         object.__setattr__(self, "draw_from", with_prefixes(self.draw_from, plugins))
 
-    def with_plugins(self, files: Iterable[str | Path | Plugin]) -> "RunSpec":
+    def with_plugins(self, files: Iterable[str | Path | Plugin]) -> RunSpec:
         """Return the spec with these plugins too. Each replaces its earlier version, such as that of a stored run."""
         return replace(self, plugins=with_given(self.plugins, load_plugins(files, "plugins")))
 
@@ -184,7 +184,7 @@ class RunSpec:
         version: str | None = None,
         parts: str | Sequence[str] | None = None,
         refactoring: bool = False,
-    ) -> "RunSpec":
+    ) -> RunSpec:
         """Return the spec in which Kafka's own classes decide; unchanged for None. Raises InputError.
 
         The arguments are those of --kafka-code, --kafka-baseline, --exclude-class, --kafka-version, --kafka-parts
@@ -212,7 +212,7 @@ class RunSpec:
         whole = replace(self.whole_kafka, release=code.release, is_local_build=False, home=None)
         return replace(self.on_whole_kafka(whole), kafka_code=code)
 
-    def on_whole_kafka(self, kafka: WholeKafka | str) -> "RunSpec":
+    def on_whole_kafka(self, kafka: WholeKafka | str) -> RunSpec:
         """Return the spec that unmodified Kafka performs in virtual time, such as "4.4.0". Raises InputError."""
         kafka = WholeKafka(kafka) if isinstance(kafka, str) else kafka
         if numbers_of(kafka.release) < numbers_of(RELEASES[0]):
@@ -222,7 +222,7 @@ class RunSpec:
             raise InputError(f"--mode {self.mode}: Kafka {kafka.release} cannot run on ZooKeeper; use {RELEASES[0]}")
         return replace(self.with_release(f"{name}.{patch}"), whole_kafka=kafka)
 
-    def with_kafka_home(self, home: Path | None) -> "RunSpec":
+    def with_kafka_home(self, home: Path | None) -> RunSpec:
         """Return the spec whose whole Kafka is the build in this folder; unchanged for None."""
         if home is None or self.whole_kafka is None:
             return self
@@ -245,7 +245,7 @@ class RunSpec:
             return self.faults.objects
         return tuple(parse_fault(fault, f"the spec: fault {index}") for index, fault in enumerate(self.faults or ()))
 
-    def with_schedule(self, faults: Iterable[Fault]) -> "RunSpec":
+    def with_schedule(self, faults: Iterable[Fault]) -> RunSpec:
         """Return the spec with these faults in place of its own."""
         return replace(self, faults=schedule_data(faults))
 
@@ -256,7 +256,7 @@ class RunSpec:
             return self.workload.objects
         return tuple(map(Op.from_data, read_operations(self.workload or (), "the spec", None, bool(self.whole_kafka))))
 
-    def with_operations(self, operations: Sequence[Op]) -> "RunSpec":
+    def with_operations(self, operations: Sequence[Op]) -> RunSpec:
         """Return the spec with this workload in place of its own."""
         return replace(self, workload=StoredList(map(Op.to_data, operations), operations))
 
@@ -321,11 +321,11 @@ class RunSpec:
         """The release of Kafka that its properties name. Raises InputError if the mode cannot run it."""
         return release_in(self.properties, self.mode)
 
-    def with_user_rules(self, rules: Sequence[UserRule]) -> "RunSpec":
+    def with_user_rules(self, rules: Sequence[UserRule]) -> RunSpec:
         """Return the spec with these rules too. Each replaces the one of its name, such as that of a stored run."""
         return replace(self, user_rules=with_code(self.user_rules, rules))
 
-    def with_release(self, version: str | None, option: str = "--kafka-version") -> "RunSpec":
+    def with_release(self, version: str | None, option: str = "--kafka-version") -> RunSpec:
         """Return the spec with the release of a version such as "4.4.0"; unchanged for None. Raises InputError."""
         if version is None:
             return self

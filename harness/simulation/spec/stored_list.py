@@ -1,12 +1,10 @@
 """The faults or the operations of a spec, in the form of `spec.json`, with the objects that they stand for."""
 
 from collections.abc import Iterable
-from typing import Any, Generic, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
-class StoredList(list[dict[str, Any]], Generic[T]):
+class StoredList[T](list[dict[str, Any]]):
     """A list of faults or operations as JSON data, which also caches their parsed objects.
 
     For users it is a plain list. A copy of the spec keeps it, and so need not parse it again.

@@ -430,7 +430,7 @@ class _WorkloadGenerator:
         poll = self._single("poll", client, at_us) | Op(restart=self._rng.choice(("leave", "crash")))
         others = [other for other in self._members_of(poll.group) if other != client]
         times_us = [at_us + self._rng.between(1, self._session_us // 5) for _ in others]
-        return [poll, *map(partial(self._single, "commit-offsets"), others, times_us)]
+        return [poll, *map(partial(self._single, "commit-offsets"), others, times_us, strict=False)]
 
     def _take_over(self, client: int, at_us: int) -> Operations:
         owners = [other for other in range(self._shape.clients) if membership(other).instance and other != client]

@@ -12,7 +12,7 @@ Each API has its own classes of frames, named like the model's messages. So a fa
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, NamedTuple, TypeVar
+from typing import Any, ClassVar, NamedTuple
 
 from fencepost.harness.wire.broker.shared import Session, SharedContext
 from fencepost.harness.wire.codec.reader import Header, Message
@@ -24,8 +24,6 @@ from fencepost.model.client.classification import ADMINISTRATION
 from fencepost.model.configuration.releases import Release
 from fencepost.model.protocol import errors as protocol_errors
 
-T = TypeVar("T")
-Handler = TypeVar("Handler", bound=Callable[[Any], None])
 #: The key and the value of an operation.
 Described = tuple[str, dict[str, Any]]
 
@@ -206,7 +204,7 @@ _REQUEST_FRAMES: dict[int, type[RequestFrame]] = {}
 RESPONSE_FRAMES: dict[int, type[ResponseFrame]] = {}
 
 
-def api(
+def api[Handler: Callable[[Any], None]](
     key: int,
     title: str,
     *,
@@ -251,7 +249,7 @@ def request_frames(mode: Mode) -> dict[int, type[RequestFrame]]:
     return {key: _REQUEST_FRAMES[key] for key in sorted(APIS) if mode == "kraft" or not APIS[key].needs_kraft}
 
 
-def _frame_class(name: str, base: type[T], **attributes: Any) -> type[T]:
+def _frame_class[T](name: str, base: type[T], **attributes: Any) -> type[T]:
     named: type[T] = type(name, (base,), {"__slots__": (), "__module__": __name__, **attributes})
     globals()[name] = named  # pickle looks it up by name
     return named

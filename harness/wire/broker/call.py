@@ -9,7 +9,7 @@ Faults of the protocol act here too. A `fail` fault gives a request an error, ei
 
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from fencepost.harness.wire.broker.api import RESPONSE_FRAMES, RequestContext, RequestFrame
 from fencepost.harness.wire.broker.failures import is_applied, with_error
@@ -27,8 +27,6 @@ from fencepost.model.protocol import consumer_group, data, errors, group, transa
 from fencepost.model.protocol.controller import AdminRequest
 from fencepost.nemesis.core.events import APPLICATION
 from fencepost.nemesis.kinds.protocol import ActiveFault, Fail, Throttle
-
-K = TypeVar("K")
 
 #: point -> a more general point that is reached with it
 _GENERAL_POINTS = {
@@ -275,7 +273,7 @@ class Call:
         self.broker.handler_of(type(request))(request, _InnerReply(gathering, 0, None))
         return gathering.responses[0]
 
-    def ask_all(self, requests: Mapping[K, Any], then: Callable[..., None], *args: Any) -> None:
+    def ask_all[K](self, requests: Mapping[K, Any], then: Callable[..., None], *args: Any) -> None:
         """Pass requests to the broker in order, and call `then(call, responses by the same keys, *args)`."""
         gathering = _Gathering(self, dict(requests), then, args)
         for key, request in requests.items():

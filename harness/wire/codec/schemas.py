@@ -36,7 +36,7 @@ class Field:
 
     name: str
     kind: str
-    fields: tuple["Field", ...]
+    fields: tuple[Field, ...]
     is_array: bool
     is_nullable: bool
     tag: int | None
@@ -138,7 +138,7 @@ def _fields(message: Any) -> tuple[Field, ...]:
     return tuple(map(_field, dataclasses.fields(message)))
 
 
-def _field(item: "dataclasses.Field[Any]") -> Field:
+def _field(item: dataclasses.Field[Any]) -> Field:
     inner: Any = item.type
     is_nullable = typing.get_origin(inner) in (types.UnionType, typing.Union)
     if is_nullable:

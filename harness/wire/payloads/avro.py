@@ -117,7 +117,7 @@ def _converted(datum: Any, kind: Any, whole: Parsed, path: str) -> Any:
             return {name: _converted(one, values, whole, path) for name, one in datum.items()}
     try:
         return _scalar(datum, kind)
-    except (ArithmeticError, KeyError, ValueError):
+    except ArithmeticError, KeyError, ValueError:
         raise PayloadError(f"{path or 'the value'} is no {_type_name(kind)}") from None
 
 

@@ -48,7 +48,7 @@ def read_indexes(data: bytes) -> tuple[tuple[int, ...], bytes]:
         length = min(number(), _MOST_NESTED)
         indexes = tuple(number() for _ in range(length))
         return indexes or (0,), stream.read()  # an empty path means the first message
-    except (EOFError, IndexError, ValueError):
+    except EOFError, IndexError, ValueError:
         raise PayloadError("its framing names no message of Protobuf") from None
 
 

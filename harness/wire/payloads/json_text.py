@@ -29,7 +29,7 @@ def from_json(text: str | bytes) -> object:
     """Parse JSON. Raises PayloadError."""
     try:
         return json.loads(text, parse_float=WrittenNumber)
-    except (RecursionError, ValueError):
+    except RecursionError, ValueError:
         raise PayloadError("it is not JSON") from None
 
 

@@ -88,7 +88,7 @@ def decode(schema: PayloadSchema, indexes: tuple[int, ...], data: bytes) -> obje
     """Return a message as JSON data, with the names that its fields have in the schema."""
     try:
         return _fields(_class(schema, indexes).FromString(data))
-    except (DecodeError, ValueError):
+    except DecodeError, ValueError:
         raise PayloadError("it does not fit its Protobuf schema") from None
 
 
@@ -214,7 +214,7 @@ def _descriptor(schema: PayloadSchema, name: str) -> Any:
     try:
         data = _COMPILED.get(schema.digest) or base64.b64decode(schema.text, validate=True)
         file = FileDescriptorProto.FromString(data)
-    except (DecodeError, ValueError):
+    except DecodeError, ValueError:
         return None
     file.name = name
     return file
@@ -254,7 +254,7 @@ def _compile(sources: dict[str, str], imported: Any) -> Any:
                 (path := Path(folder, "sources", name)).parent.mkdir(parents=True, exist_ok=True)
                 path.write_text(source, encoding="utf-8", errors="replace")
             done = subprocess.run(words, cwd=folder, capture_output=True, errors="replace", timeout=_COMPILE_S)
-        except (OSError, subprocess.TimeoutExpired):
+        except OSError, subprocess.TimeoutExpired:
             raise PayloadError(f"Protobuf's compiler did not run, or took more than {_COMPILE_S} s") from None
         if done.returncode:
             errors = (line for line in done.stderr.splitlines() if "warning" not in line.lower())

@@ -35,7 +35,7 @@ class PayloadSchema:
 
     format: Format
     text: str = field(compare=False)
-    references: tuple[tuple[str, "PayloadSchema"], ...] = field(default=(), compare=False, repr=False)
+    references: tuple[tuple[str, PayloadSchema], ...] = field(default=(), compare=False, repr=False)
     message: str = ""
     digest: str = field(init=False)
 
@@ -43,7 +43,7 @@ class PayloadSchema:
         content = ascii([self.text.strip(), [(name, one.digest) for name, one in self.references]])
         object.__setattr__(self, "digest", hashlib.sha256(content.encode()).hexdigest())
 
-    def all_references(self) -> dict[str, "PayloadSchema"]:
+    def all_references(self) -> dict[str, PayloadSchema]:
         """Return the direct and indirect references by their names, each once and after its own."""
         found: dict[str, PayloadSchema] = {}
         pending = [(name, one, False) for name, one in reversed(self.references)]

@@ -55,7 +55,7 @@ class ScramCredential(NamedTuple):
     salted_password: bytes
 
     @classmethod
-    def of(cls, mechanism: str, password: str) -> "ScramCredential":
+    def of(cls, mechanism: str, password: str) -> ScramCredential:
         """Return a credential with a new salt."""
         salt = secrets.token_bytes(24)
         return cls(salt, MIN_ITERATIONS, hashlib.pbkdf2_hmac(SCRAM[mechanism], password.encode(), salt, MIN_ITERATIONS))

@@ -72,7 +72,7 @@ class Authority:
         path.write_bytes(data)
         return path
 
-    def _identity(self, name: str, *extensions: "x509.ExtensionType") -> Path:
+    def _identity(self, name: str, *extensions: x509.ExtensionType) -> Path:
         """Write a new key and its certificate to one file. Java reads only keys in PKCS8."""
         from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
@@ -83,11 +83,11 @@ class Authority:
         )
 
     def _certificate(
-        self, name: str, key: "EllipticCurvePrivateKey", *extensions: "x509.ExtensionType"
-    ) -> "x509.Certificate":
+        self, name: str, key: EllipticCurvePrivateKey, *extensions: x509.ExtensionType
+    ) -> x509.Certificate:
         """Return a certificate for a name and a key, signed by this authority.
 
-        The extensions are those that OpenSSL's strict mode demands, which Python 3.13 uses.
+        The extensions are those that OpenSSL's strict mode demands, which Python uses.
         """
         from cryptography import x509
         from cryptography.hazmat.primitives.hashes import SHA256
@@ -121,13 +121,13 @@ class Authority:
         return builder.sign(self._key, SHA256())
 
 
-def _new_key() -> "EllipticCurvePrivateKey":
+def _new_key() -> EllipticCurvePrivateKey:
     from cryptography.hazmat.primitives.asymmetric import ec
 
     return ec.generate_private_key(ec.SECP256R1())
 
 
-def _general_name(host: str) -> "x509.GeneralName":
+def _general_name(host: str) -> x509.GeneralName:
     from cryptography import x509
 
     with contextlib.suppress(ValueError):

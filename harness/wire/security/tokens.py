@@ -60,7 +60,7 @@ class TokenIssuer:
                 claims = json.loads(unchecked.payload)
             else:
                 claims = jwt.decode(token, self._key, [_ALGORITHM]).claims
-        except (JoseError, RecursionError, TypeError, ValueError):
+        except JoseError, RecursionError, TypeError, ValueError:
             return {}
         return claims if isinstance(claims, dict) else {}
 

@@ -68,7 +68,7 @@ class TxnValue(NamedTuple):
         partitions = "+".join(map(partition_name, self.partitions))
         return f"{self.state}[{partitions}]({self.producer_id}/{self.producer_epoch}{details} at {self.update_us})"
 
-    def initialised(self, producer_id: int, epoch: int, last_epoch: int, timeout_us: int, now_us: int) -> "TxnValue":
+    def initialised(self, producer_id: int, epoch: int, last_epoch: int, timeout_us: int, now_us: int) -> TxnValue:
         """Return the state after InitProducerId."""
         if producer_id != self.producer_id:
             previous_id = self.producer_id
@@ -78,7 +78,7 @@ class TxnValue(NamedTuple):
             producer_id, epoch, timeout_us, EMPTY, (), -1, now_us, self.transaction_version, last_epoch, previous_id
         )
 
-    def with_partitions(self, partitions: tuple[TopicPartition, ...], version: int, now_us: int) -> "TxnValue":
+    def with_partitions(self, partitions: tuple[TopicPartition, ...], version: int, now_us: int) -> TxnValue:
         """Return the state after AddPartitionsToTxn. The first such request begins the transaction."""
         return self._replace(
             state=ONGOING,
@@ -89,7 +89,7 @@ class TxnValue(NamedTuple):
             previous_producer_id=-1,
         )
 
-    def prepared(self, commit: bool, version: int, next_producer_id: int, now_us: int) -> "TxnValue":
+    def prepared(self, commit: bool, version: int, next_producer_id: int, now_us: int) -> TxnValue:
         """Return the state with the decision. In protocol version 2 it has the next epoch."""
         value = self._replace(
             state=PREPARE_COMMIT if commit else PREPARE_ABORT,
@@ -103,7 +103,7 @@ class TxnValue(NamedTuple):
             return value
         return value._replace(producer_epoch=self.producer_epoch + 1, last_epoch=self.producer_epoch)
 
-    def completed(self, now_us: int) -> "TxnValue":
+    def completed(self, now_us: int) -> TxnValue:
         """Return the state after all markers of a Prepare* are written."""
         value = self._replace(
             state=COMPLETE_COMMIT if self.state == PREPARE_COMMIT else COMPLETE_ABORT, partitions=(), update_us=now_us
@@ -129,7 +129,7 @@ class TransactionalIdState:
     is_marker_fenced: a partition has refused a marker because of a newer epoch. The id waits for the next load.
     """
 
-    shard: "TransactionShard"
+    shard: TransactionShard
     transactional_id: str
     value: TxnValue
     is_last_record: bool

@@ -175,7 +175,7 @@ class ListeningMember(GroupMember):
         self.topics = ()
         self._leave_group()
 
-    def follow(self, predecessor: "ListeningMember") -> None:
+    def follow(self, predecessor: ListeningMember) -> None:
         """Hold back this member's join until `predecessor`, the application's previous consumer, has closed."""
         if predecessor._state != "closed":
             self._is_held_back, predecessor._successor = True, self

@@ -50,13 +50,13 @@ class Opening:
             if fault.name in names:
                 self.faults[place] = replace(fault, duration_us=self.now_us - fault.begin_us)
 
-    def continued(self) -> "Opening":
+    def continued(self) -> Opening:
         """Return a copy, to try what may not fit into the run. It shares the random numbers."""
         draft = copy(self)
         draft.faults, draft.operations = list(self.faults), list(self.operations)
         return draft
 
-    def adopt(self, draft: "Opening") -> None:
+    def adopt(self, draft: Opening) -> None:
         """Keep what was added to a copy."""
         self.now_us, self.faults, self.operations = draft.now_us, draft.faults, draft.operations
 

@@ -86,7 +86,7 @@ class MigrationHistory:
         operator = {"next": next_step, "node": 1, "rolls_back": rolls_back}
         self.recorder.fault(self.time_us, "quiet-end", None, {"operator": operator})
 
-    def migrated(self) -> "MigrationHistory":
+    def migrated(self) -> MigrationHistory:
         """Both sides hold the topic, and the quorum decides."""
         self.in_zookeeper(TOPIC, PARTITION, setting("1"))
         self.claim()

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -26,7 +26,6 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.history import History, read_history
 
-E = TypeVar("E", bound=Event)
 Events = Sequence[Event]
 OF_REAL_TIME = [checker for checker in CHECKERS if HistorySource.REAL_KAFKA in checker.targets]
 CONTROLLER, FENCING, METADATA = ClaimKind.SINGLE_CONTROLLER, ClaimKind.EPOCH_FENCING, ClaimKind.METADATA_CONSISTENCY
@@ -46,7 +45,7 @@ def checked(mode: str, events: Events) -> Conclusion:
     return conclude(header, events, run_checkers(header, events))
 
 
-def last(events: Events, kind: type[E], fits: Callable[[E], object] = bool) -> E:
+def last[E: Event](events: Events, kind: type[E], fits: Callable[[E], object] = bool) -> E:
     return next(event for event in reversed(events) if isinstance(event, kind) and fits(event))
 
 

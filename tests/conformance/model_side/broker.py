@@ -63,7 +63,7 @@ class SmallCluster:
             self.run(SECOND)
 
     @property
-    def raft(self) -> "SmallCluster":
+    def raft(self) -> SmallCluster:
         """This object also serves as the `MetadataLog`."""
         return self
 

@@ -75,7 +75,7 @@ def combined_node(version: str, changes: dict[str, str] | None = None) -> Iterat
 
 
 @contextmanager
-def real_broker(version: str) -> Iterator["RealBroker"]:
+def real_broker(version: str) -> Iterator[RealBroker]:
     """Start a combined node of that version, and connect to its broker and controller. It ends with the block."""
     with (
         combined_node(version) as ports,

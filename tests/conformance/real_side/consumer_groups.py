@@ -30,7 +30,7 @@ PROPERTIES = {
 
 
 @contextmanager
-def real_consumer_groups(version: str) -> Iterator["RealConsumerGroups"]:
+def real_consumer_groups(version: str) -> Iterator[RealConsumerGroups]:
     """Start a combined node of that version as a coordinator. It ends with the block."""
     with combined_node(version, PROPERTIES) as ports, Connection(ports.controller) as connection:
         controller = RealController(connection, MetadataSchemas(kafka_artifacts(version)))

@@ -58,7 +58,7 @@ METADATA_TOPIC_ID = uuid.UUID(int=1)
 
 
 @contextmanager
-def real_controller(version: str) -> Iterator["RealController"]:
+def real_controller(version: str) -> Iterator[RealController]:
     """Start a controller of that version and connect to it. It ends with the block."""
     (port,) = free_ports(1)
     properties = {

@@ -23,7 +23,7 @@ _PATIENCE_S = 30.0
 
 
 @contextmanager
-def real_groups(version: str) -> Iterator["RealGroups"]:
+def real_groups(version: str) -> Iterator[RealGroups]:
     """Start a combined node of that version as a coordinator. It ends with the block."""
     with combined_node(version) as ports, Connection(ports.controller) as connection:
         controller = RealController(connection, MetadataSchemas(kafka_artifacts(version)))

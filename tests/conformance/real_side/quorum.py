@@ -43,7 +43,7 @@ OTHER_CLUSTER_ID = "b3RoZXItY2x1c3Rlci0hIQ"
 
 
 @contextmanager
-def real_quorum(version: str) -> Iterator["RealQuorum"]:
+def real_quorum(version: str) -> Iterator[RealQuorum]:
     """Start a voter of that version, with two fake ones. It ends with the block."""
     ports = dict(zip((1, 2, 3), free_ports(3), strict=True))
     voters = ",".join(f"{number}@127.0.0.1:{port}" for number, port in ports.items())

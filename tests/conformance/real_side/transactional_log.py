@@ -35,7 +35,7 @@ _LOADING = ("NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN
 
 
 @contextmanager
-def real_side(version: str) -> Iterator["RealSide"]:
+def real_side(version: str) -> Iterator[RealSide]:
     """Start a node of that version. It ends with the block."""
     with combined_node(version, _PROPERTIES) as ports, Connection(ports.broker) as connection:
         side, find = RealSide(connection), schema("find_coordinator", 3).FindCoordinatorRequest(key="any", key_type=1)

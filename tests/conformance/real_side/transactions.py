@@ -33,7 +33,7 @@ _TRANSACTIONAL = 0x10
 
 
 @contextmanager
-def real_transactions(version: str) -> Iterator["RealTransactions"]:
+def real_transactions(version: str) -> Iterator[RealTransactions]:
     """Start a combined node of that version as a coordinator. It ends with the block."""
     with (
         combined_node(version, _PROPERTIES) as ports,

@@ -7,7 +7,7 @@ bounds instead. A scenario never sleeps: it waits for named conditions, and fail
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from testbeds.groups import GroupAnswer, GroupRequest
 
@@ -15,8 +15,6 @@ from testbeds.groups import GroupAnswer, GroupRequest
 PATIENCE_S = 120.0
 #: Bounds as fractions of a timeout. Half of it may have passed before the fault, and a busy machine takes longer.
 SOONEST, LATEST = 0.5, 3.0
-
-Answer = TypeVar("Answer")
 
 
 class PartitionView(NamedTuple):
@@ -39,14 +37,14 @@ NO_VIEW = ClusterView((), {})
 NO_PARTITION = PartitionView(-1, -1, ())
 
 
-class PendingRequest(ABC, Generic[Answer]):
+class PendingRequest[Answer](ABC):
     """A request that was sent."""
 
     @abstractmethod
     def answer(self) -> Answer | None:
         """Return the answer, or None if it has not come yet."""
 
-    def drop(self) -> None:
+    def drop(self) -> None:  # noqa: B027
         """Stop waiting for the answer."""
 
 
@@ -142,7 +140,7 @@ class Testbed(ABC):
         """Return a broker's view of the cluster; `NO_VIEW` if it does not answer."""
 
     @abstractmethod
-    def produce(self, broker: int, topic: str, value: str) -> "PendingRequest[str]":
+    def produce(self, broker: int, topic: str, value: str) -> PendingRequest[str]:
         """Write a record to partition 0 with acks=all; the answer is the error's name, or "ok"."""
 
     @abstractmethod
@@ -154,7 +152,7 @@ class Testbed(ABC):
         """Whether a broker coordinates the group, and has loaded it."""
 
     @abstractmethod
-    def ask_group(self, broker: int, request: GroupRequest) -> "PendingRequest[GroupAnswer]":
+    def ask_group(self, broker: int, request: GroupRequest) -> PendingRequest[GroupAnswer]:
         """Send a request to a broker as the group's coordinator."""
 
     @abstractmethod
@@ -176,7 +174,7 @@ class Testbed(ABC):
             lambda: all(self.metadata(broker).brokers == self.brokers for broker in self.brokers),
         )
 
-    def answered(self, question: PendingRequest[Answer]) -> Answer:
+    def answered[Answer](self, question: PendingRequest[Answer]) -> Answer:
         """Wait for the answer and return it."""
         began_s = self.now_s()
         while (answer := question.answer()) is None:

@@ -85,7 +85,7 @@ class KRaftTestbed(Testbed):
         """Ask a controller to create a topic with one partition. The answer is the error's name, or "ok"."""
 
     @abstractmethod
-    def delay_registration(self) -> "Delay":
+    def delay_registration(self) -> Delay:
         """Hold the next registration of the last broker back on its way to the active controller."""
 
     # --- shared by both sides -----------------------------------------------------------------------------------------

@@ -105,7 +105,7 @@ class _World:
         self._bed = bed
 
     @property
-    def raft(self) -> "_World":
+    def raft(self) -> _World:
         return self
 
     @property

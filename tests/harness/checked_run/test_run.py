@@ -92,7 +92,7 @@ def test_another_process_gives_the_same_history(result):
     assert done.stdout.strip() == result.digest
 
 
-@pytest.mark.parametrize("version", ["3.11", "3.12", "3.13", "3.14"])
+@pytest.mark.parametrize("version", ["3.14", "3.15"])
 def test_another_python_gives_the_same_history(result, version):
     if version == "{}.{}".format(*sys.version_info):
         pytest.skip("this is that Python")
@@ -100,7 +100,7 @@ def test_another_python_gives_the_same_history(result, version):
     environment = {**os.environ, "PYTHONPATH": str(SOURCES)}
     try:
         subprocess.run([command[0], "-c", ""], capture_output=True, check=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         pytest.skip(f"there is no {command[0]} on this machine")
     done = subprocess.run(command, capture_output=True, text=True, check=True, env=environment)
     assert done.stdout.strip() == result.digest

@@ -34,26 +34,17 @@ class Tracer:
 def traced(name: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Tracer]:
     """Install a tracer with this name."""
     tracer = Tracer()
-    if sys.version_info >= (3, 12):
-        monitoring = sys.monitoring
-        tool = next(tool for tool in (4, 3, 2) if monitoring.get_tool(tool) is None)
-        monitoring.use_tool_id(tool, name)
-        monitoring.register_callback(tool, monitoring.events.LINE, tracer.line)
-        monitoring.set_events(tool, monitoring.events.LINE)
-        try:
-            yield tracer
-        finally:
-            monitoring.set_events(tool, monitoring.events.NO_EVENTS)
-            monitoring.register_callback(tool, monitoring.events.LINE, None)
-            monitoring.free_tool_id(tool)
-    else:
-        monkeypatch.setattr(Tracer, "__module__", f"{name}.internal")
-        before = sys.gettrace()
-        sys.settrace(tracer.trace)
-        try:
-            yield tracer
-        finally:
-            sys.settrace(before)
+    monitoring = sys.monitoring
+    tool = next(tool for tool in (4, 3, 2) if monitoring.get_tool(tool) is None)
+    monitoring.use_tool_id(tool, name)
+    monitoring.register_callback(tool, monitoring.events.LINE, tracer.line)
+    monitoring.set_events(tool, monitoring.events.LINE)
+    try:
+        yield tracer
+    finally:
+        monitoring.set_events(tool, monitoring.events.NO_EVENTS)
+        monitoring.register_callback(tool, monitoring.events.LINE, None)
+        monitoring.free_tool_id(tool)
 
 
 def test_hypothesis_does_not_trace_a_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -92,6 +83,5 @@ def test_the_installed_hypothesis_tracer_is_recognised() -> None:
 
 def followed() -> bool:
     """Return whether any tracer is active."""
-    if sys.version_info >= (3, 12):
-        return any(sys.monitoring.get_tool(tool) and sys.monitoring.get_events(tool) for tool in range(6))
+    return any(sys.monitoring.get_tool(tool) and sys.monitoring.get_events(tool) for tool in range(6))
     return sys.gettrace() is not None

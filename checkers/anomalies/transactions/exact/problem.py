@@ -49,7 +49,7 @@ class Problem:
     written: list[dict[Any, Any]]
     known: KnownOrders
 
-    def restricted(self, members: Iterable[int], spend: Spend) -> "Problem":
+    def restricted(self, members: Iterable[int], spend: Spend) -> Problem:
         """Return the problem of these transactions alone, without their reads of other transactions' writes.
 
         That only removes constraints. So if the result has no order, this problem has none.

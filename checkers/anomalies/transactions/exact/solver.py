@@ -22,7 +22,7 @@ class Solver:
         self._native: Any = None
         self._waiting: list[Sequence[int]] = []
 
-    def __enter__(self) -> "Solver":
+    def __enter__(self) -> Solver:
         return self
 
     def __exit__(self, kind: type | None, error: BaseException | None, trace: TracebackType | None) -> None:

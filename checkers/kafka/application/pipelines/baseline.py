@@ -11,7 +11,6 @@ is missing, and `final` compares the keys that are input keys too, if that input
 
 from collections import Counter
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from typing import TypeVar
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.outcomes import Outcome
@@ -26,12 +25,11 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.text import flags
 from fencepost.histories.text.plurals import count
 
-T = TypeVar("T", bound=Hashable)
 #: The hashes of a record's key and value.
 _Pair = tuple[str | None, str | None]
 
 
-def by_key(pairs: Iterable[tuple[T, T]]) -> dict[T, list[T]]:
+def by_key[T: Hashable](pairs: Iterable[tuple[T, T]]) -> dict[T, list[T]]:
     """Return the values of each key, in their order."""
     values: dict[T, list[T]] = {}
     for key, value in pairs:
@@ -246,6 +244,6 @@ def _reordered_keys(expected: list[_Pair], actual: list[_Pair]) -> list[str]:
     ]
 
 
-def _is_subsequence(values: Iterable[T], actual: Iterable[T]) -> bool:
+def _is_subsequence[T: Hashable](values: Iterable[T], actual: Iterable[T]) -> bool:
     remaining = iter(actual)
     return all(value in remaining for value in values)

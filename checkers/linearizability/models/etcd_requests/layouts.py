@@ -11,7 +11,7 @@ from May 2025     an empty Value or Hash is omitted
 """
 
 from collections.abc import Hashable
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.checkers.linearizability.models.etcd_requests.messages import (
     Answer,
@@ -32,7 +32,6 @@ from fencepost.histories.pairing import FAIL, OK, Call
 from fencepost.histories.text.notation import literal
 
 REQUESTS = ("range", "txn", "leasegrant", "leaserevoke", "defragment", "compact")
-T = TypeVar("T")
 _Struct = dict[str, Any]
 _KIND_WORDS = {int: "a whole number", str: "a text", bool: "true or false", dict: "an object"}
 
@@ -62,7 +61,7 @@ def value_of(given: Any) -> Hashable:
     return Hashed(hashable(given["Hash"])) if given.get("Hash") else hashable(given.get("Value", ""))
 
 
-def _checked(name: str, value: Any, kind: type[T]) -> T:
+def _checked[T](name: str, value: Any, kind: type[T]) -> T:
     if type(value) is not kind:
         raise _Malformed(f"{name} is {literal(value):.40}, not {_KIND_WORDS[kind]}")
     return value
@@ -79,11 +78,11 @@ def _present(struct: _Struct, *names: str) -> Any:
     raise _Malformed(f"the field {names[0]} is missing")
 
 
-def _required(struct: _Struct, kind: type[T], *names: str) -> T:
+def _required[T](struct: _Struct, kind: type[T], *names: str) -> T:
     return _checked(names[0], _present(struct, *names), kind)
 
 
-def _optional(struct: _Struct, kind: type[T], name: str) -> T | None:
+def _optional[T](struct: _Struct, kind: type[T], name: str) -> T | None:
     return None if struct.get(name) is None else _checked(name, struct[name], kind)
 
 

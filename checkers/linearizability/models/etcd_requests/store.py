@@ -72,13 +72,13 @@ class Store(NamedTuple):
     def get(self, key: str) -> Held | None:
         return next(iter(self.held[self.between(key)]), None)
 
-    def put(self, key: str, value: Hashable, lease: int) -> "Store":
+    def put(self, key: str, value: Hashable, lease: int) -> Store:
         """Return the store with the key set in the next revision."""
         before, place = self.get(key), self.between(key)
         new = Held(key, value, self.revision + 1, 1 if before is None else before.version + 1, lease)
         return self._replace(held=(*self.held[: place.start], new, *self.held[place.stop :]))
 
-    def delete(self, key: str) -> "Store":
+    def delete(self, key: str) -> Store:
         place = self.between(key)
         return self._replace(held=self.held[: place.start] + self.held[place.stop :], deleted=(*self.deleted, key))
 

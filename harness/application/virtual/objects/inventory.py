@@ -76,12 +76,12 @@ class Known:
 
     value: Any
     name: str
-    library: "Known | None"
+    library: Known | None
     is_of_application: bool
     parts: list[Part] = field(default_factory=list)
     is_opaque: bool = False
     is_pinned: bool = False
-    inside: "list[Known]" = field(default_factory=list)
+    inside: list[Known] = field(default_factory=list)
 
 
 class Inventory:

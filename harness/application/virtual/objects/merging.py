@@ -243,7 +243,7 @@ def _clash(changes: Sequence[Change]) -> bool:
 
 
 def _are_same(items: Sequence[Any], others: Sequence[Any]) -> bool:
-    return len(items) == len(others) and all(map(is_, items, others))
+    return len(items) == len(others) and all(map(is_, items, others, strict=False))
 
 
 def _apply_items(known: Known, part: Items, changes: Sequence[Change]) -> Callable[[], None]:

@@ -130,7 +130,7 @@ class _Recorder:
         """Note which lists have grown since the process last waited."""
         if (sizes := list(map(operator.call, self._measures))) == self._sizes:
             return
-        has_changed = map(operator.ne, sizes, self._sizes)
+        has_changed = map(operator.ne, sizes, self._sizes, strict=False)
         for key, size in itertools.compress(zip(self._lists, sizes, strict=True), has_changed):
             growth = self._growth.setdefault(key, [])
             while growth and growth[-1][0] >= size:
@@ -182,7 +182,7 @@ class _Recorder:
         are not observed, but `_growth` has samples of (length, time). An item gets the time of the first sample in
         which the list was long enough to contain it, or else the current time.
         """
-        if len(now) < len(before) or not all(map(_is_same, before, now)):
+        if len(now) < len(before) or not all(map(_is_same, before, now, strict=False)):
             return Replaced(now)
         growth = [*self._growth.get(key, ()), (sys.maxsize, scheduler.now_us)]
         appended = []
@@ -217,7 +217,9 @@ def _assigned(before: list[tuple[Any, Any]], now: list[tuple[Any, Any]], part: E
     Compare by identity, because `__eq__` and `__hash__` are the user's code. Values that are modules are ignored,
     because they only come from an `import`.
     """
-    if len(before) == len(now) and all(map(operator.is_, itertools.chain(*before), itertools.chain(*now))):
+    if len(before) == len(now) and all(
+        map(operator.is_, itertools.chain(*before), itertools.chain(*now), strict=False)
+    ):
         return None
     old_values = {id(key): value for key, value in before}
     present = {id(key) for key, _ in now}

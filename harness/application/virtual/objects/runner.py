@@ -56,7 +56,7 @@ class RunnerWatch:
         return list(self._refused) or [
             _words(what, _IN_THE_TEST)
             for what, now in of_pytest.state_of(self._item).items()
-            if len(now) != len(self._before[what]) or not all(map(operator.is_, now, self._before[what]))
+            if len(now) != len(self._before[what]) or not all(map(operator.is_, now, self._before[what], strict=False))
         ]
 
     def _before_hook(self, name: str, *_: object) -> None:

@@ -364,7 +364,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     return EXIT_CODES[advice.verdict if advice.gate_verdict is None else advice.gate_verdict]
 
 
-def _plan(options: AdviseOptions, form: str) -> "AssessmentOptions":
+def _plan(options: AdviseOptions, form: str) -> AssessmentOptions:
     from fencepost.harness.advice.assessing.assessment import AssessmentOptions
 
     first, budget_us = options.first, options.budget
@@ -406,7 +406,7 @@ def _writable_rows(options: AdviseOptions) -> tuple[str, ...]:
     return rows
 
 
-def _forecast(options: AdviseOptions, description: "Description", groups: "list[AdviceSubject]") -> "RetentionForecast":
+def _forecast(options: AdviseOptions, description: Description, groups: list[AdviceSubject]) -> RetentionForecast:
     """Compare retention with the volumes and the topics' purposes. Raises InputError for a wrong option."""
     from fencepost.harness.advice.retention.forecast import RetentionOptions, forecast_of
     from fencepost.harness.cluster_files.described.volumes import quantity_bytes
@@ -444,7 +444,7 @@ def _vouched(options: AdviseOptions) -> set[FactName]:
     return set(map(FactName, names))
 
 
-def _without_retention(asked: "RunOptions") -> "RunOptions":
+def _without_retention(asked: RunOptions) -> RunOptions:
     """Remove the settings that delete records on purpose, such as retention.
 
     A record that has expired could not show a loss.

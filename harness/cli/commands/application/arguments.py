@@ -34,9 +34,7 @@ _AS_GIVEN = (
 _TIMES = ("recover_within", "timeout", "duration", "grace_period", "token_lifetime")
 
 
-def read_deployment(
-    options: ApplicationOptions, file: "ConfigFile | None" = None
-) -> "tuple[list[Schedule], Deployment]":
+def read_deployment(options: ApplicationOptions, file: ConfigFile | None = None) -> tuple[list[Schedule], Deployment]:
     """Return the schedules that the options name, and what they describe with a command and a file."""
     from fencepost.harness.application.deployment.building import describe
     from fencepost.harness.cli.commands.application.stored_cluster import with_stored_cluster
@@ -136,7 +134,7 @@ def _schedules(text: str, mode: Mode | None) -> tuple[list[Schedule], Mode | Non
     return [Schedule(f"file-{Path(text).stem[:40]}", _from_their_start(given))], mode
 
 
-def _from_their_start(given: "GivenSchedule") -> list[Fault]:
+def _from_their_start(given: GivenSchedule) -> list[Fault]:
     """Return a schedule's faults, timed from the start of the fault period.
 
     A stored run of an application counts their times from the start of its cluster.

@@ -173,7 +173,7 @@ def _properties(texts: Sequence[str]) -> dict[str, str]:
     return {name.strip(): value for name, _, value in pairs}
 
 
-def _roles(names: Sequence[str], library: "Library") -> "tuple[DriverRole, ...]":
+def _roles(names: Sequence[str], library: Library) -> tuple[DriverRole, ...]:
     """Return the roles that --role names, or all. Raises InputError."""
     from fencepost.checkers.kafka.client_library.rules import ROLE_NEEDS, DriverRole
 
@@ -237,7 +237,7 @@ def _fail(why: str, options: ClientOptions) -> int:
     return EXIT_UNKNOWN
 
 
-def _report(campaign: "Campaign", screen: "Screen | None") -> Mapping[str, Any]:
+def _report(campaign: Campaign, screen: Screen | None) -> Mapping[str, Any]:
     from fencepost.harness.application.client import sweep
     from fencepost.harness.application.client.library_run import LibraryRun
     from fencepost.harness.application.client.sightings import Sightings

@@ -337,7 +337,7 @@ def _init(options: ExecOptions) -> int:
     return initialise(options, lambda merged, file: plan_of(merged, file)[0])
 
 
-def plan_of(options: ExecOptions, file: "ConfigFile | None") -> "tuple[ApplicationPlan, list[Schedule]]":
+def plan_of(options: ExecOptions, file: ConfigFile | None) -> tuple[ApplicationPlan, list[Schedule]]:
     """Return the plan and the schedules that the options of `exec` describe. Raises InputError."""
     from fencepost.harness.application.processes.output_tail import STDERR, STDOUT
     from fencepost.harness.application.running import real_time
@@ -361,7 +361,7 @@ def plan_of(options: ExecOptions, file: "ConfigFile | None") -> "tuple[Applicati
     return plan, schedules
 
 
-def _require_programs(deployment: "Deployment") -> None:
+def _require_programs(deployment: Deployment) -> None:
     users = deployment.cluster.users
     for service in deployment.services:
         program = service.command.words_with({})[0]
@@ -372,7 +372,7 @@ def _require_programs(deployment: "Deployment") -> None:
             raise InputError(f"{where}{name}: the command cannot be started: there is no such executable program")
 
 
-def run_plan(plan: "ApplicationPlan", options: ApplicationOptions, extras: "Extras | None" = None) -> int:
+def run_plan(plan: ApplicationPlan, options: ApplicationOptions, extras: Extras | None = None) -> int:
     """Run each schedule once, or a campaign. Print the verdict, write --junit, and return the exit code."""
     from fencepost.harness.application.dependencies.prepared import preparing_once
     from fencepost.harness.cli.commands.application.clock import on_its_clock, suggesting_skips
@@ -397,9 +397,7 @@ def run_plan(plan: "ApplicationPlan", options: ApplicationOptions, extras: "Extr
         return run_and_print(_kind_of_cases(plan, options, extras))
 
 
-def _kind_of_cases(
-    plan: "ApplicationPlan", options: ApplicationOptions, extras: "Extras | None"
-) -> "CaseKind[Any, Any]":
+def _kind_of_cases(plan: ApplicationPlan, options: ApplicationOptions, extras: Extras | None) -> CaseKind[Any, Any]:
     """Return the sweep, the seeds or the scenarios that the options ask for. Raises InputError."""
     from fencepost.harness.application.running.series import NO_FAULTS
     from fencepost.harness.cli.commands.application.campaign import Extras, SeedKind

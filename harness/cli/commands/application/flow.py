@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from fencepost.harness.application.deployment.scenarios import Schedule
 from fencepost.harness.application.deployment.script import Script
@@ -35,12 +35,9 @@ from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
 from fencepost.harness.runtime.text.plain import say
 
-Subject = TypeVar("Subject", bound=ApplicationSubject)
-Results = TypeVar("Results", bound=ExecResult[Any])
-
 
 @dataclass
-class CaseKind(ABC, Generic[Subject, Results]):
+class CaseKind[Subject: ApplicationSubject, Results: ExecResult[Any]](ABC):
     """A kind of cases, with the way in which their result is written.
 
     options: with `jobs` decided.

@@ -27,7 +27,7 @@ class ApplicationOptions(SearchOptions, ClusterOptions):
     client_certs: bool
     oauth: bool
     token_lifetime: int | None = None
-    users: "Users | tuple[()]"
+    users: Users | tuple[()]
     schema_registry: str | None = None
     schema_registry_port: int | None = None
     real_kafka: bool = False

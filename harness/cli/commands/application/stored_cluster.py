@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 from pathlib import Path
-from typing import TypeVar
+from typing import Any
 
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
 from fencepost.harness.run_options.configuration_files import named
@@ -19,10 +19,8 @@ from fencepost.model.configuration.known import KAFKA_VERSION
 from fencepost.model.configuration.releases import FOR_REAL_CLIENTS
 from fencepost.model.configuration.shape import Shape
 
-_Own = TypeVar("_Own", bound=ApplicationOptions)
 
-
-def with_stored_cluster(options: _Own) -> _Own:
+def with_stored_cluster[Own: ApplicationOptions](options: Own) -> Own:
     """Return the options with the stored run's nodes, release, bugs and settings. Raises InputError."""
     for text in options.schedule:
         file = Path(text, SPEC) if Path(text).is_dir() else Path(text)
@@ -39,7 +37,7 @@ def with_stored_cluster(options: _Own) -> _Own:
     return options
 
 
-def _merged(options: _Own, stored: RunSpec, source: str) -> _Own:
+def _merged[Own: ApplicationOptions](options: Own, stored: RunSpec, source: str) -> Own:
     shape, usual = stored.shape, Shape()
     parts = {name: getattr(shape, name) for name in ("brokers", "controllers", "zookeepers", "combined")}
     parts = {name: value for name, value in parts.items() if value != getattr(usual, name)}
@@ -71,9 +69,12 @@ def _merged(options: _Own, stored: RunSpec, source: str) -> _Own:
     changes += _of_simulation_only(stored)
     if changes:
         remark(f"{source}: changed from the stored run, which had {', '.join(changes)}")
-    values = parts | given | {"broker_property": (*map("=".join, settings.items()), *options.broker_property)}
+    values: dict[str, Any] = parts | given
+    values["broker_property"] = (*map("=".join, settings.items()), *options.broker_property)
     values["topic_config"] = (*map("=".join, configs.items()), *options.topic_config)
-    return replace(options, **values | ({"bugs": ()} if options.bugs == (NO_BUG,) else {}))
+    if options.bugs == (NO_BUG,):
+        values["bugs"] = ()
+    return replace(options, **values)
 
 
 def _of_simulation_only(stored: RunSpec) -> list[str]:

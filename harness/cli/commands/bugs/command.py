@@ -129,7 +129,7 @@ def replay_bug(options: BugOptions) -> int:
     return run_and_print(RunOptions(spec, [], {}, FurtherSettings()), options)
 
 
-def _with_classes(spec: "RunSpec", bug: "KnownBug", options: BugOptions) -> "RunSpec":
+def _with_classes(spec: RunSpec, bug: KnownBug, options: BugOptions) -> RunSpec:
     """Return the run in which a release's classes replace the parts that have the bug. Raises InputError."""
     from fencepost.harness.kafka_code.choice import is_version
     from fencepost.harness.kafka_code.parts import PARTS
@@ -144,7 +144,7 @@ def _with_classes(spec: "RunSpec", bug: "KnownBug", options: BugOptions) -> "Run
     return spec.with_kafka_code(options.kafka_code, parts=parts)
 
 
-def _known(bug_id: str) -> "KnownBug":
+def _known(bug_id: str) -> KnownBug:
     """Return the bug with that id, in any letter case. Raises InputError with the nearest ids."""
     from fencepost.histories.text.suggestions import did_you_mean
     from fencepost.model.bugs.catalogue import all_entries
@@ -236,7 +236,7 @@ def hunt(options: HuntOptions) -> int:
     return EXIT_UNKNOWN if interrupted or any(one.rule is None for one in done) else EXIT_VALID
 
 
-def _of_release(hunted: "list[KnownBug]", version: str, mode: Mode) -> "list[KnownBug]":
+def _of_release(hunted: list[KnownBug], version: str, mode: Mode) -> list[KnownBug]:
     """Return the bugs whose mode and features a release has, and name the others. Raises InputError if none is left."""
     from fencepost.model.configuration.releases import named_release
 

@@ -139,7 +139,7 @@ def run_seeds(options: CampaignOptions) -> int:
     return EXIT_CODES[done.verdict]
 
 
-def _seeds(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", int | None]:
+def _seeds(options: CampaignOptions) -> tuple[RunOptions, SystemUnderTest, int | None]:
     """Return what the options describe, the campaign's subject, and its number of seeds. Raises InputError."""
     from fencepost.harness.run_options.run_spec import build_spec
     from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -161,7 +161,7 @@ def _seeds(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", i
     return run_options, SimulatedSeeds(run_options.spec, branches), seeds
 
 
-def _sweep(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", int | None]:
+def _sweep(options: CampaignOptions) -> tuple[RunOptions, SystemUnderTest, int | None]:
     """Return the same as `_seeds` for --sweep, after tracing the failovers."""
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.run_options.option_effects import bug_notes, sweep_bug_notes
@@ -193,9 +193,7 @@ def _sweep(options: CampaignOptions) -> tuple["RunOptions", "SystemUnderTest", i
     return run_options._replace(spec=replace(spec, draws_cluster=False), notes=notes), sweep, 0
 
 
-def campaign_config(
-    tested: "SystemUnderTest", seeds: int | None, options: SearchOptions, **more: Any
-) -> "CampaignConfig":
+def campaign_config(tested: SystemUnderTest, seeds: int | None, options: SearchOptions, **more: Any) -> CampaignConfig:
     """Return the campaign that the shared options describe.
 
     seeds: None for as many as fit.
@@ -222,8 +220,8 @@ def campaign_config(
 
 
 def run_with_progress(
-    config: "CampaignConfig", options: SearchOptions, is_here: bool = False, room: "ConcurrencyLimit | None" = None
-) -> "Campaign":
+    config: CampaignConfig, options: SearchOptions, is_here: bool = False, room: ConcurrencyLimit | None = None
+) -> Campaign:
     """Run a campaign as --dask and --resume say.
 
     Raises FencepostError if a campaign over seeds ends before its first result.
@@ -262,8 +260,8 @@ def run_with_progress(
 
 
 def run_cases(
-    subject: "SystemUnderTest", options: SearchOptions, is_here: bool = False, room: "ConcurrencyLimit | None" = None
-) -> "Campaign":
+    subject: SystemUnderTest, options: SearchOptions, is_here: bool = False, room: ConcurrencyLimit | None = None
+) -> Campaign:
     """Run a campaign that has only named cases. Raises InputError, unless a case has failed before that."""
     options = replace(options, first=1, dask=None)
     done = run_with_progress(campaign_config(subject, 0, options), options, is_here=is_here, room=room)

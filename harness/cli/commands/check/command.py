@@ -202,7 +202,7 @@ def _remove_junit(junit: Path | None) -> None:
         remove_junit(junit)
 
 
-def _write_junit(junit: Path, history: str, result: "HistoryResult") -> None:
+def _write_junit(junit: Path, history: str, result: HistoryResult) -> None:
     from fencepost.harness.results.history_check import summary_of
     from fencepost.harness.results.terminal.junit import JunitCase, write_junit
 
@@ -223,7 +223,7 @@ def _initial(text: str | None) -> Any:
 
     try:
         return json.loads(text, object_pairs_hook=without_repeats)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise InputError(f"--initial {text}: not JSON; a string needs quotation marks, as in '\"a\"'") from None
 
 

@@ -32,7 +32,7 @@ from fencepost.histories.text.durations import clock
 
 
 def run_and_print(
-    make_target: "partial[Any]", request: RunRequest, options: RealKafkaOptions, starts_servers: bool
+    make_target: partial[Any], request: RunRequest, options: RealKafkaOptions, starts_servers: bool
 ) -> int:
     """Run the campaign, print its verdict, write --junit, and return the exit code. Raises InputError."""
     target = make_target()

@@ -137,7 +137,7 @@ def require_packages(*packages: str) -> None:
             raise InputError(f"this command needs {package}, which is not installed; {install_hint('real')}")
 
 
-def request_of(options: WorkloadOptions, lines: Sequence[str] = ()) -> "RunRequest":
+def request_of(options: WorkloadOptions, lines: Sequence[str] = ()) -> RunRequest:
     """Return what the options of `REAL_RUN` ask of a run. Raises InputError.
 
     lines: the values of --fault.
@@ -159,7 +159,7 @@ def request_of(options: WorkloadOptions, lines: Sequence[str] = ()) -> "RunReque
     return request._replace(selection=options.faults, excuses=not options.no_excuses)
 
 
-def run_and_report(target: "RealTarget", options: WorkloadOptions, request: "RunRequest | None" = None) -> int:
+def run_and_report(target: RealTarget, options: WorkloadOptions, request: RunRequest | None = None) -> int:
     """Run the test, store it and print the verdict. Return the exit code.
 
     request: instead of the one that the options make.
@@ -219,7 +219,7 @@ def _without_secrets(arguments: Iterable[str]) -> list[str]:
     return [_PLACEHOLDER if before in flags else redacted(word, secrets) for before, word in pairwise(["", *words])]
 
 
-def _add_setup(screen: "Screen", target: "RealTarget", cluster: "RealCluster", spec: "RealRunSpec") -> None:
+def _add_setup(screen: Screen, target: RealTarget, cluster: RealCluster, spec: RealRunSpec) -> None:
     """Add the cluster and, unless --flaw chooses them, the faults that it does not support."""
     from fencepost.nemesis.schedule.reading import kinds_of
 

@@ -186,7 +186,7 @@ def _in_virtual_time(options: RealKafkaOptions, is_campaign: bool) -> int:
     return run_seeds(CampaignOptions.of(given)) if is_campaign else run_once(CampaignOptions.of(given))
 
 
-def _planned(options: RealKafkaOptions) -> "tuple[partial[Any], RunRequest]":
+def _planned(options: RealKafkaOptions) -> tuple[partial[Any], RunRequest]:
     """Return a factory for the target, and what to run on it. Raises InputError."""
     from fencepost.harness.cli.commands.real.written import CannotFollow, Origin, written_schedule
 
@@ -210,7 +210,7 @@ def _planned(options: RealKafkaOptions) -> "tuple[partial[Any], RunRequest]":
     return make_target, request_of(options, options.fault)._replace(notes=notes)
 
 
-def _written(options: RealKafkaOptions, schedule: "WrittenSchedule") -> "tuple[partial[Any], RunRequest]":
+def _written(options: RealKafkaOptions, schedule: WrittenSchedule) -> tuple[partial[Any], RunRequest]:
     """Like `_planned`, for a schedule with a workload."""
     from fencepost.harness.cli.commands.real.written import as_simulated
     from fencepost.harness.java.class_paths import release_of
@@ -245,7 +245,7 @@ def _written(options: RealKafkaOptions, schedule: "WrittenSchedule") -> "tuple[p
     return make_target, RunRequest(spec.seed, fault_period_limit_us(spec), [], excuses=spec.excuses, written=spec)
 
 
-def _managed(options: RealKafkaOptions, cluster: DescribedCluster) -> "tuple[partial[Any], int | None]":
+def _managed(options: RealKafkaOptions, cluster: DescribedCluster) -> tuple[partial[Any], int | None]:
     """Return a factory for the cluster that Fencepost starts, and the fault period. An upgrade has its own default."""
     from fencepost.harness.java.class_paths import release_of
     from fencepost.harness.real.kafka.connection.codecs import require_codec
@@ -296,7 +296,7 @@ def _upgrade(given: str, mode: Mode, class_path: str) -> str:
     return upgrade
 
 
-def _existing(options: RealKafkaOptions, bootstrap_server: str) -> "partial[Any]":
+def _existing(options: RealKafkaOptions, bootstrap_server: str) -> partial[Any]:
     from fencepost.harness.cluster_files.described.description import Description
     from fencepost.harness.real.kafka.connection.bootstrap import addresses
     from fencepost.harness.run_options.configuration_files import read_configuration
@@ -318,7 +318,7 @@ def _existing(options: RealKafkaOptions, bootstrap_server: str) -> "partial[Any]
     )
 
 
-def _existing_target(command_config: Path | None, commands: dict[str, str], **others: Any) -> "RealTarget":
+def _existing_target(command_config: Path | None, commands: dict[str, str], **others: Any) -> RealTarget:
     """Build the target for an existing cluster. The run's own process does this, as security settings do not pickle."""
     from fencepost.harness.cluster_files.reading.command_config import read_command_config
     from fencepost.harness.real.kafka.existing.cluster import ExistingTarget
@@ -343,7 +343,7 @@ def _reproduce(name: str, options: RealKafkaOptions) -> int:
     return run_and_report(target, replace(options, duration=LIMIT_US))
 
 
-def _clients(options: RealKafkaOptions, given: "Configuration") -> "tuple[dict[str, str], ClientChoice]":
+def _clients(options: RealKafkaOptions, given: Configuration) -> tuple[dict[str, str], ClientChoice]:
     """Return the producers' settings, and the workload with the consumers' settings. Raises InputError."""
     from fencepost.harness.real.kafka.clients.choice import choose_clients, choose_share_clients
     from fencepost.harness.real.kafka.connection.codecs import require_codec

@@ -39,8 +39,8 @@ class DescribedCluster(NamedTuple):
     notes: what is assumed, replaced or left out.
     """
 
-    spec: "RunSpec"
-    given: "Configuration"
+    spec: RunSpec
+    given: Configuration
     release: str | None
     own: dict[str, str]
     notes: tuple[str, ...]

@@ -46,7 +46,7 @@ def debug(options: DebugOptions) -> int:
 
 
 def open_session(
-    run_dir: Path, plugins: "tuple[Plugin, ...]" = (), kafka_code: "KafkaCode | None" = None, home: Path | None = None
+    run_dir: Path, plugins: tuple[Plugin, ...] = (), kafka_code: KafkaCode | None = None, home: Path | None = None
 ) -> int:
     """Open the debugger on a stored run. Return the exit code."""
     from fencepost.harness.results.debugger.recorded_run import RecordedRun

@@ -74,7 +74,7 @@ def run_once(options: SimulationOptions) -> int:
     return run_and_print(run_options, options, options.kafka_coverage)
 
 
-def run_and_print(run_options: "RunOptions", options: VerdictOptions, coverage_folder: Path | None = None) -> int:
+def run_and_print(run_options: RunOptions, options: VerdictOptions, coverage_folder: Path | None = None) -> int:
     """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
     from fencepost.harness.checked_run import run as runs
     from fencepost.harness.checked_run.explanation import explain
@@ -146,7 +146,7 @@ def run_and_print(run_options: "RunOptions", options: VerdictOptions, coverage_f
     return EXIT_CRASH if has_crashed and report.verdict != "invalid" else EXIT_CODES[report.verdict]
 
 
-def _figures(result: "RunResult") -> dict[str, list[str]]:
+def _figures(result: RunResult) -> dict[str, list[str]]:
     """Return what whole Kafka's clients have achieved, and how the run compares with the simulation that it follows."""
     if result.spec.whole_kafka is None:
         return {}

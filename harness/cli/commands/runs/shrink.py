@@ -36,7 +36,7 @@ class ShrinkOptions(CodeOptions, ProgramOptions):
     jobs: int
     store: Path | None = None
     kafka_home: Path | None = None
-    plugins: "tuple[Plugin, ...]"
+    plugins: tuple[Plugin, ...]
     verbose: bool
     as_json: bool
 

@@ -6,7 +6,7 @@ its log has then. It ends when that replica follows another leader, or loses or 
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
-from typing import ClassVar, Generic, NamedTuple, TypeVar
+from typing import ClassVar, NamedTuple
 
 from fencepost.harness.engines.kafka.evidence.coordinator_records import CoordinatorRecord, CoordinatorSchemas
 from fencepost.harness.engines.kafka.evidence.journal import Journal
@@ -15,11 +15,8 @@ from fencepost.harness.engines.kafka.evidence.replica_logs import Replica
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.vocabulary.declaration import Declared
 
-S = TypeVar("S")
-E = TypeVar("E", bound=Declared)
 
-
-class Load(NamedTuple, Generic[S]):
+class Load[S](NamedTuple):
     """A partition that a coordinator has loaded, with the replay of its log.
 
     role, epoch: its role at the load, and the epoch of its election. Later epochs of one leader need no new load.
@@ -38,7 +35,7 @@ class Write(NamedTuple):
     batch: SegmentBatch
 
 
-class Coordinators(ABC, Generic[S]):
+class Coordinators[S](ABC):
     """Follows the coordinators of one internal topic. Implements `replica_logs.Coordinator`.
 
     numbers: gives each recorded request its number. One of Kafka's may be about several groups or transactions.
@@ -65,7 +62,7 @@ class Coordinators(ABC, Generic[S]):
     def _replayed(self, records: Iterator[CoordinatorRecord]) -> S:
         """Return the state that a coordinator loads from these records."""
 
-    def _loaded(self, load: Load[S]) -> None:
+    def _loaded(self, load: Load[S]) -> None:  # noqa: B027
         """Record what a coordinator has loaded, if the rules need that."""
 
     @abstractmethod
@@ -97,7 +94,7 @@ class Coordinators(ABC, Generic[S]):
         if (load := self._loads.get(replica)) is not None:
             self._written(load, Write(replica, batch), self._schemas.records_of(self.TOPIC, batch))
 
-    def _add(self, kind: type[E], load: Load[S], key: str, value: object, **epochs: int) -> E:
+    def _add[E: Declared](self, kind: type[E], load: Load[S], key: str, value: object, **epochs: int) -> E:
         return self._journal.add(kind, load.replica.node, key, value, None, coordinator_epoch=load.epoch, **epochs)
 
     def _load_of(self, node: int, owner: str, has_answered: bool = False) -> Load[S] | None:

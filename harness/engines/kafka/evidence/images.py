@@ -25,7 +25,7 @@ class Image:
         tables = self._topics.items(), partitions, self._brokers.items(), self._rows.items()
         return f"{zlib.crc32(repr([sorted(map(repr, table)) for table in tables]).encode()):08x}"
 
-    def take(self, records: Iterable[Sequence[Any]]) -> "Image":
+    def take(self, records: Iterable[Sequence[Any]]) -> Image:
         """Apply records in the history's form, and return this image."""
         for _, kind, fields in records:
             self._take(kind, fields)

@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
 from fencepost.checkers.state.metadata_view import MetadataView
@@ -15,8 +15,6 @@ from fencepost.histories.recorder import Recorder
 from fencepost.histories.seen_epochs import FENCING_ERRORS, FencedEpoch
 from fencepost.histories.vocabulary.declaration import Declared
 from fencepost.model.cluster.epoch_witness import stale_obeyed
-
-E = TypeVar("E", bound=Declared)
 
 
 class Journal:
@@ -53,7 +51,9 @@ class Journal:
         """What a wall clock shows that no fault has moved, since 1970."""
         return self._wall_us()
 
-    def add(self, kind: type[E], node: int, key: str | None, value: Any, error: str | None = None, **epochs: int) -> E:
+    def add[E: Declared](
+        self, kind: type[E], node: int, key: str | None, value: Any, error: str | None = None, **epochs: int
+    ) -> E:
         """Record an observation, and return it."""
         self._recorder.observe(0, kind.F, node, key, value, error, epochs or None)  # the recorder sets the time
         return cast(E, self._recorder.events[-1])

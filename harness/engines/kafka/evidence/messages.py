@@ -95,7 +95,7 @@ class TopicPartitions(TypedDict, total=False):
     name: str
     topicId: str
     partitions: list[int]
-    resultsByPartition: list["MessageEntry"]
+    resultsByPartition: list[MessageEntry]
 
 
 class MessageEntry(TypedDict, total=False):
@@ -137,7 +137,7 @@ class Body(TypedDict, total=False):
     generationId: int
     generationIdOrMemberEpoch: int
     groupsNames: list[str]
-    groups: list["Body"]
+    groups: list[Body]
     results: list[MessageEntry]
     memberId: str
     memberEpoch: int

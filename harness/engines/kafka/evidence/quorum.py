@@ -64,7 +64,7 @@ class RaftReplica:
     snapshots: the end offset of each snapshot file, by its name.
     """
 
-    def __init__(self, quorum: "Quorum", journal: Journal, node: int) -> None:
+    def __init__(self, quorum: Quorum, journal: Journal, node: int) -> None:
         self.node = node
         self.files = LogFiles(self)
         self.state: ev.RaftState | None = None

@@ -27,13 +27,13 @@ class Coordinator(Protocol):
     def ids_of(self, batch: SegmentBatch) -> dict[int, str]:
         """Return the id of the record at each offset of a batch that is no marker."""
 
-    def load(self, replica: "Replica") -> object:
+    def load(self, replica: Replica) -> object:
         """Take note that a leader is about to write, and so has loaded its log."""
 
-    def written(self, replica: "Replica", batch: SegmentBatch) -> None:
+    def written(self, replica: Replica, batch: SegmentBatch) -> None:
         """Take note of a leader's batch, after its `log-append`."""
 
-    def unload(self, replica: "Replica") -> None:
+    def unload(self, replica: Replica) -> None:
         """Take note that a replica's role has ended."""
 
 
@@ -55,7 +55,7 @@ class Partition:
     log_start: tuple[int, int] = (0, -1)
     led_epochs: set[int] = field(default_factory=set)
     highest_sent: int = 0
-    sources: dict[int, "Source"] = field(default_factory=dict)
+    sources: dict[int, Source] = field(default_factory=dict)
 
     @property
     def name(self) -> str:

@@ -86,7 +86,7 @@ class Application:
             self.transactions = transactions.Transactions(connector, self._process, self._consumer, stopping)
 
     @property
-    def share_member(self) -> "ShareMember":
+    def share_member(self) -> ShareMember:
         """The client's consumer for share groups, which older releases of confluent-kafka lack."""
         from fencepost.harness.real.kafka.clients.librdkafka.share_member import ShareMember
 

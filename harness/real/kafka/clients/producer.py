@@ -41,7 +41,7 @@ class ProducerOperations:
 
     def produce(self, operation: Op, records: Sequence[str]) -> dict[str, Any]:
         """Send records and wait for the responses. Raises `RequestFailed`, or the library's configuration error."""
-        values = list(map(value_of, records, sizes_of(operation)))
+        values = list(map(value_of, records, sizes_of(operation), strict=False))
         if operation.codec and operation.idempotent and self._connector.suits_librdkafka:
             from fencepost.harness.real.kafka.clients.librdkafka.pipelined import PipelinedProducer
 

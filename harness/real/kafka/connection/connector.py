@@ -70,7 +70,7 @@ class Connector:
         """
         return find_spec("confluent_kafka") is not None and allows_tls_1_2(self.security)
 
-    def patient(self) -> "Connector":
+    def patient(self) -> Connector:
         """Return a copy that has default.api.timeout.ms as its request timeout, for an operator's admin requests.
 
         A broker forwards such a request to the controller, and retries if it gets no answer in time. The longer timeout

@@ -156,5 +156,5 @@ def _provided(provider_class: str, path: str, key: str, item: Property) -> str |
         )
     try:
         return (Path(path) / key).read_text(encoding="utf-8")
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None

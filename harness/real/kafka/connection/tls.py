@@ -89,7 +89,7 @@ def _load_truststore(context: TlsContext, given: Given) -> None:
     context.trusted = _blocks(text, "CERTIFICATE")
     try:
         context.load_verify_locations(cadata=context.trusted)
-    except (ssl.SSLError, ValueError):
+    except ssl.SSLError, ValueError:
         raise InputError(f"{source.origin}: the truststore holds no certificate that can be read") from None
 
 
@@ -125,7 +125,7 @@ def _load_keystore(context: TlsContext, given: Given) -> None:
         try:
             # Without a password OpenSSL would ask for it at the terminal.
             context.load_cert_chain(file, password=password)
-        except (ssl.SSLError, ValueError):
+        except ssl.SSLError, ValueError:
             raise InputError(
                 f"{source.origin}: the key and its certificate cannot be loaded; are both there, and is "
                 "ssl.key.password right?"

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future, wait
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.harness.real.kafka.clients.application import Application
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
@@ -19,7 +19,6 @@ from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.injector import Injector
 
-T = TypeVar("T")
 #: How long to wait for a step that must happen. Long enough for a busy machine.
 PATIENCE_S = 120.0
 _POLL_S = 0.1
@@ -126,7 +125,7 @@ class DirectedClients:
         self._spec.schedule[index] = replace(fault, duration_us=duration_us)
         self.cluster.recorder.amend_duration(index)
 
-    def _as_nemesis(self, work: Callable[[], T]) -> T:
+    def _as_nemesis[T](self, work: Callable[[], T]) -> T:
         done: Future[T] = Future()
         self.cluster.schedule(0, lambda: done.set_result(work()))
         wait([done], _POLL_S)  # usually enough, and sooner than the next poll

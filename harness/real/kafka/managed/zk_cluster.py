@@ -92,7 +92,7 @@ class KafkaOnZooKeeper(KafkaCluster):
             (claim, claim_stat), (epoch, epoch_stat) = (
                 self._reader.get_async(path).get(timeout=_ANSWER_S) for path in ("/controller", "/controller_epoch")
             )
-        except (KazooException, self._reader.handler.timeout_exception):
+        except KazooException, self._reader.handler.timeout_exception:
             return
         are_of_one_election = claim_stat.czxid == epoch_stat.mzxid  # another may have come between the two reads
         if are_of_one_election and int(epoch) != self._controller_epoch:
@@ -108,7 +108,7 @@ class KafkaOnZooKeeper(KafkaCluster):
         try:
             client.start(timeout=_ANSWER_S)
             client.delete_async("/controller").get(timeout=_ANSWER_S)
-        except (KazooException, client.handler.timeout_exception):
+        except KazooException, client.handler.timeout_exception:
             return False
         finally:
             client.stop()

@@ -35,7 +35,7 @@ class Stage(DirectedClients):
     """
 
     def __init__(
-        self, script: Callable[["Stage"], None], is_control: bool, cluster: KafkaCluster, spec: RealRunSpec
+        self, script: Callable[[Stage], None], is_control: bool, cluster: KafkaCluster, spec: RealRunSpec
     ) -> None:
         super().__init__(cluster, spec)
         self._script = script

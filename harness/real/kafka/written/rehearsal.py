@@ -49,7 +49,7 @@ class RehearsedOutcome(NamedTuple):
     polled: tuple[int, ...] = ()
 
     @classmethod
-    def of(cls, completion: Event) -> "RehearsedOutcome":
+    def of(cls, completion: Event) -> RehearsedOutcome:
         polls = polls_of(completion) if isinstance(completion, ev.Txn) or completion.type == OK else ()
         sizes = [] if isinstance(completion, ev.FinalRead) else [sum(map(len, poll.values())) for poll in polls]
         is_intended = completion.type == OK or completion.error in (ABORTED_ON_PURPOSE, "CRASHED")

@@ -36,7 +36,7 @@ class SchedulerTrace(Trace):
         self._unread: dict[tuple[int, int], Message] = {}
 
     @classmethod
-    def of(cls, execution: Execution) -> "SchedulerTrace":
+    def of(cls, execution: Execution) -> SchedulerTrace:
         """Begin to trace a run that has not yet advanced."""
         scheduler = execution.cluster.simulation.scheduler
         trace = scheduler.tracer = cls(scheduler)

@@ -35,7 +35,7 @@ class Message:
     content: Any
     sent_us: int
     sent_step: int
-    answers: "Message | None" = None
+    answers: Message | None = None
     arrived_us: int | None = None
     arrived_step: int | None = None
     read_us: int | None = None

@@ -50,7 +50,7 @@ class OutageStats:
     worst_by_cause: dict[str, Outage] = field(default_factory=dict, compare=False)
 
     @classmethod
-    def of(cls, outages: Iterable[Outage], used_topics: Container[str] | None = None) -> "OutageStats":
+    def of(cls, outages: Iterable[Outage], used_topics: Container[str] | None = None) -> OutageStats:
         """Count the outages of a run. used_topics: None stands for all."""
         stats = cls()
         for outage in outages:
@@ -68,7 +68,7 @@ class OutageStats:
                 stats.worst_by_cause[cause] = max(both, key=lambda one: (one.until_back, one.length_us))
         return stats
 
-    def add(self, other: "OutageStats") -> None:
+    def add(self, other: OutageStats) -> None:
         """Add the outages of another run."""
         for what, by_fault in other.lengths_us.items():
             for fault, lengths_us in by_fault.items():
@@ -95,7 +95,7 @@ class OutageStats:
         if worst is None or outage.length_us > worst.length_us:
             self.worst[outage.what] = outage
 
-    def summary(self) -> "Downtime":
+    def summary(self) -> Downtime:
         """Return the count, the median and the worst outage of each service."""
         return Downtime(
             {

@@ -12,7 +12,7 @@ controller has taken over from that node.
 from collections import Counter
 from collections.abc import Callable, Sequence
 from itertools import groupby
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from fencepost.harness.results.analysis.causes.scope import Scope
 from fencepost.harness.results.analysis.history_index import HistoryIndex
@@ -26,8 +26,6 @@ Cells = dict[str, Cell]
 _MAX_COLUMNS, _MAX_ROWS = 5, 12
 #: The row that follows those of a group's members.
 _LAST_COMMIT = "last commit"
-
-T = TypeVar("T")
 
 
 class PanelMoment(NamedTuple):
@@ -47,7 +45,7 @@ def heading(group: Sequence[PanelMoment]) -> dict[str, Any]:
     return {"marks": [moment.mark for moment in group], "time_us": group[0].time_us, "until_us": group[-1].time_us}
 
 
-def distinct(moments: Sequence[PanelMoment], state: Callable[[int], T]) -> list[tuple[list[PanelMoment], T]]:
+def distinct[T](moments: Sequence[PanelMoment], state: Callable[[int], T]) -> list[tuple[list[PanelMoment], T]]:
     """Return the state after each moment. Consecutive moments with the same state share it."""
     return [(list(group), shared) for shared, group in groupby(moments, lambda moment: state(moment.index))]
 

@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import replace
 from enum import StrEnum
-from typing import Any, TypeVar
+from typing import Any
 
 from fencepost.harness.simulation.spec.procedures.nemesis import fault_of, target_of
 from fencepost.histories.errors import InputError
@@ -101,7 +101,6 @@ _ZNODES: dict[str, str | tuple[str, ...]] = {
     znodes.MIGRATION: znodes.MigrationZnode._fields,
     f"{znodes.TOPICS}/TOPIC/partitions/N/state": ("leader", "leader_epoch", "controller_epoch", "isr"),
 }
-_Name = TypeVar("_Name", bound=StrEnum)
 
 
 def is_procedure(data: Any) -> bool:
@@ -270,7 +269,7 @@ def _is_kept(name: str, text: str | None, where: str) -> bool:
     return name in read_server_properties(properties).modelled or is_only_checked(name)
 
 
-def _named(kind: type[_Name], value: Any, where: str) -> _Name:
+def _named[SomeName: StrEnum](kind: type[SomeName], value: Any, where: str) -> SomeName:
     if value not in list(kind):
         raise InputError(f"{where} is {value!r:.60}; {did_you_mean(str(value), list(map(str, kind)))}")
     return kind(value)

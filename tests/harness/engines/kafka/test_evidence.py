@@ -5,7 +5,7 @@ import uuid
 from base64 import urlsafe_b64encode
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import pytest
 
@@ -24,7 +24,6 @@ from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, enco
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 
-E = TypeVar("E", bound=Event)
 TOPIC_ID = uuid.UUID(int=7)
 FOLDER = "data/orders-0"
 
@@ -106,7 +105,7 @@ class Cluster:
     def serve(self, number: int, high_watermark: int = 0, error: str | None = None, start: int = 0) -> None:
         self.answer(number, {"topicId": str(TOPIC_ID)}, error, highWatermark=high_watermark, logStartOffset=start)
 
-    def all(self, kind: type[E]) -> list[E]:
+    def all[E: Event](self, kind: type[E]) -> list[E]:
         return [event for event in self.recorder.events if isinstance(event, kind)]
 
 

@@ -102,7 +102,7 @@ def test_a_signal_ends_the_kernel() -> None:
     try:
         signal.setitimer(signal.ITIMER_VIRTUAL, 0.02)
         with pytest.raises(KeyboardInterrupt):
-            list(map(own._history.check, [3] * 5_000, [True] * 5_000))
+            list(map(own._history.check, [3] * 5_000, [True] * 5_000, strict=False))
     finally:
         signal.signal(signal.SIGVTALRM, earlier)
     with pytest.raises(RuntimeError, match="another phase"):

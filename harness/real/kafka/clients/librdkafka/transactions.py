@@ -41,7 +41,7 @@ class ProducerTransaction:
     error: the first one, or None.
     """
 
-    def __init__(self, owner: "Transactions", operation: Op) -> None:
+    def __init__(self, owner: Transactions, operation: Op) -> None:
         self._owner = owner
         self._operation = operation
         self.error: str | None = None
