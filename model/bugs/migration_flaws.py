@@ -485,6 +485,26 @@ BUGS: tuple[KnownBug, ...] = (
         ),
     ),
     KnownBug(
+        "MIG-STATELESS-PARTITION",
+        "migration",
+        "The copy invents a state for a new partition that has none in ZooKeeper, and never writes it there. Each "
+        "later dual write of that partition fails, and the driver skips the rest of that change.",
+        "ZkTopicMigrationClient.iterateTopics in 3.9",
+        (),
+        (),
+        also=("WrittenUpToOffset", "RolledBackWhole"),
+        releases=_IN_VIRTUAL_TIME,
+        harm="ZooKeeper misses changes of leaders and ISRs, also of other topics",
+        symptom="the controller logs `Could not find partition state in ZK`",
+        workaround="create no topic while the last broker restarts for the migration",
+        stake=Stake.METADATA,
+        trigger=Trigger(
+            "The copy has a partition whose topic is in ZooKeeper, but not its state. It concerns the dual writes of "
+            "that topic, and of those that change with it.",
+            FORMER_STATE,
+        ),
+    ),
+    KnownBug(
         "MIG-UNRECORDED-COPY",
         "migration",
         "The driver stays inactive if a controller dies between the copy and its note in /migration.",

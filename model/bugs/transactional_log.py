@@ -252,6 +252,23 @@ BUGS: tuple[KnownBug, ...] = (
         ),
     ),
     KnownBug(
+        "COMPACTED-TAIL",
+        "any",
+        "A leader whose last offsets are compacted away takes a shorter follower for complete. A read that finds no "
+        "record returns the log's end, which counts as that follower's position.",
+        "LocalLog.read and Partition.fetchRecords in 3.9",
+        (),
+        (),
+        also=("OnlyInSyncReplicasJoin", "LeaderCandidateCompleteness", "StrongIsr"),
+        releases=Affected(first="3.9", seen=("3.9.1",), caveat="in virtual time only; no command", read=("3.9",)),
+        condition=Condition.UNSYNCED_REPLICAS,
+        harm="a member of the ISR ends below the high watermark; it lacks only compacted records",
+        trigger=Trigger(
+            "A leader has compacted all offsets from a follower's end to its own, and proposes that follower. It "
+            "concerns that replica until it appends again, and the partition for good if it leads before."
+        ),
+    ),
+    KnownBug(
         "KAFKA-19690",
         "any",
         "A batch that arrives just after its transaction has timed out gets INVALID_TXN_STATE. The producer could "

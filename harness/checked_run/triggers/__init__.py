@@ -77,8 +77,9 @@ def triggered_flaws(
     rules = {violation.rule for violation in violations}
     suspects = {flaw for flaw in flaws if any(is_known_for(flaw, rule) for rule in rules)}
     # KAFKA-18137 includes TXN-PARTIAL-LOAD, and has the same trigger.
-    patches = {flaw: set(all_entries()[flaw].patches) for flaw in suspects}
-    suspects -= {flaw for flaw, own in patches.items() if own and any(own < other for other in patches.values())}
+    for alike in FINDERS.values():
+        patches = {flaw: set(all_entries()[flaw].patches) for flaw in suspects.intersection(alike)}
+        suspects -= {flaw for flaw, own in patches.items() if own and any(own < other for other in patches.values())}
     if not (finders := [finder for finder, found in FINDERS.items() if suspects.intersection(found)]):
         return {}
     history = History(header, events)

@@ -231,3 +231,20 @@ def _lost_tombstones(history: History) -> Iterator[Act]:
         if (answer := next((one for one in answers if one.type == OK), None)) is not None:
             events = range(deleted.index, answer.index + 1)
             yield Act(successor.time_us, "GROUP-UNREPLICATED-DELETION", deleted.key, events=events)
+
+
+@finds("COMPACTED-TAIL")
+def _members_before_compacted_tails(history: History) -> Iterator[Act]:
+    for proposal in history.all(ev.IsrProposed):
+        name, key, leader = name_of(proposal), proposal.key, proposal.node
+        start = history.last(proposal.index, ev.LeaderStart, node=leader, key=key)
+        if start is None or index_of(history.following(start, ev.LogAppend, key=key)) < proposal.index:
+            continue
+        compactions = history.earlier(proposal.index, ev.LogCompacted, node=leader, key=key)
+        removed = {offset for one in compactions if name_of(one) == name for offset in one.removed}
+        for member in proposal.isr:
+            if member == leader or not (last := history.last(proposal.index, ev.LogAppend, node=member, key=key)):
+                continue
+            if (lacking := range(last.base_offset + len(last.records), start.end_offset)) and removed >= {*lacking}:
+                end = history.following(last, ev.LogAppend, key=key)
+                yield from history.on_replica("COMPACTED-TAIL", name, member, proposal, end)

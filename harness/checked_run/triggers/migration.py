@@ -269,7 +269,7 @@ def _recreated(
         if old_id is None or new_id is None or old_id == new_id:
             continue
         yield from _on_topic(history, "MIG-RECREATED-TOPIC", name, start)
-        yield from _beside_lost_topic(history, name, start)
+        yield from _beside_lost_topic(history, "MIG-RECREATED-TOPIC", name, start)
         # The creation of a further partition succeeds, and the driver misses that write to /migration.
         if _partitions(quorum, new_id) > _partitions(zookeeper, old_id) and not stay.has_advanced:
             yield _without_controller(history, "MIG-RECREATED-TOPIC", start, stay.end)
@@ -277,7 +277,7 @@ def _recreated(
             yield from _logged_faults(history, "MIG-RECREATED-TOPIC", stay.entry.node, *period)
 
 
-def _beside_lost_topic(history: History, name: str, start: Event) -> Iterator[Act]:
+def _beside_lost_topic(history: History, flaw: str, name: str, start: Event) -> Iterator[Act]:
     """The write of a partition that ZooKeeper lacks fails, and the driver skips the rest of that change."""
     states = history.later(start.index, ev.MigrationState)
     end = next((one for one in states if one.state == driver.SYNC_KRAFT_TO_ZK), None)
@@ -285,15 +285,28 @@ def _beside_lost_topic(history: History, name: str, start: Event) -> Iterator[Ac
         owners = dict.fromkeys(map(quorum.owner_of, changed))
         if start.index < commit.index < index_of(end) and name in owners:
             for owner in owners:
-                yield Act(commit.time_us, "MIG-RECREATED-TOPIC", owner, rules=("WrittenUpToOffset", "RolledBackWhole"))
+                yield Act(commit.time_us, flaw, owner, rules=("WrittenUpToOffset", "RolledBackWhole"))
             rollback = next(history.later(commit.index, ev.MigrationReleased), None)
             if rollback is None or rollback.index > index_of(end):
                 continue
             # The rollback returns these partitions to their former leaders and ISRs.
             for entry in (entry for entry in changed if entry[0] == "state"):
                 topic = quorum.owner_of(entry)
-                act = Act(rollback.time_us, "MIG-RECREATED-TOPIC", topic, rules=("RolledBackWhole",))
+                act = Act(rollback.time_us, flaw, topic, rules=("RolledBackWhole",))
                 yield from (act, act._replace(object=f"{topic}-{entry[2]}", through=topic, rules=FORMER_STATE))
+
+
+@finds("MIG-STATELESS-PARTITION")
+def _stateless_partitions(history: History) -> Iterator[Act]:
+    if (copy := _copy_in(history)) is None:
+        return
+    zookeeper, quorum = _sides(history, copy.index + 1)
+    invented = [entry for entry in quorum.entries if entry[0] == "state" and entry not in zookeeper.entries]
+    for stay in _stays(history, driver.SYNC_KRAFT_TO_ZK):
+        zookeeper, _ = _sides(history, stay.entry.index)
+        lacking = (entry[1] for entry in invented if entry[1] in zookeeper.topics and entry not in zookeeper.entries)
+        for topic_id in dict.fromkeys(lacking):
+            yield from _beside_lost_topic(history, "MIG-STATELESS-PARTITION", zookeeper.topics[topic_id], stay.entry)
 
 
 def _partitions(tables: MetadataTables, topic_id: str) -> int:

@@ -24,6 +24,10 @@ class RedactedError(FencepostError):
     def lines(self) -> list[str]:
         return self._lines
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """A campaign's worker sends it to its parent."""
+        return type(self), (FencepostError(*self.args), ()), vars(self)
+
 
 def public(properties: Mapping[str, str]) -> dict[str, str]:
     """Return the properties that cannot hold a secret. Unknown names, such as those of plug-ins, can hold one."""

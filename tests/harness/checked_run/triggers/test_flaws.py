@@ -400,6 +400,15 @@ def _leftover_settings(has_trigger: bool) -> Failure:
     return cluster, Violation("MigrationEventuallyCompletes", "", (), END_US)
 
 
+@written("COMPACTED-TAIL")
+def _compacted_tail(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.of_replica("log-compacted", 1, end_offset=3, removed=[1, 2] if has_trigger else [2])
+    cluster.of_replica("leader-start", 1, end_offset=3)
+    cluster.of_replica("log-append", 2, role="follower", base_offset=0, records=["a"])
+    return cluster, at(cluster.of_replica("isr-proposed", 1, isr=[1, 2]), "OnlyInSyncReplicasJoin", "t-0", 2)
+
+
 @written("MIG-KEPT-PARTITION")
 def _kept_partition(has_trigger: bool) -> Failure:
     cluster = _migration()
@@ -420,6 +429,20 @@ def _empty_transaction_log(has_trigger: bool) -> Failure:
     cluster.observe("disk-lost", 201, {"lost": bytes_from(0 if has_trigger else 16)}, "version-2/log.900000001")
     stop = cluster.observe("node-stopped", 201, {"how": "shutdown", "exit_code": 1})
     return cluster, at(stop, "NoUnexplainedExit", node=201)
+
+
+@written("MIG-STATELESS-PARTITION")
+def _stateless_partition(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    state = {"topic_id": "id", "partition": 0, "leader": 1, "isr": [1, 2], "replicas": [1, 2], "leader_epoch": 0}
+    state |= {"partition_epoch": 0, "adding_replicas": [], "removing_replicas": []}
+    topic: list[Record] = [("TopicRecord", {"name": "t", "topic_id": "id"}), ("PartitionRecord", state)]
+    stored = [[offset, *record] for offset, record in enumerate(topic[: 1 if has_trigger else 2])]
+    cluster.observe("metadata-applied", 201, {"records": stored, "end_offset": 2, "role": "controller"})
+    cluster.commit(*topic, _COPIED)
+    _driver(cluster, "SYNC_KRAFT_TO_ZK")
+    _driver(cluster, "DUAL_WRITE")
+    return cluster, at(cluster.commit(("PartitionRecord", state | {"isr": [1]})), "WrittenUpToOffset", "t")
 
 
 @written("MIG-SKIPPED-RESYNC")
@@ -677,6 +700,13 @@ def test_a_departing_member_explains_only_the_response_that_has_acknowledged_wit
     early = at(promise, "AnsweredOnceCommitted", "t-0", 2)
     wrong = at(own if is_promise else other, "TxnResponseIsTrue", "app", 1)
     assert is_accepted(cluster, early, wrong, spec=on_whole_kafka("3.9.1", "zk")) == is_promise
+
+
+def test_a_flaw_is_named_although_one_with_another_trigger_includes_its_code() -> None:
+    cluster = Cluster()
+    cluster.header.update(Header(mode="zk", zookeepers=[101]))
+    violation = at(cluster.change(removing_replicas=[2]), "LeaderCandidateCompleteness", "t-0", 2)
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "zk"))
 
 
 def test_a_deletion_that_has_promised_copies_explains_nothing() -> None:

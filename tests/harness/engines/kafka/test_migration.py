@@ -27,6 +27,7 @@ FLAWS = {
     "MIG-ABORTED-UNFENCING": ("EventuallyUnfenced", r'("kill".*)zk-migration', r"\1dual-write"),
     "MIG-EXPIRED-SESSION": ("MigrationEventuallyCompletes", *_WITHOUT_CUT),
     "MIG-KEPT-PARTITION": ("CommittedMetadataRead", *_WITHOUT_CUT),
+    "MIG-STATELESS-PARTITION": ("WrittenUpToOffset", r',\n.*"others": "brokers".*', ""),
     "MIG-UNRECORDED-COPY": ("MigrationEventuallyCompletes", '"controller.appended".*?}', '"migration.dual-write"}'),
 }
 

@@ -1,5 +1,6 @@
 """Secrets of the user's files stay out of stored runs and messages."""
 
+import pickle
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -29,4 +30,5 @@ def test_neither_header_nor_logs_hold_the_secrets_of_a_servers_file(tmp_path: Pa
     assert "marked" not in f"{header}{kept}"
     assert (header["properties"]["min.insync.replicas"], kept[:4]) == ("1", "true")
     error = RedactedError(InputError("Invalid value marked-1"), target.secrets)
-    assert (error.lines(), error.exit_code) == (["Invalid value [hidden]"], 254)
+    for one in (error, pickle.loads(pickle.dumps(error))):
+        assert (str(one), one.lines(), one.exit_code) == ("Invalid value [hidden]", ["Invalid value [hidden]"], 254)
