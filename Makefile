@@ -12,7 +12,7 @@ PARALLEL_PYTEST = $(BIN)/python -m pytest -n auto --dist loadfile --no-loadscope
 SKIPPED := $(VENV)/skipped-tests.txt
 SLOW_PYTEST = $(PARALLEL_PYTEST) -m slow --with-skipped=$(SKIPPED) --folder-times --durations 10
 # The tests of whole Kafka. Root's privileges and limits would hide what fails for other users.
-WHOLE_KAFKA = $(shell grep -rl --include='test_*.py' 'needs."jdk25"' tests)
+WHOLE_KAFKA = tests/harness/engines tests/harness/jvm tests/harness/property/test_whole_kafka.py
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 

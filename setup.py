@@ -14,6 +14,8 @@ from setuptools import Extension, find_namespace_packages, setup
 
 FOLDERS = ("checkers", "harness", "histories", "model", "nemesis")
 SOURCE = Path("src/fencepost")
+#: The preloaded libraries use statement expressions, which are a GNU extension.
+FLAGS = ["-std=gnu23", "-Wall", "-Wextra"]
 
 unlinked = [folder for folder in FOLDERS if not (SOURCE / folder).is_dir()]
 below = find_namespace_packages(include=[pattern for folder in unlinked for pattern in (folder, f"{folder}.*")])
@@ -23,7 +25,9 @@ def extension(name: str, folder: str, libraries: list[str]) -> Extension:
     """Return an optional extension with the C files of a folder."""
     path = Path("" if folder.split("/")[0] in unlinked else SOURCE, folder)
     sources, headers = (sorted(file.as_posix() for file in path.glob(pattern)) for pattern in ("*.c", "*.h"))
-    return Extension(f"fencepost.{name}", sources, depends=headers, libraries=libraries, optional=True)
+    return Extension(
+        f"fencepost.{name}", sources, depends=headers, libraries=libraries, extra_compile_args=FLAGS, optional=True
+    )
 
 
 extensions = [

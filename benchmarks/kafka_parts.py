@@ -3,7 +3,7 @@
     python -m benchmarks.kafka_parts [--seeds N] [--seed FIRST] [--release VERSION]
 
 The variants take turns with the seeds of a campaign. The CPU time covers the simulation, the checkers and the JVM with
-its start, but not the extra runs that examine a failure. It needs a JDK and Maven.
+its start, but not the extra runs that examine a failure. It needs JDK 25 and Maven.
 """
 
 import argparse

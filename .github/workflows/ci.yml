@@ -25,6 +25,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: ./.github/actions/tools
       - uses: actions/setup-python@v6
         with:
           python-version: ${{ matrix.python }}
@@ -40,4 +41,4 @@ jobs:
       - run: .ci/run
         env:
           PYTHON: python${{ matrix.python }}
-          FENCEPOST_REQUIRE: chromium go java jdk25 kafka maven namespaces postgresql redis zookeeper
+          FENCEPOST_REQUIRE: chromium go java kafka maven namespaces postgresql redis zookeeper

@@ -17,6 +17,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: ./.github/actions/tools
       - uses: actions/setup-python@v6
         with:
           python-version: "3.14"
@@ -29,4 +30,4 @@ jobs:
       - run: .ci/run conformance
         env:
           PYTHON: python3.14
-          FENCEPOST_REQUIRE: chromium compose go java jdk25 kafka maven mongodb mysql namespaces node postgresql redis zookeeper
+          FENCEPOST_REQUIRE: chromium compose go java kafka maven mongodb mysql namespaces node postgresql redis zookeeper

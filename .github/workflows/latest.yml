@@ -17,6 +17,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: ./.github/actions/tools
       - uses: actions/setup-python@v6
         with:
           python-version: "3.14"
@@ -25,4 +26,4 @@ jobs:
       - run: .ci/run test-latest
         env:
           PYTHON: python3.14
-          FENCEPOST_REQUIRE: chromium go java jdk25 kafka maven namespaces postgresql redis zookeeper
+          FENCEPOST_REQUIRE: chromium go java kafka maven namespaces postgresql redis zookeeper

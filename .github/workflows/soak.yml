@@ -17,6 +17,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: ./.github/actions/tools
       - uses: actions/setup-python@v6
         with:
           python-version: "3.14"
@@ -27,7 +28,7 @@ jobs:
           PYTHON: python3.14
           # A fresh checkout has no log of earlier seeds, so each run of the workflow gets its own million.
           SOAK_SEED: ${{ github.run_number }}000000
-          FENCEPOST_REQUIRE: chromium go java jdk25 kafka maven mysql namespaces postgresql redis zookeeper
+          FENCEPOST_REQUIRE: chromium go java kafka maven mysql namespaces postgresql redis zookeeper
       - name: Keep the failing runs
         if: failure()
         uses: actions/upload-artifact@v4

@@ -12,6 +12,7 @@ import (
 	"bufio"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"math"
 	"os"
 	"sort"
@@ -40,7 +41,7 @@ func number(text string) int64 {
 	return value
 }
 
-func register(state, in, out interface{}) (bool, interface{}) {
+func register(state, in, out any) (bool, any) {
 	held, asked, answer := state.(string), in.(input), out.(output)
 	switch asked.f {
 	case "read":
@@ -63,7 +64,7 @@ func register(state, in, out interface{}) (bool, interface{}) {
 	return true, held
 }
 
-func counter(state, in, out interface{}) (bool, interface{}) {
+func counter(state, in, out any) (bool, any) {
 	value, asked, answer := state.(int64), in.(input), out.(output)
 	if asked.f == "add" {
 		return true, value + number(asked.first)
@@ -71,12 +72,12 @@ func counter(state, in, out interface{}) (bool, interface{}) {
 	return !answer.known || number(answer.result) == value, value
 }
 
-func mutex(state, in, out interface{}) (bool, interface{}) {
+func mutex(state, in, out any) (bool, any) {
 	held := state.(bool)
 	return held == (in.(input).f == "release"), !held
 }
 
-func queue(state, in, out interface{}) (bool, interface{}) {
+func queue(state, in, out any) (bool, any) {
 	waiting, asked, answer := state.(string), in.(input), out.(output)
 	if asked.f == "enqueue" {
 		return true, waiting + asked.first + " "
@@ -89,7 +90,7 @@ func queue(state, in, out interface{}) (bool, interface{}) {
 }
 
 // The log's state: its values, each followed by a newline. An offset is a line number.
-func log(state, in, out interface{}) (bool, interface{}) {
+func log(state, in, out any) (bool, any) {
 	values, asked, answer := state.([]string), in.(input), out.(output)
 	if asked.f == "append" {
 		return number(answer.result) == int64(len(values)), append(values[:len(values):len(values)], asked.first)
@@ -101,7 +102,7 @@ func log(state, in, out interface{}) (bool, interface{}) {
 	return values[offset] == answer.result, values
 }
 
-func sameLogs(one, other interface{}) bool {
+func sameLogs(one, other any) bool {
 	a, b := one.([]string), other.([]string)
 	if len(a) != len(b) {
 		return false
@@ -115,7 +116,7 @@ func sameLogs(one, other interface{}) bool {
 }
 
 // The string of one key, as in Porcupine's own tests.
-func kv(state, in, out interface{}) (bool, interface{}) {
+func kv(state, in, out any) (bool, any) {
 	held, asked, answer := state.(string), in.(input), out.(output)
 	switch asked.f {
 	case "get":
@@ -126,27 +127,25 @@ func kv(state, in, out interface{}) (bool, interface{}) {
 	return true, held + asked.first
 }
 
-func hashed(state interface{}) uint64 {
+func hashed(state any) uint64 {
 	hash := fnv.New64a()
 	hash.Write([]byte(state.(string)))
 	return hash.Sum64()
 }
 
-func wholeMap(state, in, out interface{}) (bool, interface{}) {
+func wholeMap(state, in, out any) (bool, any) {
 	content, asked := state.(map[string]string), in.(input)
 	fits, after := kv(content[asked.key], in, out)
 	if asked.f == "get" {
 		return fits, content
 	}
 	changed := make(map[string]string, len(content)+1)
-	for key, value := range content {
-		changed[key] = value
-	}
+	maps.Copy(changed, content)
 	changed[asked.key] = after.(string)
 	return true, changed
 }
 
-func hashedMap(state interface{}) uint64 {
+func hashedMap(state any) uint64 {
 	var sum uint64
 	for key, value := range state.(map[string]string) {
 		sum ^= hashed(key + "\x00" + value)
@@ -154,7 +153,7 @@ func hashedMap(state interface{}) uint64 {
 	return sum
 }
 
-func sameMaps(one, other interface{}) bool {
+func sameMaps(one, other any) bool {
 	a, b := one.(map[string]string), other.(map[string]string)
 	if len(a) != len(b) {
 		return false
@@ -192,24 +191,24 @@ func split(history []porcupine.Operation, keyOf func(any) string) [][]porcupine.
 func model(name string) porcupine.Model {
 	switch name {
 	case "register":
-		return porcupine.Model{Partition: byKey, Init: func() interface{} { return "0" }, Step: register}
+		return porcupine.Model{Partition: byKey, Init: func() any { return "0" }, Step: register}
 	case "counter":
-		return porcupine.Model{Init: func() interface{} { return int64(0) }, Step: counter}
+		return porcupine.Model{Init: func() any { return int64(0) }, Step: counter}
 	case "counters":
-		return porcupine.Model{Partition: byKey, Init: func() interface{} { return int64(0) }, Step: counter}
+		return porcupine.Model{Partition: byKey, Init: func() any { return int64(0) }, Step: counter}
 	case "mutex":
-		return porcupine.Model{Init: func() interface{} { return false }, Step: mutex}
+		return porcupine.Model{Init: func() any { return false }, Step: mutex}
 	case "queue":
-		return porcupine.Model{Init: func() interface{} { return "" }, Step: queue}
+		return porcupine.Model{Init: func() any { return "" }, Step: queue}
 	case "log":
-		return porcupine.Model{Init: func() interface{} { return []string{} }, Step: log, Equal: sameLogs}
+		return porcupine.Model{Init: func() any { return []string{} }, Step: log, Equal: sameLogs}
 	case "etcd":
-		return porcupine.Model{Init: func() interface{} { return "" }, Step: register}
+		return porcupine.Model{Init: func() any { return "" }, Step: register}
 	case "kv":
-		return porcupine.Model{Partition: byKey, Init: func() interface{} { return "" }, Step: kv, Hash: hashed}
+		return porcupine.Model{Partition: byKey, Init: func() any { return "" }, Step: kv, Hash: hashed}
 	case "kv whole":
 		return porcupine.Model{
-			Init: func() interface{} { return map[string]string{} }, Step: wholeMap, Equal: sameMaps, Hash: hashedMap}
+			Init: func() any { return map[string]string{} }, Step: wholeMap, Equal: sameMaps, Hash: hashedMap}
 	}
 	panic("no model " + name)
 }

@@ -318,7 +318,7 @@ KAFKA_CODE = (
         Text("VERSION|PATH"),
         "Let Kafka's own classes decide in place of the model: those of a release, a distribution, a built "
         "source tree, or a jar or folder that goes before the baseline's. Repeat it for several, the first one first. "
-        "Needs a JDK.",
+        "Needs JDK 25.",
         multiple=True,
         callback=lambda _context, _option, paths: os.pathsep.join(dict.fromkeys(paths)) if paths else None,
     ),

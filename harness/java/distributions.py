@@ -18,7 +18,7 @@ from fencepost.histories.errors import InputError
 #: The default releases. Kafka 3.9 is the last that can use ZooKeeper.
 KAFKA_WITH_ZOOKEEPER, ZOOKEEPER = "3.9.1", "3.9.4"
 #: The comparison of two builds uses internal classes of this version.
-_JACOCO = "0.8.14"
+_JACOCO = "0.8.16"
 #: The jars that ZooKeeper needs. Debian keeps the jars of all programs in one folder.
 _DEBIAN_JARS = (
     "zookeeper",
@@ -36,11 +36,19 @@ _DEBIAN_JARS = (
 
 
 def java_command(
-    class_path: str, main: str, *arguments: str, heap_mb: int = 256, options: Sequence[str] = ()
+    class_path: str,
+    main: str,
+    *arguments: str,
+    heap_mb: int = 256,
+    options: Sequence[str] = (),
+    java: Path | None = None,
 ) -> list[str]:
-    """Return the command line that runs the class `main`. `options` are for the JVM."""
+    """Return the command line that runs the class `main`. `options` are for the JVM.
+
+    java: that of a certain JDK. The default is `java_program`.
+    """
     heap = (f"-Xms{min(heap_mb, 64)}m", f"-Xmx{heap_mb}m")
-    return [java_program(), *heap, *JVM_OPTIONS, *options, "-cp", class_path, main, *arguments]
+    return [str(java or java_program()), *heap, *JVM_OPTIONS, *options, "-cp", class_path, main, *arguments]
 
 
 # --- Kafka ------------------------------------------------------------------------------------------------------------

@@ -1,4 +1,4 @@
-"""Finds java and javac, and runs the build tools: javac and Maven."""
+"""Finds the java of real servers, and runs the build tools: javac and Maven."""
 
 import os
 import re
@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from fencepost.harness.java.jdk import RELEASE, find_jdk
 from fencepost.histories.errors import InputError
 
 #: Options for a quick start and little memory, and no files left in the temporary folder.
@@ -27,11 +28,14 @@ class BuildToolError(InputError):
 
 
 def java_program() -> str:
-    """Return the path of java: in JAVA_HOME, or else on the PATH. Raises InputError."""
+    """Return the java of real servers: in JAVA_HOME, or else on the PATH. Raises InputError.
+
+    It may be of any release, because an old Kafka may need an old Java.
+    """
     home = os.environ.get("JAVA_HOME")
     found = (home and shutil.which("java", path=f"{home}/bin")) or shutil.which("java")
     if not found:
-        raise InputError("java was not found; install a JDK (17 or newer for Kafka 4), or set JAVA_HOME")
+        raise InputError(f"java was not found; install JDK {RELEASE}, or set JAVA_HOME")
     return found
 
 
@@ -42,15 +46,13 @@ def compile_java(
     failure: str = "the Java sources do not compile",
     *,
     javac: Path | str | None = None,
-    options: Sequence[str] = ("--release", "17"),
+    options: Sequence[str] = (),
 ) -> None:
     """Compile the sources into a folder. Raises InputError, with `failure` as its first line if javac fails.
 
-    javac: that of a certain JDK. The default is the one beside `java_program`.
+    javac: that of a certain JDK. The default is that of `find_jdk`.
     """
-    javac = javac or shutil.which("javac", path=Path(java_program()).resolve().parent) or shutil.which("javac")
-    if javac is None:
-        raise InputError("javac was not found; install a JDK (17 or newer), or set JAVA_HOME")
+    javac = javac or find_jdk().javac
     # Later errors often follow from the first ones, and would push those out of the last lines.
     fixed = ("-proc:none", "-nowarn", "-Xmaxerrs", "2", *(f"-J{option}" for option in JVM_OPTIONS))
     run_build_tool([str(javac), *options, *fixed, "-cp", class_path, "-d", str(folder), *map(str, sources)], failure)

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fencepost.harness.java.cache import cached
+from fencepost.harness.java.jdk import Jdk, find_jdk
 from fencepost.harness.java.programs import JVM_OPTIONS, compile_java, run_build_tool
-from fencepost.harness.jvm.jdk import Jdk, find_jdk
 
 _SOURCES = Path(__file__).parent
 

@@ -17,6 +17,7 @@ from fencepost.checkers.core.plugin_claims import WHOLE_KAFKA
 from fencepost.harness.java.cache import cached
 from fencepost.harness.java.class_paths import jar_of, release_of
 from fencepost.harness.java.distributions import java_command
+from fencepost.harness.java.jdk import find_jdk
 from fencepost.harness.java.programs import compile_java, debugger_option
 from fencepost.harness.kafka_code.choice import Part
 from fencepost.harness.kafka_code.compilation import java_files, source_of
@@ -52,8 +53,8 @@ def compiled_bridge(class_path: str, edition: str, part: Part) -> Path:
 
     def fill(folder: Path) -> None:
         failure = (
-            f"the bridge does not compile with Kafka {release_of(class_path)}; it needs Kafka 4 and JDK 17, so keep "
-            "the signatures that it calls, or set JAVA_HOME"
+            f"the bridge does not compile with Kafka {release_of(class_path)}; it needs Kafka 4, so keep "
+            "the signatures that it calls"
         )
         compile_java(java_files(*packages), class_path, folder, failure)
         (folder / "log4j.properties").write_text("log4j.rootLogger=OFF\n")
@@ -99,7 +100,9 @@ class Jvm:
             options.append(debugger_option(debug_port))
         self._folder = _temporary_folder()
         options.append(f"-Djava.io.tmpdir={self._folder}")
-        command = java_command(":".join(entries), "fencepost.bridge.Bridge", heap_mb=512, options=options)
+        command = java_command(
+            ":".join(entries), "fencepost.bridge.Bridge", heap_mb=512, options=options, java=find_jdk().java
+        )
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115 - it lives as long as the process
         # In its own session it survives Ctrl-C, after which a command still finishes its result.
         self.process = subprocess.Popen(

@@ -8,11 +8,9 @@ PyObject *type_strings[EVENT_TYPES];
 
 PyObject *named_tuple(PyObject *type, PyObject **items, int count) {
     bool is_whole = true;
-    for (int at = 0; at < count; at++) is_whole &= items[at] != NULL;
-    PyObject *tuple = is_whole ? PyType_GenericAlloc((PyTypeObject *)type, count) : NULL;
-#if PY_VERSION_HEX >= 0x030E0000
+    for (int at = 0; at < count; at++) is_whole &= items[at] != nullptr;
+    PyObject *tuple = is_whole ? PyType_GenericAlloc((PyTypeObject *)type, count) : nullptr;
     if (tuple) ((PyTupleObject *)tuple)->ob_hash = -1;
-#endif
     for (int at = 0; at < count; at++) {
         if (tuple) PyTuple_SET_ITEM(tuple, at, items[at]);
         else Py_XDECREF(items[at]);
@@ -34,16 +32,16 @@ bool append_new(PyObject *list, PyObject *item) {
 }
 
 static PyMethodDef functions[] = {
-    {"may_be_free", may_be_free, METH_O, NULL},
-    {"apply_templates", apply_templates, METH_VARARGS, NULL},
-    {NULL, NULL, 0, NULL},
+    {"may_be_free", may_be_free, METH_O, nullptr},
+    {"apply_templates", apply_templates, METH_VARARGS, nullptr},
+    {nullptr, nullptr, 0, nullptr},
 };
 
 static PyModuleDef definition = {PyModuleDef_HEAD_INIT, .m_name = "_reader", .m_size = -1, .m_methods = functions};
 
 PyMODINIT_FUNC PyInit__reader(void) {
     for (int type = 0; type < EVENT_TYPES; type++)
-        if (!(type_strings[type] = PyUnicode_InternFromString(TYPE_NAMES[type]))) return NULL;
+        if (!(type_strings[type] = PyUnicode_InternFromString(TYPE_NAMES[type]))) return nullptr;
     PyObject *module = PyModule_Create(&definition);
     if (module && (PyModule_AddType(module, &scanner_type) || PyModule_AddType(module, &table_type) ||
                    PyModule_AddIntMacro(module, INTERFACE)))

@@ -1,6 +1,5 @@
 /* What the files of the extension `_reader` share. */
 
-#define PY_SSIZE_T_CLEAN
 #include "tokens.h"
 
 /* The further fields of `HistoryOp`. */
@@ -10,12 +9,12 @@ extern PyTypeObject scanner_type, table_type;
 /* TYPE_NAMES as strings. */
 extern PyObject *type_strings[EVENT_TYPES];
 
-/* Returns an instance of a NamedTuple. It takes over the references to the items, each of which may be NULL after an
+/* Returns an instance of a NamedTuple. It takes over the references to the items, each of which may be nullptr after an
  * error. */
 PyObject *named_tuple(PyObject *type, PyObject **items, int count);
 /* A converter for PyArg_ParseTuple that accepts a subclass of tuple. */
 int as_tuple_type(PyObject *given, void *type);
-/* Appends a new reference, which may be NULL after an error. Returns whether that succeeded. */
+/* Appends a new reference, which may be nullptr after an error. Returns whether that succeeded. */
 bool append_new(PyObject *list, PyObject *item);
 
 /* The module's functions, in templates.c. */
@@ -35,5 +34,5 @@ typedef struct {
 /* Adds the events of a line that the scanner has split into tokens. Returns false if no template fits, or on an error. */
 bool add_by_template(Batch *batch, Scanner *scanner, const Token *line);
 
-/* Returns the value of a field of a map, or NULL. */
+/* Returns the value of a field of a map, or nullptr. */
 PyObject *scanned_value(Scanner *scanner, const Token *token);

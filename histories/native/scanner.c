@@ -1,6 +1,6 @@
 /* The class `Scanner`, which makes Python objects of ordinary lines. ../formats/scanning.py and templates.py use it.
  *
- * A function that returns NULL without an exception has found that the line is not ordinary. */
+ * A function that returns nullptr without an exception has found that the line is not ordinary. */
 
 #include "reader.h"
 
@@ -27,9 +27,9 @@ static PyObject *value_of(Scanner *self, const Token *token);
 
 /* Adds the entry with this key, and returns whether it is new. */
 static bool add_entry(Scanner *self, PyObject *map, const Token *token) {
-    PyObject *key = token->kind < LIST ? value_of(self, token) : NULL;
+    PyObject *key = token->kind < LIST ? value_of(self, token) : nullptr;
     if (key && self->line.is_edn && PyUnicode_CheckExact(key)) Py_SETREF(key, PyObject_CallOneArg(self->make_key, key));
-    PyObject *value = key ? scanned_value(self, token + 1) : NULL;
+    PyObject *value = key ? scanned_value(self, token + 1) : nullptr;
     Py_ssize_t size = PyDict_GET_SIZE(map);
     bool is_new = value && !PyDict_SetItem(map, key, value) && PyDict_GET_SIZE(map) > size;
     Py_XDECREF(key);
@@ -47,7 +47,7 @@ static PyObject *list_of(Scanner *self, const Token *token) {
     PyObject *list = PyList_New((Py_ssize_t)token->number);
     Py_ssize_t filled = 0;
     EACH_ITEM(item, token) {
-        PyObject *value = list ? value_of(self, item) : NULL;
+        PyObject *value = list ? value_of(self, item) : nullptr;
         if (value) PyList_SET_ITEM(list, filled++, value);
         else Py_CLEAR(list);
     }
@@ -73,7 +73,7 @@ static inline PyObject *cached_value(Scanner *self, const Token *token, PyObject
     Cached *cached = &self->cache[(hash ^ hash >> 16) % CACHED_VALUES];
     if (cached->length != length || memcmp(cached->text, token->start, length)) {
         PyObject *value = make(self, token);
-        if (!value) return NULL;
+        if (!value) return nullptr;
         Py_XSETREF(cached->value, value);
         cached->length = (uint8_t)length;
         memcpy(cached->text, token->start, length);
@@ -91,11 +91,11 @@ PyObject *scanned_value(Scanner *self, const Token *token) {
 }
 
 /* Returns the fields that are not Jepsen's, unless one of them is another spelling of those. */
-static PyObject *new_extra(Scanner *self, const Token *Py_UNUSED(text)) {
+static PyObject *new_extra(Scanner *self, const Token *) {
     PyObject *extra = PyDict_New();
     EACH_ENTRY(token, self->line.tokens) {
         if (!extra || number_among(FIELD_NAMES, token) >= 0) continue;
-        PyObject *name = value_of(self, token), *is_extra = name ? PyObject_CallOneArg(self->is_extra, name) : NULL;
+        PyObject *name = value_of(self, token), *is_extra = name ? PyObject_CallOneArg(self->is_extra, name) : nullptr;
         if (is_extra != Py_True || !add_entry(self, extra, token)) Py_CLEAR(extra);
         Py_XDECREF(name);
         Py_XDECREF(is_extra);
@@ -119,11 +119,11 @@ static PyObject *event_of(Scanner *self, Py_ssize_t line, Py_ssize_t position, b
     const Token *fields[NAMED_FIELDS];
     int others = find_fields(&self->line, fields), type = number_among(TYPE_NAMES, fields[TYPE]);
     bool is_numbered = fields[PROCESS] && fields[PROCESS]->kind == INTEGER;
-    if (others < 0 || type < 0 || !is_name(fields[F]) || !(is_numbered || is_name(fields[PROCESS]))) return NULL;
+    if (others < 0 || type < 0 || !is_name(fields[F]) || !(is_numbered || is_name(fields[PROCESS]))) return nullptr;
     /* On such a line, Python compares the notation of the time with that of earlier ones. */
-    if ((others || !is_numbered) && fields[TIME] && !are_times_numbers) return NULL;
-    if (fields[INDEX] && fields[INDEX]->number < 0) return NULL;
-    PyObject *items[EVENT_FIELDS] = {NULL};
+    if ((others || !is_numbered) && fields[TIME] && !are_times_numbers) return nullptr;
+    if (fields[INDEX] && fields[INDEX]->number < 0) return nullptr;
+    PyObject *items[EVENT_FIELDS] = {nullptr};
     items[TYPE] = Py_NewRef(type_strings[type]);
     for (int field = PROCESS; field <= ERROR && items[field - 1]; field++) items[field] = value_of(self, fields[field]);
     if (items[ERROR]) items[EXTRA] = others ? extra_of(self) : Py_NewRef(self->no_extra);
@@ -140,14 +140,14 @@ static PyObject *scan(Scanner *self, PyObject *arguments) {
     PyObject *events, *maps;
     if (!PyArg_ParseTuple(arguments, "y#nnppO!O!", &text, &size, &line, &position, &wants_events, &are_times_numbers,
                           &PyList_Type, &events, &PyList_Type, &maps))
-        return NULL;
+        return nullptr;
     const char *at = text;
     for (; (next = scan_line(&self->line, at, text + size)); at = next) {
         /* A map may turn out to be no event, so the positions after it are not known. */
         wants_events = wants_events && append_new(events, event_of(self, line++, position++, are_times_numbers));
         if (!wants_events && (PyErr_Occurred() || !append_new(maps, map_of(self, self->line.tokens)))) break;
     }
-    return PyErr_Occurred() ? NULL : PyLong_FromSsize_t(at - text);
+    return PyErr_Occurred() ? nullptr : PyLong_FromSsize_t(at - text);
 }
 
 static PyObject *scan_by_templates(Scanner *self, PyObject *arguments) {
@@ -156,16 +156,16 @@ static PyObject *scan_by_templates(Scanner *self, PyObject *arguments) {
     Batch batch = {.event_type = self->event_type};
     if (!PyArg_ParseTuple(arguments, "y#O!nnO!O!", &text, &size, &PyList_Type, &batch.templates, &batch.line,
                           &batch.position, &PyList_Type, &batch.events, &PyList_Type, &batch.oks))
-        return NULL;
+        return nullptr;
     const char *at = text;
     while ((next = scan_line(&self->line, at, text + size)) && add_by_template(&batch, self, self->line.tokens)) at = next;
-    return PyErr_Occurred() ? NULL : PyLong_FromSsize_t(at - text);
+    return PyErr_Occurred() ? nullptr : PyLong_FromSsize_t(at - text);
 }
 
-static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *Py_UNUSED(keywords)) {
+static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *) {
     Scanner *self = (Scanner *)type->tp_alloc(type, 0);
     int is_edn = 0;
-    if (!self) return NULL;
+    if (!self) return nullptr;
     self->arguments = Py_NewRef(arguments);
     if (!(self->cache = PyMem_Calloc(CACHED_VALUES, sizeof *self->cache))) PyErr_NoMemory();
     else
@@ -185,13 +185,13 @@ static void destroy(Scanner *self) {
 }
 
 static PyMethodDef methods[] = {
-    {"scan", (PyCFunction)scan, METH_VARARGS, NULL},
-    {"scan_by_templates", (PyCFunction)scan_by_templates, METH_VARARGS, NULL},
-    {NULL, NULL, 0, NULL},
+    {"scan", (PyCFunction)scan, METH_VARARGS, nullptr},
+    {"scan_by_templates", (PyCFunction)scan_by_templates, METH_VARARGS, nullptr},
+    {nullptr, nullptr, 0, nullptr},
 };
 
 PyTypeObject scanner_type = {
-    PyVarObject_HEAD_INIT(NULL, 0)
+    PyVarObject_HEAD_INIT(nullptr, 0)
     .tp_name = "fencepost.histories._reader.Scanner",
     .tp_basicsize = sizeof(Scanner),
     .tp_flags = Py_TPFLAGS_DEFAULT,

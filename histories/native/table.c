@@ -6,7 +6,7 @@
 
 enum { NONE = -1, RECENT_OBJECTS = 1 << 12, MOST_EVENTS = 1 << 28, CALL_FIELDS = 15, SHAPE_BYTES = 7 };
 enum { PACE = 1 << 10 }; /* operations between two checks of the limits */
-#define NO_TIME INT64_MAX
+constexpr int64_t NO_TIME = INT64_MAX;
 
 /* objects: the fields from PROCESS to EXTRA, as positions in the table's list of objects.
  * step: how often an invocation has followed a completion at this time. */
@@ -91,13 +91,14 @@ static PyObject *extend(Table *self, PyObject *batch) {
     int32_t of_nemesis = self->of_nemesis;
     Py_ssize_t added = 0, needed = self->event_count + PyList_GET_SIZE(batch);
     if (needed > self->event_room) {
-        Event *events = needed > MOST_EVENTS ? NULL : PyMem_Realloc(self->events, 2 * (size_t)needed * sizeof *events);
+        Event *events =
+            needed > MOST_EVENTS ? nullptr : PyMem_Realloc(self->events, 2 * (size_t)needed * sizeof *events);
         if (!events) return PyErr_NoMemory();
         self->events = events;
         self->event_room = (int32_t)Py_MIN(2 * needed, MOST_EVENTS);
     }
     while (added < PyList_GET_SIZE(batch) && add_event(self, PyList_GET_ITEM(batch, added))) added++;
-    return PyErr_Occurred() ? NULL : Py_BuildValue("ni", added, self->of_nemesis - of_nemesis);
+    return PyErr_Occurred() ? nullptr : Py_BuildValue("ni", added, self->of_nemesis - of_nemesis);
 }
 
 static PyObject *event_at(Table *self, Py_ssize_t position) {
@@ -158,7 +159,7 @@ static int compare_starts(const void *left, const void *right) {
 /* Adds the call of an interval, and returns whether it follows the previous one of its process, which `latest` has. */
 static bool add_interval(Table *self, int32_t event, PyObject *latest) {
     PyObject *process = field_of(self, event, PROCESS), *number = PyDict_GetItem(latest, process);
-    const Event *ends = &self->events[event], *before = number ? &self->events[PyLong_AsLong(number)] : NULL;
+    const Event *ends = &self->events[event], *before = number ? &self->events[PyLong_AsLong(number)] : nullptr;
     if (ends[0].type != INVOKE || ends[1].type == INVOKE || ends[1].time == NO_TIME || ends[1].time < ends[0].time)
         return false;
     if (before && (before[0].time == ends->time || (before[1].type != INFO && before[1].time > ends->time))) return false;
@@ -190,7 +191,7 @@ static PyObject *pair_intervals(Table *self, PyObject *first_extras) {
     long long first = self->first_time, last = self->last_time;
     if (is_regular && first < last) return Py_BuildValue("iiLLiO", count, 0, first, last, 1, Py_True);
     self->call_count = 0;
-    return PyErr_Occurred() ? NULL : Py_NewRef(Py_None);
+    return PyErr_Occurred() ? nullptr : Py_NewRef(Py_None);
 }
 
 static PyObject *pair(Table *self, PyObject *first_extras) {
@@ -198,8 +199,8 @@ static PyObject *pair(Table *self, PyObject *first_extras) {
     if (!(self->calls = PyMem_Malloc((size_t)self->event_count * sizeof *self->calls))) return PyErr_NoMemory();
     if (self->has_intervals) return pair_intervals(self, first_extras);
     PyObject *open = PyDict_New();
-    const Event *previous = NULL;
-    bool is_regular = open != NULL, do_indexes_grow = true;
+    const Event *previous = nullptr;
+    bool is_regular = open != nullptr, do_indexes_grow = true;
     for (int32_t at = 0; is_regular && at < self->event_count; at++) {
         if (is_nemesis(field_of(self, at, PROCESS))) continue;
         Event *event = &self->events[at];
@@ -212,7 +213,7 @@ static PyObject *pair(Table *self, PyObject *first_extras) {
     uint64_t duration = (uint64_t)self->last_time - (uint64_t)self->first_time;
     if (!is_regular || !previous || duration >= (uint64_t)(INT64_MAX / self->unit) || !(duration || do_indexes_grow)) {
         self->call_count = 0;
-        return PyErr_Occurred() ? NULL : Py_NewRef(Py_None);
+        return PyErr_Occurred() ? nullptr : Py_NewRef(Py_None);
     }
     long long first = self->first_time, last = self->last_time, unit = duration ? self->unit : 1;
     return Py_BuildValue("iiLLL", self->call_count, self->of_nemesis, first, last, unit);
@@ -250,7 +251,7 @@ static PyObject *call_object(Table *self, const Call *call, PyObject *clock, PyO
     const Event *invocation = &self->events[call->invocation];
     Values values = values_of(self, call, splits_keys);
     PyObject *f = field_of(self, call->invocation, F);
-    PyObject *new_name = PyDict_GET_SIZE(new_names) ? PyDict_GetItem(new_names, f) : NULL;
+    PyObject *new_name = PyDict_GET_SIZE(new_names) ? PyDict_GetItem(new_names, f) : nullptr;
     bool is_open = call->completion == NONE;
     PyObject *items[CALL_FIELDS] = {
         moment_of(self, call->invocation),
@@ -276,11 +277,11 @@ static PyObject *calls(Table *self, PyObject *arguments) {
     int start, stop, splits_keys;
     PyObject *clock, *new_names;
     if (!PyArg_ParseTuple(arguments, "iiOO!p", &start, &stop, &clock, &PyDict_Type, &new_names, &splits_keys))
-        return NULL;
+        return nullptr;
     PyObject *batch = PyList_New(0);
     for (int at = Py_MAX(start, 0); batch && at < Py_MIN(stop, self->call_count); at++)
         if (!append_new(batch, call_object(self, &self->calls[at], clock, new_names, splits_keys))) Py_CLEAR(batch);
-    return PyErr_Occurred() ? (Py_XDECREF(batch), NULL) : batch;
+    return PyErr_Occurred() ? (Py_XDECREF(batch), nullptr) : batch;
 }
 
 static inline bool is_atom(PyObject *value) { return value == Py_None || PyLong_Check(value) || PyUnicode_Check(value); }
@@ -293,8 +294,8 @@ static PyObject *frozen_field(Table *self, int32_t event, PyObject *frozen, PyOb
     PyObject **known = &done[position];
     if (*known) return Py_NewRef(*known);
     bool is_flat = PyDict_CheckExact(value);
-    for (Py_ssize_t at = 0; is_flat && PyDict_Next(value, &at, NULL, &item);) is_flat = is_atom(item);
-    *known = PyErr_Occurred() ? NULL : PyObject_CallOneArg(is_flat ? map_type : frozen, value);
+    for (Py_ssize_t at = 0; is_flat && PyDict_Next(value, &at, nullptr, &item);) is_flat = is_atom(item);
+    *known = PyErr_Occurred() ? nullptr : PyObject_CallOneArg(is_flat ? map_type : frozen, value);
     /* A flat struct equals its frozen copy, so the table need not keep both. */
     if (*known && is_flat) PyList_SetItem(self->objects, position, Py_NewRef(*known));
     return *known;
@@ -305,7 +306,7 @@ static PyObject *operations(Table *self, PyObject *arguments) {
     int keeps_all_results;
     if (!PyArg_ParseTuple(arguments, "O&OOO!pO", as_tuple_type, &type, &frozen, &map_type, &PyDict_Type, &new_names,
                           &keeps_all_results, &spend))
-        return NULL;
+        return nullptr;
     PyObject **done = PyMem_Calloc((size_t)PyList_GET_SIZE(self->objects), sizeof *done); /* `made` owns them */
     PyObject *made = done ? PyList_New(0) : PyErr_NoMemory();
     for (int32_t at = 0; made && at < self->call_count; at++) {
@@ -356,7 +357,7 @@ static void write_shape(PyObject *value, char *shape, int room) {
 
 static bool has_other_field(PyObject *extra, PyObject *ignored) {
     PyObject *name;
-    for (Py_ssize_t at = 0; PyDict_Next(extra, &at, &name, NULL);)
+    for (Py_ssize_t at = 0; PyDict_Next(extra, &at, &name, nullptr);)
         if (PySequence_Contains(ignored, name) <= 0) return true;
     return false;
 }
@@ -376,15 +377,15 @@ static PyObject *kind_of(const Table *self, const Call *call, PyObject *ignored)
     kind.key = letter_of_type(values.key);
     write_shape(values.argument, kind.argument, SHAPE_BYTES);
     write_shape(values.result, kind.result, SHAPE_BYTES);
-    return PyErr_Occurred() ? NULL : PyBytes_FromStringAndSize((const char *)&kind, sizeof kind);
+    return PyErr_Occurred() ? nullptr : PyBytes_FromStringAndSize((const char *)&kind, sizeof kind);
 }
 
 static PyObject *classify(Table *self, PyObject *ignored) {
     PyObject *first_calls = PyDict_New();
     self->kind_count = 0;
     for (int32_t at = 0; first_calls && at < self->call_count; at++) {
-        PyObject *kind = kind_of(self, &self->calls[at], ignored), *number = kind ? PyLong_FromLong(at) : NULL;
-        PyObject *first = number ? PyDict_SetDefault(first_calls, kind, number) : NULL;
+        PyObject *kind = kind_of(self, &self->calls[at], ignored), *number = kind ? PyLong_FromLong(at) : nullptr;
+        PyObject *first = number ? PyDict_SetDefault(first_calls, kind, number) : nullptr;
         if (!first) Py_CLEAR(first_calls);
         else self->calls[at].kind = first == number ? self->kind_count++ : self->calls[PyLong_AsLong(first)].kind;
         Py_XDECREF(kind);
@@ -411,7 +412,7 @@ static PyObject *select_calls(Table *self, PyObject *arguments) {
     const char *is_plain;
     Py_ssize_t kinds;
     int splits_keys;
-    if (!PyArg_ParseTuple(arguments, "y#p", &is_plain, &kinds, &splits_keys)) return NULL;
+    if (!PyArg_ParseTuple(arguments, "y#p", &is_plain, &kinds, &splits_keys)) return nullptr;
     PyObject *others = PyList_New(0), *first_returns = PyDict_New();
     for (int32_t at = 0; others && first_returns && at < self->call_count; at++) {
         const Call *call = &self->calls[at];
@@ -426,13 +427,13 @@ static PyObject *select_calls(Table *self, PyObject *arguments) {
 
 /* --- the class ----------------------------------------------------------------------------------------------------- */
 
-static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *Py_UNUSED(keywords)) {
+static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *) {
     PyObject *event_type, *interval_type, *call_type;
     if (!PyArg_ParseTuple(arguments, "O&O&O&", as_tuple_type, &event_type, as_tuple_type, &interval_type, as_tuple_type,
                           &call_type))
-        return NULL;
+        return nullptr;
     Table *self = (Table *)type->tp_alloc(type, 0);
-    if (!self) return NULL;
+    if (!self) return nullptr;
     self->event_type = Py_NewRef(event_type);
     self->interval_type = Py_NewRef(interval_type);
     self->call_type = Py_NewRef(call_type);
@@ -452,19 +453,19 @@ static void destroy(Table *self) {
 }
 
 static PyMethodDef methods[] = {
-    {"extend", (PyCFunction)extend, METH_O, NULL},
-    {"pair", (PyCFunction)pair, METH_O, NULL},
-    {"calls", (PyCFunction)calls, METH_VARARGS, NULL},
-    {"operations", (PyCFunction)operations, METH_VARARGS, NULL},
-    {"classify", (PyCFunction)classify, METH_O, NULL},
-    {"select", (PyCFunction)select_calls, METH_VARARGS, NULL},
-    {NULL, NULL, 0, NULL},
+    {"extend", (PyCFunction)extend, METH_O, nullptr},
+    {"pair", (PyCFunction)pair, METH_O, nullptr},
+    {"calls", (PyCFunction)calls, METH_VARARGS, nullptr},
+    {"operations", (PyCFunction)operations, METH_VARARGS, nullptr},
+    {"classify", (PyCFunction)classify, METH_O, nullptr},
+    {"select", (PyCFunction)select_calls, METH_VARARGS, nullptr},
+    {nullptr, nullptr, 0, nullptr},
 };
 
 static PySequenceMethods as_events = {.sq_item = (ssizeargfunc)event_at};
 
 PyTypeObject table_type = {
-    PyVarObject_HEAD_INIT(NULL, 0)
+    PyVarObject_HEAD_INIT(nullptr, 0)
     .tp_name = "fencepost.histories._reader.Table",
     .tp_basicsize = sizeof(Table),
     .tp_flags = Py_TPFLAGS_DEFAULT,

@@ -33,7 +33,7 @@ static bool is_free(PyObject *value) {
     return (PyFloat_CheckExact(value) || PyList_CheckExact(value) || PyDict_CheckExact(value)) && PyObject_IsTrue(value);
 }
 
-PyObject *may_be_free(PyObject *Py_UNUSED(module), PyObject *value) { return PyBool_FromLong(is_free(value)); }
+PyObject *may_be_free(PyObject *, PyObject *value) { return PyBool_FromLong(is_free(value)); }
 
 static inline bool is_same(PyObject *one, PyObject *other) {
     return one == other || (Py_TYPE(one) == Py_TYPE(other) && PyObject_RichCompareBool(one, other, Py_EQ) > 0);
@@ -134,12 +134,12 @@ bool add_by_template(Batch *batch, Scanner *scanner, const Token *line) {
     return false;
 }
 
-PyObject *apply_templates(PyObject *Py_UNUSED(module), PyObject *arguments) {
+PyObject *apply_templates(PyObject *, PyObject *arguments) {
     Batch batch;
     PyObject *map;
     if (!PyArg_ParseTuple(arguments, "O!O&Onn", &PyList_Type, &batch.templates, as_tuple_type, &batch.event_type, &map,
                           &batch.line, &batch.position))
-        return NULL;
+        return nullptr;
     batch.events = PyList_New(0);
     batch.oks = PyList_New(0);
     Free free = {.count = 0};
@@ -149,7 +149,8 @@ PyObject *apply_templates(PyObject *Py_UNUSED(module), PyObject *arguments) {
         is_added = has_shape(map, FIRST(template), &free) && add_events(&batch, template, &free);
         release(&free);
     }
-    PyObject *made = is_added ? PyTuple_Pack(2, batch.events, batch.oks) : PyErr_Occurred() ? NULL : Py_NewRef(Py_None);
+    PyObject *made =
+        is_added ? PyTuple_Pack(2, batch.events, batch.oks) : PyErr_Occurred() ? nullptr : Py_NewRef(Py_None);
     Py_XDECREF(batch.events);
     Py_XDECREF(batch.oks);
     return made;

@@ -5,7 +5,6 @@
  * file too. */
 
 #include <Python.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -35,8 +34,8 @@ enum { MOST_LINE_BYTES = 1 << 20, MOST_LEVELS = 32, MOST_INTEGER_DIGITS = 19 };
 enum { INDEX, TIME, TYPE, PROCESS, F, KEY, VALUE, ERROR, NAMED_FIELDS };
 /* The types of events. The first three are the outcomes of an operation. */
 enum { OK, INFO, FAIL, INVOKE, EVENT_TYPES };
-static const char *const FIELD_NAMES[] = {"index", "time", "type", "process", "f", "key", "value", "error", NULL};
-static const char *const TYPE_NAMES[] = {"ok", "info", "fail", "invoke", NULL};
+static const char *const FIELD_NAMES[] = {"index", "time", "type", "process", "f", "key", "value", "error", nullptr};
+static const char *const TYPE_NAMES[] = {"ok", "info", "fail", "invoke", nullptr};
 
 static inline bool is_in_atom(char letter) {
     switch (letter) {
@@ -50,7 +49,7 @@ static inline const char *after_blanks(const char *at, bool is_edn) {
     return at;
 }
 
-/* Each `scan_` function returns the position after a value, or NULL. None passes the newline. */
+/* Each `scan_` function returns the position after a value, or nullptr. None passes the newline. */
 static inline const char *scan_string(const char *at, Token *token, bool is_edn) {
     /* In JSON, a colon begins an encoded keyword. */
     token->kind = *++at == ':' && !is_edn ? OTHER_ATOM : TEXT;
@@ -58,7 +57,7 @@ static inline const char *scan_string(const char *at, Token *token, bool is_edn)
         if (*at >= ' ' && *at <= '~' && *at != '\\') continue;
         token->kind = OTHER_ATOM;
         if (*at == '\\') at++;
-        if (*at == '\n') return NULL;
+        if (*at == '\n') return nullptr;
     }
     return at + 1;
 }
@@ -74,7 +73,7 @@ static inline const char *scan_atom(const char *start, Token *token, bool is_edn
         return at;
     }
     while (is_in_atom(*at)) at++;
-    if (at == start || *start == '#') return NULL;
+    if (at == start || *start == '#') return nullptr;
     bool is_nil = is_edn ? at - start == 3 && !memcmp(start, "nil", 3) : at - start == 4 && !memcmp(start, "null", 4);
     token->kind = is_nil ? NIL_ATOM : is_edn && *start == ':' && at - start > 1 ? KEYWORD : OTHER_ATOM;
     return at;
@@ -86,12 +85,12 @@ static const char *scan_collection(Line *line, const char *at, Token *collection
     const TokenKind kind = *at == '{' ? MAP : *at == '#' ? SET : LIST;
     const char closing = *at == '[' ? ']' : *at == '(' ? ')' : '}';
     int64_t items = 0;
-    if (level > MOST_LEVELS) return NULL;
+    if (level > MOST_LEVELS) return nullptr;
     for (at = after_blanks(at + (kind == SET ? 2 : 1), is_edn); *at != closing; items++) {
         if (!is_edn) {
-            if (items && *at++ != (kind == MAP && items % 2 ? ':' : ',')) return NULL;
+            if (items && *at++ != (kind == MAP && items % 2 ? ':' : ',')) return nullptr;
             at = after_blanks(at, false);
-            if (kind == MAP && items % 2 == 0 && *at != '"') return NULL;
+            if (kind == MAP && items % 2 == 0 && *at != '"') return nullptr;
         }
         Token *item = &line->tokens[line->count++];
         item->start = at;
@@ -100,7 +99,7 @@ static const char *scan_collection(Line *line, const char *at, Token *collection
         else if (*at == '[' || *at == '{' || (is_edn && (*at == '(' || (*at == '#' && at[1] == '{'))))
             at = scan_collection(line, at, item, level + 1);
         else at = scan_atom(at, item, is_edn);
-        if (!at) return NULL;
+        if (!at) return nullptr;
         item->end = at;
         line->kinds |= 1u << item->kind;
         at = after_blanks(at, is_edn);
@@ -108,19 +107,19 @@ static const char *scan_collection(Line *line, const char *at, Token *collection
     collection->kind = kind;
     collection->number = items;
     collection->span = (int32_t)(line->tokens + line->count - collection);
-    return kind == MAP && items % 2 ? NULL : at + 1;
+    return kind == MAP && items % 2 ? nullptr : at + 1;
 }
 
-/* Scans the line at `at`, whose map becomes the first token. Returns the start of the next line, or NULL if this one is
- * not ordinary or there is no memory. The owner frees `line->tokens` with PyMem_Free. */
+/* Scans the line at `at`, whose map becomes the first token. Returns the start of the next line, or nullptr if this one
+ * is not ordinary or there is no memory. The owner frees `line->tokens` with PyMem_Free. */
 static inline const char *scan_line(Line *line, const char *at, const char *end) {
     const char *newline = memchr(at, '\n', (size_t)(end - at));
-    if (!newline || newline - at > MOST_LINE_BYTES) return NULL;
+    if (!newline || newline - at > MOST_LINE_BYTES) return nullptr;
     /* Each token has a byte of its own, except for one that fails. */
     if (line->room <= newline - at) {
         int32_t room = 2 * (int32_t)(newline - at + 1);
         Token *tokens = PyMem_Realloc(line->tokens, (size_t)room * sizeof *tokens);
-        if (!tokens) return NULL;
+        if (!tokens) return nullptr;
         line->tokens = tokens;
         line->room = room;
     }
@@ -131,9 +130,9 @@ static inline const char *scan_line(Line *line, const char *at, const char *end)
     }
     line->count = 1;
     line->kinds = 0;
-    if (*at != '{' || !(at = scan_collection(line, at, line->tokens, 1))) return NULL;
+    if (*at != '{' || !(at = scan_collection(line, at, line->tokens, 1))) return nullptr;
     at = after_blanks(at, line->is_edn);
-    return (*at == '\r' ? at + 1 : at) == newline ? newline + 1 : NULL;
+    return (*at == '\r' ? at + 1 : at) == newline ? newline + 1 : nullptr;
 }
 
 static inline bool is_name(const Token *token) { return token && (token->kind == TEXT || token->kind == KEYWORD); }
@@ -161,11 +160,11 @@ static inline int number_among(const char *const *names, const Token *token) {
 #define EACH_ENTRY(key, map) \
     for (const Token *key = (map) + 1; key < (map) + (map)->span; key += key->span, key += key->span)
 
-/* Finds the value of each of Jepsen's fields, or NULL. Returns the count of other fields, or -1 if one of Jepsen's
+/* Finds the value of each of Jepsen's fields, or nullptr. Returns the count of other fields, or -1 if one of Jepsen's
  * occurs twice, a key is no plain name, or the index or the time is no integer. */
 static inline int find_fields(const Line *line, const Token *fields[NAMED_FIELDS]) {
     int others = 0;
-    for (int field = 0; field < NAMED_FIELDS; field++) fields[field] = NULL;
+    for (int field = 0; field < NAMED_FIELDS; field++) fields[field] = nullptr;
     EACH_ENTRY(name, line->tokens) {
         if (name->kind != (line->is_edn ? KEYWORD : TEXT)) return -1;
         int field = number_among(FIELD_NAMES, name);

@@ -16,7 +16,7 @@ from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.run_options.given import SimulationOptions
 from fencepost.harness.run_options.run_spec import build_spec
 
-pytestmark = [pytest.mark.conformance, pytest.mark.needs("jdk25")]
+pytestmark = [pytest.mark.conformance, pytest.mark.needs("java")]
 KRAFT = SimulationOptions(mode="kraft", kafka_version="4.4.0", as_released=True, duration=8_000_000)
 ZK = replace(KRAFT, mode="zk", kafka_version="3.9.1")
 ONE_COPY = "min.insync.replicas=1", "default.replication.factor=1"

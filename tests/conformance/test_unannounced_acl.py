@@ -15,7 +15,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK
 from fencepost.histories.history import read_history
 
-pytestmark = [pytest.mark.conformance, pytest.mark.needs("jdk25")]
+pytestmark = [pytest.mark.conformance, pytest.mark.needs("java")]
 #: Written runs have no authorizer.
 AUTHORIZER = {
     "authorizer.class.name": "kafka.security.authorizer.AclAuthorizer",

@@ -33,7 +33,9 @@ def run_with_sanitizers(folder: str, library: Path, script: str, seeds: int) -> 
     runtime = subprocess.check_output(["cc", "-print-file-name=libasan.so"], text=True).strip()
     if not os.path.isabs(runtime):
         pytest.skip("the compiler has no AddressSanitizer")
-    flags = "-shared -fPIC -g -O1 -Wall -Werror -fsanitize=address,undefined -fno-sanitize-recover=all"
+    flags = (
+        "-shared -fPIC -std=gnu23 -g -O1 -Wall -Wextra -Werror -fsanitize=address,undefined -fno-sanitize-recover=all"
+    )
     sources = (ROOT / folder).glob("*.c")
     subprocess.run(["cc", *flags.split(), f"-I{sysconfig.get_path('include')}", *sources, "-o", library], check=True)
     variables = os.environ | {"LD_PRELOAD": runtime, "ASAN_OPTIONS": "detect_leaks=0", "PYTHONMALLOC": "malloc"}

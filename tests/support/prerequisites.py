@@ -16,7 +16,7 @@ from typing import NoReturn
 import pytest
 import real_sandbox
 
-from fencepost.harness.jvm.jdk import find_jdk
+from fencepost.harness.java.jdk import find_jdk
 from fencepost.harness.runtime.installed import installed_program
 from fencepost.histories.errors import InputError
 
@@ -50,8 +50,7 @@ PREREQUISITES: dict[str, Callable[[], str | None]] = {
     "chromium": lambda: _any_of(*BROWSERS),
     "compose": lambda: None if compose_command() else "Docker Compose was not found",
     "go": lambda: _any_of("go"),
-    "java": lambda: _any_of("javac"),
-    "jdk25": _why_no_jdk,
+    "java": _why_no_jdk,
     "maven": lambda: _any_of("mvn"),
     "mongodb": lambda: _any_of("mongod"),
     "mysql": lambda: _any_of("mysqld", "mariadbd") or _any_of("mysql"),

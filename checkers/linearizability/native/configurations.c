@@ -81,7 +81,7 @@ uint32_t paths_add(Paths *paths, uint32_t before, int32_t step) {
     if (!paths->count) paths->count = 1;
     if (paths->count >= paths->room) {
         size_t room = paths->room ? 2 * paths->room : 256;
-        Step *steps = room > UINT32_MAX ? NULL : PyMem_Realloc(paths->steps, room * sizeof *steps);
+        Step *steps = room > UINT32_MAX ? nullptr : PyMem_Realloc(paths->steps, room * sizeof *steps);
         if (!steps) {
             PyErr_NoMemory();
             return 0;

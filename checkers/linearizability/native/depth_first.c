@@ -5,16 +5,16 @@
  * the first move was tried. Their other moves are generated on backtracking, which is rare in a valid history. */
 #include "search.h"
 
-#define FURTHEST_KEPT 1024
+constexpr int FURTHEST_KEPT = 1024;
 
 /* as in ../pure/lookahead_search.py */
-#define SPAN 32
-#define PATIENCE 64
-#define TRIES 64
-#define EQUALLY 4
-#define ODDS 4
-#define BEHIND 3
-#define MOST_LATE 2 /* as in ../pure/timely_search.py */
+constexpr int SPAN = 32;
+constexpr int PATIENCE = 64;
+constexpr int TRIES = 64;
+constexpr int EQUALLY = 4;
+constexpr int ODDS = 4;
+constexpr int BEHIND = 3;
+constexpr int MOST_LATE = 2; /* as in ../pure/timely_search.py */
 
 static int push(Search *search, const Configuration *one) {
     return pool_add(&search->stack, &search->moves.layout, one) ? 0 : FAILED;
@@ -51,7 +51,7 @@ static int begin_keeping(Search *search) {
     const Layout *layout = &search->moves.layout;
     Pool *kept = &search->lookahead.kept;
     for (int32_t i = 0; i <= search->moves.part->return_count / SPAN; i++) {
-        Configuration *one = pool_add(kept, layout, NULL);
+        Configuration *one = pool_add(kept, layout, nullptr);
         if (!one) return FAILED;
         memset(one, 0, layout->bytes);
         one->place = -1;

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#define MAX_FRONTIER_ENTRIES 8 /* as in ../pure/failure_point.py */
+constexpr int MAX_FRONTIER_ENTRIES = 8; /* as in ../pure/failure_point.py */
 
 typedef struct {
     int crashed;
@@ -38,7 +38,7 @@ static PyObject *entry(
     Part *part = moves->part;
     Window *window = &moves->window;
     PyObject *value = PyList_GET_ITEM(part->memo->values, one->state);
-    PyObject *taken = PyList_New(0), *used = PyList_New(0), *rest = PyList_New(0), *made = NULL;
+    PyObject *taken = PyList_New(0), *used = PyList_New(0), *rest = PyList_New(0), *made = nullptr;
     if (!taken || !used || !rest) goto done;
     for (int32_t i = 0; i < window->pure_count + window->active_count; i++) {
         const Pending *pending = i < window->pure_count ? &window->pure[i] : &window->active[i - window->pure_count];
@@ -84,7 +84,7 @@ PyObject *search_failure_point(Search *search, const ModuleState *module) {
     Ranked *ranked = PyMem_Malloc((frontier->count + 1) * sizeof *ranked);
     int32_t *orders = PyMem_Malloc((2 * (size_t)moves->part->size + 2) * sizeof *orders);
     int32_t *first = orders, *order = orders + (size_t)moves->part->size + 1, first_count = 0;
-    PyObject *entries = PyList_New(0), *pending = waiting(moves), *made = NULL;
+    PyObject *entries = PyList_New(0), *pending = waiting(moves), *made = nullptr;
     if (!ranked || !orders) PyErr_NoMemory();
     if (!ranked || !orders || !entries || !pending) goto done;
     for (size_t i = 0; i < frontier->count; i++) {

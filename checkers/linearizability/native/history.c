@@ -1,7 +1,7 @@
 /* Reads operations from rows or columns, and finds the times, the class and the part of each. */
 #include "history.h"
 
-#define SLICE 4096 /* operations between two checks of the budget and of signals */
+constexpr int SLICE = 4096; /* operations between two checks of the budget and of signals */
 
 /* --- reading operations ------------------------------------------------------------------------------------------- */
 
@@ -66,7 +66,7 @@ static inline PyObject *cell(History *history, int field, Py_ssize_t place) {
 
 /* Get borrowed references to the operation's fields, and store its times in the history's arrays. */
 static int read_operation(History *history, Py_ssize_t place, PyObject **fields) {
-    PyObject *call = NULL, *ret = NULL;
+    PyObject *call = nullptr, *ret = nullptr;
     if (history->has_columns) {
         for (int i = F; i < FIELDS; i++) fields[i] = cell(history, i, place);
         call = cell(history, CALL, place);
@@ -151,9 +151,7 @@ static int spread_classes(History *history) {
 static PyObject *view_of(const History *history, PyObject *operation, int crashed) {
     PyObject *view = PyType_GenericAlloc((PyTypeObject *)PyTuple_GET_ITEM(history->view_types, crashed), FIELDS);
     for (int i = 0; view && i < FIELDS; i++) PyTuple_SET_ITEM(view, i, Py_NewRef(PyTuple_GET_ITEM(operation, i)));
-#if PY_VERSION_HEX >= 0x030E0000
     if (view) ((PyTupleObject *)view)->ob_hash = -1;
-#endif
     return view;
 }
 
@@ -187,8 +185,9 @@ static int part_of(History *history, Py_ssize_t place, PyObject *key) {
     Class *class = &history->memo->classes[history->class_of[place]];
     /* A user's `partition` may read any field. */
     if (class->key == key && (history->by_key || !history->contract)) return class->part;
-    PyObject *operation = history->by_key ? NULL : operation_at(history, place);
-    PyObject *part = history->by_key ? Py_NewRef(key) : operation ? PyObject_CallOneArg(history->partition, operation) : NULL;
+    PyObject *operation = history->by_key ? nullptr : operation_at(history, place);
+    PyObject *part =
+        history->by_key ? Py_NewRef(key) : operation ? PyObject_CallOneArg(history->partition, operation) : nullptr;
     Py_XDECREF(operation);
     int number = part ? number_in(history->part_numbers, history->parts, part) : FAILED;
     Py_XDECREF(part);
@@ -202,14 +201,14 @@ int classify(History *history) {
     PyObject *fields[FIELDS];
     for (Py_ssize_t place = 0; place < history->count; place++) {
         if (place % SLICE == 0) {
-            PyObject *answer = PyErr_CheckSignals() < 0 ? NULL : PyObject_CallFunction(history->spend, "i", 0);
+            PyObject *answer = PyErr_CheckSignals() < 0 ? nullptr : PyObject_CallFunction(history->spend, "i", 0);
             if (!answer) return FAILED;
             Py_DECREF(answer);
         }
         if (read_operation(history, place, fields) < 0) return FAILED;
         if (history->ret[place] < history->call[place]) {
             PyObject *operation = operation_at(history, place);
-            PyObject *words = operation ? PyObject_CallMethod(operation, "words", NULL) : NULL;
+            PyObject *words = operation ? PyObject_CallMethod(operation, "words", nullptr) : nullptr;
             if (words)
                 PyErr_Format(PyExc_ValueError, "operation %zd, %U, returns at %lld before it is called at %lld", place,
                              words, (long long)history->ret[place], (long long)history->call[place]);
@@ -229,7 +228,7 @@ int classify(History *history) {
 
 static int open_contract(History *history) {
     history->view_types = PyObject_GetAttrString(history->contract, "view_types");
-    PyObject *joined = history->view_types ? PyObject_GetAttrString(history->contract, "joined") : NULL;
+    PyObject *joined = history->view_types ? PyObject_GetAttrString(history->contract, "joined") : nullptr;
     if (joined) history->joined = PyLong_AsLong(joined);
     Py_XDECREF(joined);
     return PyErr_Occurred() ? FAILED : 0;

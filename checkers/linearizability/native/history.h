@@ -7,11 +7,11 @@
 typedef struct {
     ModuleState *state;
     PyObject *operations; /* a tuple of Operations, or Columns */
-    PyObject *columns[FIELDS]; /* for Columns: fast sequences; NULL if the column is absent or is a buffer */
+    PyObject *columns[FIELDS]; /* for Columns: fast sequences; nullptr if the column is absent or is a buffer */
     Py_buffer times[2];
     int has_columns, has_times[2];
     PyObject *model, *effect, *init_part, *spend, *partition;
-    PyObject *contract, *view_types; /* for a user's model, its Contract and the classes of its views; otherwise NULL */
+    PyObject *contract, *view_types; /* for a user's model, its Contract and its views' classes; otherwise nullptr */
     int per_key, by_key;
     long joined; /* one bit for each further field in which the operations of a class are equal */
     Py_ssize_t count;

@@ -2,11 +2,11 @@
  * ../pure/lookahead.py. */
 #include "search.h"
 
-#define STATES 512 /* as in ../pure/lookahead.py */
-#define QUESTIONS 400000
-#define NONE (-1)
-#define SEVERAL (-2)
-#define BEHIND INT32_MAX /* after the last event */
+constexpr int STATES = 512; /* as in ../pure/lookahead.py */
+constexpr int QUESTIONS = 400'000;
+constexpr int NONE = -1;
+constexpr int SEVERAL = -2;
+constexpr int BEHIND = INT32_MAX; /* after the last event */
 
 /* --- the state that each class needs and produces ----------------------------------------------------------------- */
 
@@ -86,8 +86,8 @@ static int build_timelines(Lookahead *lookahead, const Part *part) {
         if (part->events[i] < 0) continue;
         const Pending *pending = &part->pendings[part->events[i]];
         const ClassNeeds *class = &lookahead->classes[lookahead->numbers[pending->class_id]];
-        Timeline *given = class->gives >= 0 ? &lookahead->timelines[class->gives] : NULL;
-        Timeline *needed = class->needs >= 0 && pending->slot >= 0 ? &lookahead->timelines[class->needs] : NULL;
+        Timeline *given = class->gives >= 0 ? &lookahead->timelines[class->gives] : nullptr;
+        Timeline *needed = class->needs >= 0 && pending->slot >= 0 ? &lookahead->timelines[class->needs] : nullptr;
         if (given) given->supplies[given->supply_count++] = i;
         if (needed) needed->demands[needed->demand_count++] = (Demand){i, pending->deadline, 0};
     }

@@ -1,8 +1,8 @@
 /* Numbers the classes of operations and the states, and caches the model's transitions. See ../pure/transitions.py. */
 #include "search.h"
 
-#define FIRST_PLACES 256
-#define MOST_STATE_LEVELS 32
+constexpr int FIRST_PLACES = 256;
+constexpr int MOST_STATE_LEVELS = 32;
 
 static int grow(Memo *memo) {
     size_t places = memo->places ? 4 * memo->places : FIRST_PLACES;
@@ -76,9 +76,10 @@ static int starts_checking(Memo *memo, PyObject *state) {
     return 1;
 }
 
-/* Return an attribute, or NULL if there is none. After an earlier error it does nothing. */
+/* Return an attribute, or nullptr if there is none. After an earlier error it does nothing. */
 static PyObject *optional(PyObject *owner, const char *name) {
-    return !owner || PyErr_Occurred() || !PyObject_HasAttrString(owner, name) ? NULL : PyObject_GetAttrString(owner, name);
+    if (!owner || PyErr_Occurred() || !PyObject_HasAttrString(owner, name)) return nullptr;
+    return PyObject_GetAttrString(owner, name);
 }
 
 int32_t memo_initial(Memo *memo, PyObject *state) {
@@ -94,7 +95,7 @@ Memo *memo_new(const ModuleState *module, PyObject *model, PyObject *effect, PyO
     memo->references = 1;
     memo->module = module;
     memo->model = Py_NewRef(model);
-    memo->effect = effect == Py_None ? NULL : Py_NewRef(effect);
+    memo->effect = effect == Py_None ? nullptr : Py_NewRef(effect);
     memo->step = PyObject_GetAttrString(model, "step");
     memo->contract = Py_XNewRef(contract);
     memo->checked_step = optional(contract, "checked_step");
@@ -110,11 +111,11 @@ Memo *memo_new(const ModuleState *module, PyObject *model, PyObject *effect, PyO
     memo->values = PyList_New(0);
     memo->samples = PyList_New(0);
     if (!PyErr_Occurred() && grow(memo) >= 0) {
-        memo->initial = memo_initial(memo, PyObject_CallMethod(model, "init", NULL));
+        memo->initial = memo_initial(memo, PyObject_CallMethod(model, "init", nullptr));
         if (memo->initial != FAILED) return memo;
     }
     memo_release(memo);
-    return NULL;
+    return nullptr;
 }
 
 void memo_release(Memo *memo) {
@@ -135,15 +136,15 @@ void memo_release(Memo *memo) {
 static int32_t refuse_hint(Memo *memo, int32_t state, int32_t class_id) {
     PyObject *answer = PyObject_CallFunctionObjArgs(
         memo->module->refuse_hint, memo->model, PyList_GET_ITEM(memo->samples, class_id),
-        PyList_GET_ITEM(memo->values, state), NULL);
+        PyList_GET_ITEM(memo->values, state), nullptr);
     Py_XDECREF(answer);
     return FAILED;
 }
 
 static int32_t ask(Memo *memo, int32_t state, int32_t class_id) {
     PyObject *before = PyList_GET_ITEM(memo->values, state);
-    PyObject *arguments[] = {NULL, before, PyList_GET_ITEM(memo->samples, class_id)};
-    PyObject *after = PyObject_Vectorcall(memo->step, arguments + 1, 2 | PY_VECTORCALL_ARGUMENTS_OFFSET, NULL);
+    PyObject *arguments[] = {nullptr, before, PyList_GET_ITEM(memo->samples, class_id)};
+    PyObject *after = PyObject_Vectorcall(memo->step, arguments + 1, 2 | PY_VECTORCALL_ARGUMENTS_OFFSET, nullptr);
     if (!after) return FAILED;
     int is_refusal = PyObject_TypeCheck(after, (PyTypeObject *)memo->module->inconsistent);
     if (!is_refusal && after != before && starts_checking(memo, after)) {
@@ -195,7 +196,7 @@ static int32_t read_after(Memo *memo, PyObject *after) {
 static int read_effect(Memo *memo, Class *class, PyObject *operation) {
     PyObject *fields[] = {PyTuple_GET_ITEM(operation, F), PyTuple_GET_ITEM(operation, ARGUMENT),
                           PyTuple_GET_ITEM(operation, RESULT), PyTuple_GET_ITEM(operation, RET) == Py_None ? Py_True : Py_False};
-    PyObject *effect = PyObject_Vectorcall(memo->effect, fields, 4, NULL);
+    PyObject *effect = PyObject_Vectorcall(memo->effect, fields, 4, nullptr);
     if (!effect) return FAILED;
     PyObject *known = PyTuple_GET_ITEM(effect, 0), *there = PyTuple_GET_ITEM(effect, 1), *elsewhere = PyTuple_GET_ITEM(effect, 2);
     if (known == memo->module->added) class->amount = Py_NewRef(there);

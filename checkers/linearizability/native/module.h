@@ -2,7 +2,6 @@
 #ifndef FENCEPOST_MODULE_H
 #define FENCEPOST_MODULE_H
 
-#define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
 typedef struct {

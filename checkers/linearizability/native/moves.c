@@ -2,7 +2,7 @@
  * (../pure/expansion.py). */
 #include "search.h"
 
-#define TIMELY_EVENTS 6 /* as in ../pure/timely_search.py */
+constexpr int TIMELY_EVENTS = 6; /* as in ../pure/timely_search.py */
 
 /* --- the window --------------------------------------------------------------------------------------------------- */
 
@@ -113,8 +113,8 @@ size_t moves_bytes(const Moves *moves) {
 /* --- moves -------------------------------------------------------------------------------------------------------- */
 
 Configuration *moves_first(Moves *moves, Pool *pool) {
-    Configuration *first = pool_add(pool, &moves->layout, NULL);
-    if (!first) return NULL;
+    Configuration *first = pool_add(pool, &moves->layout, nullptr);
+    if (!first) return nullptr;
     memset(first, 0, moves->layout.bytes);
     first->state = moves->part->initial;
     return first;

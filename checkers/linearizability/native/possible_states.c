@@ -1,8 +1,8 @@
 /* A polynomial-time search that can only prove a history invalid. See ../pure/possible_states.py. */
 #include "search.h"
 
-#define STATES 2000 /* as in ../pure/possible_states.py */
-#define LOOKS 64
+constexpr int STATES = 2000; /* as in ../pure/possible_states.py */
+constexpr int LOOKS = 64;
 
 /* Return the index of a state among the possible states, and add it if it is new. Return FAILED if out of memory. */
 static int place_of(Possible *possible, int32_t state, int words) {

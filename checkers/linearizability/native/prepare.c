@@ -27,7 +27,7 @@ static int sort(Timed *items, Timed *room, int32_t count) {
     }
     int is_moved = 0;
     for (int shift = 0; shift < 64 && (most - least) >> shift; shift += 11) {
-        uint32_t starts[2049] = {0};
+        uint32_t starts[2049] = {};
         for (int32_t i = 0; i < count; i++) starts[((items[i].key - least) >> shift & 2047) + 1]++;
         for (int i = 0; i < 2048; i++) starts[i + 1] += starts[i];
         for (int32_t i = 0; i < count; i++) room[starts[(items[i].key - least) >> shift & 2047]++] = items[i];
@@ -213,7 +213,7 @@ static int make_parts(History *history, Scratch *scratch, PyObject *made) {
                             ? part->memo->initial
                             : memo_initial(part->memo, PyObject_CallOneArg(history->init_part, part->key));
         if (part->initial == FAILED) result = FAILED;
-        part->members = part_count == 1 ? NULL : PyMem_Malloc((size_t)sizes[p] * sizeof *part->members);
+        part->members = part_count == 1 ? nullptr : PyMem_Malloc((size_t)sizes[p] * sizeof *part->members);
         part->size = part_count == 1 ? sizes[p] : 0;
         if (part_count > 1 && !part->members) {
             PyErr_NoMemory();
@@ -242,7 +242,7 @@ PyObject *prepare(PyObject *module, PyObject *arguments) {
     int per_key, by_key;
     if (!PyArg_ParseTuple(arguments, "OOOOppOO", &operations, &model, &effect, &init_part, &per_key, &by_key, &spend,
                           &contract))
-        return NULL;
+        return nullptr;
     History *history = PyMem_Calloc(1, sizeof *history);
     if (!history) return PyErr_NoMemory();
     history->state = PyModule_GetState(module);
@@ -250,11 +250,11 @@ PyObject *prepare(PyObject *module, PyObject *arguments) {
     history->effect = effect;
     history->init_part = init_part;
     history->spend = spend;
-    history->contract = contract == Py_None ? NULL : contract;
+    history->contract = contract == Py_None ? nullptr : contract;
     history->per_key = per_key;
     history->by_key = by_key;
     PyObject *made = PyList_New(0);
-    Scratch scratch = {0};
+    Scratch scratch = {};
     if (!made || open_history(history, operations) < 0 || classify(history) < 0
         || scratch_begin(&scratch, history) < 0 || make_parts(history, &scratch, made) < 0)
         Py_CLEAR(made);

@@ -3,7 +3,7 @@
  * This is the search of ../pure/ on flat arrays, with the same names. The docstrings there explain why it is
  * correct. The model stays in Python, and its transitions are cached.
  *
- * Conventions: a function that fails returns a negative number or NULL, and sets a Python exception. Operations are
+ * Conventions: a function that fails returns a negative number or nullptr, and sets a Python exception. Operations are
  * numbered within their part. The GIL is never released. The caller gets control back after each slice of work, and
  * checks signals and clocks then. */
 #ifndef FENCEPOST_SEARCH_H
@@ -15,9 +15,9 @@
 #include <stdint.h>
 #include <string.h>
 
-#define REFUSED (-1)
-#define FAILED (-2)
-#define NEVER INT64_MAX /* the return time of a crashed operation */
+constexpr int REFUSED = -1;
+constexpr int FAILED = -2;
+constexpr int64_t NEVER = INT64_MAX; /* the return time of a crashed operation */
 
 typedef enum { RUNNING, ACCEPTED, REJECTED, GAVE_UP, REFUTED } Progress; /* as in ../search/interface.py */
 
@@ -61,14 +61,14 @@ enum { CALL, RET, F, ARGUMENT, RESULT, PROCESS, KEY, FIELDS }; /* the fields of 
 /* --- the model's transitions (memo.c) ----------------------------------------------------------------------------- */
 
 /* Outcomes of an operation other than a state number: SAME as in ../models/effects.py, or ASK the model. */
-#define SAME (-3)
-#define ASK (-4)
+constexpr int SAME = -3;
+constexpr int ASK = -4;
 
 typedef struct {
     int32_t known, there, elsewhere; /* one state, the outcome in that state, and the outcome in all others */
     int32_t target; /* the state after a blind overwrite; REFUSED for other classes */
     char pure;
-    PyObject *amount; /* the amount that the class adds to a state, or NULL */
+    PyObject *amount; /* the amount that the class adds to a state, or nullptr */
     uint64_t tried; /* the stamp of the last expansion that tried this class */
     uint64_t hash;
     PyObject *key; /* the key of the last operation seen in this class, and the part of that key */
@@ -78,9 +78,9 @@ typedef struct {
 typedef struct {
     int references;
     const ModuleState *module;
-    PyObject *model, *step, *effect; /* `effect` of ../models/effects.py, NULL for other models */
+    PyObject *model, *step, *effect; /* `effect` of ../models/effects.py, nullptr for other models */
     PyObject *states, *values; /* the number of each state, and the state of each number */
-    PyObject *readonly, *overwrites; /* the model's hints, or NULL */
+    PyObject *readonly, *overwrites; /* the model's hints, or nullptr */
     PyObject *samples; /* one operation of each class */
     int32_t initial;
     Class *classes;
@@ -90,17 +90,17 @@ typedef struct {
     size_t places, used;
     uint64_t asked, stamp; /* counts of model calls, with one for each state of a set, and of expansions */
     int has_state_sets; /* see ../operation.py */
-    /* For a user's model, its Contract (../contract.py) and two attributes of it. Otherwise NULL. */
+    /* For a user's model, its Contract (../contract.py) and two attributes of it. Otherwise nullptr. */
     PyObject *contract, *checked_step, *immutable_types;
 } Memo;
 
-#define ASKING 4 /* one model call costs as much work as this many configurations */
+constexpr int ASKING = 4; /* one model call costs as much work as this many configurations */
 
 /* Return the number of a value. A new value gets the next number. */
 int32_t number_in(PyObject *numbers, PyObject *values, PyObject *value);
 Memo *memo_new(const ModuleState *module, PyObject *model, PyObject *effect, PyObject *contract);
 void memo_release(Memo *memo);
-/* Return the number of a state, and release the reference to it. Return FAILED for NULL. */
+/* Return the number of a state, and release the reference to it. Return FAILED for nullptr. */
 int32_t memo_initial(Memo *memo, PyObject *state);
 /* Add the class of this operation, and return its number. */
 int memo_add_class(Memo *memo, PyObject *operation, uint64_t hash);
@@ -138,7 +138,7 @@ typedef struct {
     PyObject *key, *history; /* the part's name; all operations of the history */
     Memo *memo;
     int32_t size, initial;
-    int32_t *members;  /* indexes of the part's operations in the history; NULL for all */
+    int32_t *members;  /* indexes of the part's operations in the history; nullptr for all */
     Pending *pendings; /* by operation */
     int32_t *events;   /* an operation for its call, -1 - operation for its return */
     int32_t event_count, return_count, last_call; /* last_call: its position among the events */
@@ -181,7 +181,7 @@ typedef struct {
 static inline Configuration *pool_at(const Pool *pool, const Layout *layout, size_t place) {
     return (Configuration *)(pool->bytes + place * layout->bytes);
 }
-/* Append a copy of `one` to the pool, or uninitialized bytes for NULL. This invalidates pointers into the pool. */
+/* Append a copy of `one` to the pool, or uninitialized bytes for nullptr. This invalidates pointers into the pool. */
 Configuration *pool_add(Pool *pool, const Layout *layout, const Configuration *one);
 
 /* The visited configurations: a chained hash table. The hash ignores which crashed operations are used. */

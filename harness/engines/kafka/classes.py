@@ -9,7 +9,7 @@ import fencepost
 from fencepost.harness.engines.kafka.jvms import with_programs
 from fencepost.harness.java.class_paths import release_of
 from fencepost.harness.java.distributions import kafka_class_path
-from fencepost.harness.jvm.jdk import find_jdk
+from fencepost.harness.java.jdk import find_jdk
 from fencepost.harness.kafka_code.class_files import class_path_of
 from fencepost.harness.results.runs.fingerprint import SOURCES, fingerprint
 from fencepost.harness.results.runs.program_files import digest_of

@@ -187,12 +187,14 @@ final class Body {
             String signature = lambdas.containsKey(at) ? site.desc.substring(site.desc.indexOf(')')) : site.desc;
             return site.bsm.getName() + " " + site.name + signature + arguments;
         }
-        if (node instanceof LdcInsnNode constant) return opcode + constant.cst.getClass().getSimpleName() + " " + constant.cst;
-        if (node instanceof TypeInsnNode typed) return opcode + typed.desc;
-        if (node instanceof IntInsnNode number) return opcode + number.operand;
-        if (node instanceof IincInsnNode increment) return opcode + increment.incr;
-        if (node instanceof MultiANewArrayInsnNode array) return opcode + array.desc + array.dims;
-        return opcode;
+        return switch (node) {
+            case LdcInsnNode constant -> opcode + constant.cst.getClass().getSimpleName() + " " + constant.cst;
+            case TypeInsnNode typed -> opcode + typed.desc;
+            case IntInsnNode number -> opcode + number.operand;
+            case IincInsnNode increment -> opcode + increment.incr;
+            case MultiANewArrayInsnNode array -> opcode + array.desc + array.dims;
+            default -> opcode;
+        };
     }
 
     private String argument(int at, Object value) {

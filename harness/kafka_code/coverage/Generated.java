@@ -42,6 +42,7 @@ final class Generated implements IFilterContext, IFilterOutput {
     public String getSuperClassName() { return body.type.superName; }
     public Set<String> getClassAnnotations() { return Set.of(); }
     public Set<String> getClassAttributes() { return Set.of(); }
+    public int getClassAccess() { return body.type.access; }
     public String getSourceFileName() { return body.type.sourceFile; }
-    public String getSourceDebugExtension() { return body.type.sourceDebug; }
+    public KotlinSMAP getKotlinSMAP() { return null; }
 }

@@ -63,7 +63,7 @@ final class Origins extends SourceInterpreter {
     @Override
     public SourceValue newParameterValue(boolean isInstanceMethod, int slot, Type type) {
         parameters.add(new InsnNode(NOP));
-        return new SourceValue(type.getSize(), parameters.get(parameters.size() - 1));
+        return new SourceValue(type.getSize(), parameters.getLast());
     }
 
     @Override

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from fencepost.harness.java.cache import cached
 from fencepost.harness.java.distributions import jacoco_class_path, java_command
+from fencepost.harness.java.jdk import find_jdk
 from fencepost.harness.java.programs import compile_java
 from fencepost.harness.kafka_code.compilation import java_files, source_of
 from fencepost.histories.errors import InputError
@@ -20,8 +21,7 @@ def tools_class_path() -> str:
     jacoco = jacoco_class_path()
 
     def fill(folder: Path) -> None:
-        failure = "the coverage tools do not compile; they need JDK 17, so set JAVA_HOME"
-        compile_java(java_files(_PACKAGE), jacoco, folder, failure)
+        compile_java(java_files(_PACKAGE), jacoco, folder, "the coverage tools do not compile")
 
     return f"{cached('coverage', source_of(_PACKAGE) + jacoco.encode(), fill)}:{jacoco}"
 
@@ -44,7 +44,9 @@ def run_tool(name: str, lines: Iterable[str], *arguments: str, purpose: str) -> 
 
     purpose: completes "cannot ...".
     """
-    command = java_command(tools_class_path(), f"fencepost.coverage.{name}", *arguments, heap_mb=2048)
+    command = java_command(
+        tools_class_path(), f"fencepost.coverage.{name}", *arguments, heap_mb=2048, java=find_jdk().java
+    )
     done = subprocess.run(command, input="".join(f"{line}\n" for line in lines), capture_output=True, encoding="utf-8")
     if done.returncode:
         why = next((line for line in reversed(done.stderr.splitlines()) if line[:1].strip()), "no message")

@@ -74,15 +74,17 @@ final class BridgedMessages {
     }
 
     private static short errorCodeOf(ApiMessage message) {
-        if (message instanceof FetchResponseData response) return response.errorCode();
-        if (message instanceof VoteResponseData response) return response.errorCode();
-        if (message instanceof BeginQuorumEpochResponseData response) return response.errorCode();
-        if (message instanceof EndQuorumEpochResponseData response) return response.errorCode();
-        if (message instanceof FetchSnapshotResponseData response) return response.errorCode();
-        if (message instanceof UpdateRaftVoterResponseData response) return response.errorCode();
-        if (message instanceof AddRaftVoterResponseData response) return response.errorCode();
-        if (message instanceof RemoveRaftVoterResponseData response) return response.errorCode();
-        return 0;
+        return switch (message) {
+            case FetchResponseData response -> response.errorCode();
+            case VoteResponseData response -> response.errorCode();
+            case BeginQuorumEpochResponseData response -> response.errorCode();
+            case EndQuorumEpochResponseData response -> response.errorCode();
+            case FetchSnapshotResponseData response -> response.errorCode();
+            case UpdateRaftVoterResponseData response -> response.errorCode();
+            case AddRaftVoterResponseData response -> response.errorCode();
+            case RemoveRaftVoterResponseData response -> response.errorCode();
+            default -> 0;
+        };
     }
 
     private static String nameOf(short error) { return error == 0 ? null : Errors.forCode(error).name(); }

@@ -26,29 +26,29 @@ struct faults {
     int64_t error;     /* not 0: every write to a file fails with this errno */
 };
 
-#define PORT_SHIFT 10000
+constexpr int PORT_SHIFT = 10'000;
 
 static struct sockaddr_in own = {.sin_family = AF_INET};
 static int synced = -1;
 static const struct faults none;
 static const volatile struct faults *now = &none;
 
-__attribute__((constructor)) static void open_page(void) {
+[[gnu::constructor]] static void open_page(void) {
     const char *notes = getenv("FENCEPOST_SYNCED"), *path = getenv("FENCEPOST_PRELOAD");
     const char *proxied = getenv("FENCEPOST_PROXIED");
     if (proxied) inet_pton(AF_INET, proxied, &own.sin_addr);
     if (notes) synced = open(notes, O_WRONLY | O_APPEND | O_CLOEXEC);
     int file = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
     if (file < 0) return;
-    void *page = mmap(NULL, sizeof none, PROT_READ, MAP_SHARED, file, 0);
+    void *page = mmap(nullptr, sizeof none, PROT_READ, MAP_SHARED, file, 0);
     if (page != MAP_FAILED) now = page;
     close(file);
 }
 
 /* Look up the original function that this one wraps. */
 #define NEXT(function) \
-    static __typeof__(function) *next; \
-    if (!next) next = (__typeof__(function) *)dlsym(RTLD_NEXT, #function)
+    static typeof(function) *next; \
+    if (!next) next = (typeof(function) *)dlsym(RTLD_NEXT, #function)
 
 static void shift(struct timespec *at) {
     int64_t ns = at->tv_nsec + now->clock_us % 1000000 * 1000;
@@ -63,9 +63,8 @@ int clock_gettime(clockid_t clock, struct timespec *at) {
     return code;
 }
 
-int gettimeofday(struct timeval *restrict at, void *restrict zone) {
+int gettimeofday(struct timeval *restrict at, void *restrict) {
     struct timespec exact;
-    (void)zone;
     clock_gettime(CLOCK_REALTIME, &exact);
     at->tv_sec = exact.tv_sec;
     at->tv_usec = exact.tv_nsec / 1000;

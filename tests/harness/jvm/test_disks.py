@@ -20,7 +20,7 @@ from fencepost.harness.jvm.virtual_jvm import (
     VirtualJvm,
 )
 
-pytestmark = pytest.mark.needs("jdk25")
+pytestmark = pytest.mark.needs("java")
 SECOND_US, PAGE = 1_000_000, 4_096
 XFS, BUSY_XFS, EXT4 = FileSystem
 GIVEN = {"log": b"old", "state": b"vote"}

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from fencepost.harness.java.jdk import find_jdk
 from fencepost.harness.jvm import build
-from fencepost.harness.jvm.jdk import find_jdk
 from fencepost.harness.runtime.installed import FOLDERS_VARIABLE
 from fencepost.histories.errors import InputError
 
@@ -22,13 +22,13 @@ def test_release_25_is_found_beside_others(place: str, tmp_path: Path, monkeypat
     for name, version in (("JAVA_HOME", "17.0.2"), ("PATH", "250"), (FOLDERS_VARIABLE, "26")):
         home = jdk_in(tmp_path / name, version)
         monkeypatch.setenv(name, str(home / "bin" if name == "PATH" else home))
-    with pytest.raises(InputError, match=r"^virtual time needs JDK 25, which was not found; install it .*JAVA_HOME"):
+    with pytest.raises(InputError, match=r"^JDK 25 was not found; install it .*JAVA_HOME"):
         find_jdk()
     (tmp_path / place / "release").write_text('JAVA_VERSION="25.0.1"\n')
     assert find_jdk().home == tmp_path / place
 
 
-@pytest.mark.needs("jdk25")
+@pytest.mark.needs("java")
 def test_a_change_that_does_not_apply_refuses_the_jdk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "patcher").mkdir()
     for file in (Path(build.__file__).parent / "patcher").glob("*.java"):

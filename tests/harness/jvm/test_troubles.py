@@ -12,7 +12,7 @@ from fencepost.harness.jvm.build import built_runtime
 from fencepost.harness.jvm.threads import Activity
 from fencepost.harness.jvm.virtual_jvm import Said, StaticParts, VirtualJvm
 
-pytestmark = pytest.mark.needs("jdk25")
+pytestmark = pytest.mark.needs("java")
 on_linux = pytest.mark.skipif(sys.platform != "linux", reason="only Linux changes the limits of another process")
 SECOND_US = 1_000_000
 

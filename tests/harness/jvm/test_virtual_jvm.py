@@ -19,7 +19,7 @@ from fencepost.harness.jvm.virtual_jvm import (
     name_of,
 )
 
-pytestmark = pytest.mark.needs("jdk25")
+pytestmark = pytest.mark.needs("java")
 SERVER, CLIENT = 1, 2
 SECOND_US = 1_000_000
 

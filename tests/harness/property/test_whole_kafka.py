@@ -77,7 +77,7 @@ def test_strategies_generate_only_faults_that_whole_kafka_can_get(cluster: Clust
     assert set(fault_obstacles(fault, "kraft")) == set()
 
 
-@pytest.mark.needs("jdk25")
+@pytest.mark.needs("java")
 @pytest.mark.usefixtures("_kafka")
 @pytest.mark.fencepost(real_kafka="4.4.0")
 def test_runs_use_the_release_and_share_a_jvm(cluster: ClusterUnderTest) -> None:
@@ -88,7 +88,7 @@ def test_runs_use_the_release_and_share_a_jvm(cluster: ClusterUnderTest) -> None
     assert (run.result.header.release, run.result.header.virtual_time, len(set(pids))) == ("4.4.0", True, 1)
 
 
-@pytest.mark.needs("jdk25")
+@pytest.mark.needs("java")
 @pytest.mark.usefixtures("_kafka")
 @pytest.mark.fencepost(real_kafka="4.4.0")
 @settings(max_examples=1, deadline=None)
@@ -100,7 +100,7 @@ def test_an_example_does_not_repeat_an_equal_run(cluster: ClusterUnderTest, seed
 
 @pytest.mark.conformance
 @pytest.mark.exhaustive
-@pytest.mark.needs("jdk25")
+@pytest.mark.needs("java")
 @pytest.mark.usefixtures("_kafka")
 def test_hypothesis_finds_kafka_20734_and_shrinks_it(pytester: pytest.Pytester) -> None:
     # Hypothesis stops shrinking after five minutes, in which a busy machine gets through few examples.
@@ -113,7 +113,7 @@ def test_hypothesis_finds_kafka_20734_and_shrinks_it(pytester: pytest.Pytester) 
     assert any("Couldn't find leader endpoint" in log.read_text() for log in logs.iterdir())
 
 
-@pytest.mark.needs("jdk25")
+@pytest.mark.needs("java")
 @pytest.mark.usefixtures("_kafka")
 @pytest.mark.conformance
 @pytest.mark.fencepost(real_kafka="4.4.0")

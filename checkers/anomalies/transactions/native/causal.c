@@ -60,7 +60,7 @@ static void list_queries(History *h) {
 
 /* Returns the ancestors of a transaction in the block from `begin`. `past` must reach to its last parent. */
 static inline Bits ancestors(History *h, Id t, Id begin) {
-    Bits bits = {{0}};
+    Bits bits = {{}};
     EACH_EDGE(h, e, h->parents_of[t]) {
         Id offset = h->place[h->edges[e].before] - begin;
         if (offset >= 0)
@@ -97,7 +97,7 @@ void require_causal_past(History *h, bool is_first_round) {
     RESIZE(h, h->past, h->transactions);
     for (Id begin = 0; begin < h->transactions && h->cases < MOST_CASES; begin += BLOCK) {
         Id known = 0, reader = NONE;
-        Bits visible = {{0}};
+        Bits visible = {{}};
         for (Id query = h->waiting[begin / BLOCK], next; query != NONE; query = next) {
             for (; begin + known <= h->queries[query].horizon; known++, tick(h)) {
                 h->past[known] = ancestors(h, h->order[begin + known], begin);

@@ -53,7 +53,7 @@ static bool pair_event(History *h, const Event *event) {
         return true;
     }
     if (open || event->steps == NONE) return false;
-    open = PyBytes_FromStringAndSize(NULL, (Py_ssize_t)(sizeof(Invocation) + (size_t)event->steps * sizeof(Step)));
+    open = PyBytes_FromStringAndSize(nullptr, (Py_ssize_t)(sizeof(Invocation) + (size_t)event->steps * sizeof(Step)));
     if (!open) longjmp(h->escape, 1);
     Invocation *invocation = (Invocation *)PyBytes_AS_STRING(open);
     invocation->event = *event;
@@ -67,7 +67,7 @@ static bool pair_event(History *h, const Event *event) {
 /* Adds the transactions that never completed. */
 void end_events(History *h) {
     PyObject *open;
-    for (Py_ssize_t at = 0; PyDict_Next(h->open, &at, NULL, &open);)
+    for (Py_ssize_t at = 0; PyDict_Next(h->open, &at, nullptr, &open);)
         complete(h, (Invocation *)PyBytes_AS_STRING(open), INFO, NONE);
     PyDict_Clear(h->open);
 }
@@ -157,12 +157,12 @@ static bool scan_event(History *h, Event *event) {
     return true;
 }
 
-/* Adds lines up to the first that is not ordinary, and returns its start. Returns NULL if an event is not regular. */
+/* Adds lines up to the first that is not ordinary, and returns its start, or nullptr if an event is not regular. */
 const char *add_lines(History *h, const char *text, const char *end) {
     Event event;
     for (const char *next; (next = scan_line(&h->line, text, end)) && scan_event(h, &event); text = next) {
         h->events.count++;
-        if (!pair_event(h, &event)) return NULL;
+        if (!pair_event(h, &event)) return nullptr;
     }
     return text;
 }

@@ -62,7 +62,7 @@ static void begin_case(History *h) {
 
 static void mark_visible(History *h, Id writer, Id reader, Visibility visibility) {
     h->is_suspect[writer] = h->is_suspect[reader] = true;
-    if (visibility == CAUSAL_PAST) mark_path(h, writer, reader, h->parents_of, NULL);
+    if (visibility == CAUSAL_PAST) mark_path(h, writer, reader, h->parents_of, nullptr);
 }
 
 static void mark_cycle(History *h, Id through, Visibility visibility) {

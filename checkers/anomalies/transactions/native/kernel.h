@@ -6,10 +6,8 @@
  *
  * A `History` owns all memory. So an error, such as Ctrl-C, leaves through `longjmp` with a Python exception set. */
 
-#define PY_SSIZE_T_CLEAN
 #include <Python.h>
 #include <setjmp.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "../../../../histories/native/tokens.h"
@@ -24,9 +22,9 @@ typedef enum { NOTHING, EARLIER_READS, ALL_READS, CAUSAL_PAST } Visibility;
 /* In place of the reader of an edge that no visibility has caused. */
 enum { READS_FROM = -1, SESSION = -2 };
 enum { MOST_ROWS = 1 << 30, MOST_CASES = 10, WORK_PER_POLL = 1 << 17, BLOCK_WORDS = 8, BLOCK = 64 * BLOCK_WORDS };
-#define NIL INT64_MIN
+constexpr int64_t NIL = INT64_MIN;
 /* A smaller whole number is its own code. */
-#define FIRST_ASSIGNED_CODE ((Code)1 << 62)
+constexpr Code FIRST_ASSIGNED_CODE = (Code)1 << 62;
 
 /* A hash table from (group, code) to a number. */
 typedef struct {

@@ -12,7 +12,7 @@ void resize(History *h, void *pointer, size_t count, size_t size) {
     void *old;
     memcpy(&old, pointer, sizeof old);
     bool fits = count < SIZE_MAX / size && h->owned_count < (int)Py_ARRAY_LENGTH(h->owned);
-    void *resized = fits ? realloc(old, count ? count * size : 1) : NULL;
+    void *resized = fits ? realloc(old, count ? count * size : 1) : nullptr;
     if (!resized) out_of_memory(h);
     if (!old) h->owned[h->owned_count++] = pointer;
     memcpy(pointer, &resized, sizeof resized);
@@ -32,7 +32,7 @@ void release(History *h) {
 }
 
 void poll_limits(History *h) {
-    PyObject *result = PyErr_CheckSignals() ? NULL : PyObject_CallFunction(h->spend, "n", (Py_ssize_t)h->work);
+    PyObject *result = PyErr_CheckSignals() ? nullptr : PyObject_CallFunction(h->spend, "n", (Py_ssize_t)h->work);
     if (!result) longjmp(h->escape, 1);
     Py_DECREF(result);
     h->work = 0;

@@ -18,12 +18,12 @@ typedef struct {
     History *h = &(self)->history; \
     if ((self)->phase != (expected)) return PyErr_Format(PyExc_RuntimeError, "the columns are in another phase"); \
     (self)->phase = BUSY; \
-    if (setjmp(h->escape)) return NULL
+    if (setjmp(h->escape)) return nullptr
 
 static PyObject *add(Object *self, PyObject *arguments) {
     PyObject *number, *session, *steps;
     unsigned char outcome;
-    if (!PyArg_ParseTuple(arguments, "OObO", &number, &session, &outcome, &steps)) return NULL;
+    if (!PyArg_ParseTuple(arguments, "OObO", &number, &session, &outcome, &steps)) return nullptr;
     ENTER(self, FILLING);
     Id count = read_steps(h, steps);
     if (count == NONE) Py_RETURN_FALSE;
@@ -43,7 +43,7 @@ static PyObject *add_text(Object *self, PyObject *arguments) {
     const char *text;
     Py_ssize_t size;
     int is_edn;
-    if (!PyArg_ParseTuple(arguments, "y#p", &text, &size, &is_edn)) return NULL;
+    if (!PyArg_ParseTuple(arguments, "y#p", &text, &size, &is_edn)) return nullptr;
     ENTER(self, FILLING);
     h->line.is_edn = is_edn;
     Code earlier = h->events.count;
@@ -53,7 +53,7 @@ static PyObject *add_text(Object *self, PyObject *arguments) {
     return Py_BuildValue("nL", rest - text, (long long)(h->events.count - earlier));
 }
 
-static PyObject *close_events(Object *self, PyObject *Py_UNUSED(ignored)) {
+static PyObject *close_events(Object *self, PyObject *) {
     ENTER(self, FILLING);
     end_events(h);
     self->phase = FILLING;
@@ -64,7 +64,7 @@ static PyObject *close_events(Object *self, PyObject *Py_UNUSED(ignored)) {
 static PyObject *add_plume(Object *self, PyObject *block) {
     Py_ssize_t size;
     const char *text = PyUnicode_AsUTF8AndSize(block, &size);
-    if (!text) return NULL;
+    if (!text) return nullptr;
     ENTER(self, FILLING);
     if (!read_plume(h, text, text + size)) Py_RETURN_FALSE;
     self->phase = FILLING;
@@ -81,7 +81,7 @@ static PyObject *end_plume(Object *self, PyObject *is_zero_initial) {
 static PyObject *finish(Object *self, PyObject *arguments) {
     PyObject *initial;
     int are_reads_repeatable;
-    if (!PyArg_ParseTuple(arguments, "Op", &initial, &are_reads_repeatable)) return NULL;
+    if (!PyArg_ParseTuple(arguments, "Op", &initial, &are_reads_repeatable)) return nullptr;
     ENTER(self, FILLING);
     finish_columns(h);
     Counts counts = find_sources(h, code_of(h, initial), are_reads_repeatable);
@@ -92,20 +92,20 @@ static PyObject *finish(Object *self, PyObject *arguments) {
 
 static PyObject *check(Object *self, PyObject *arguments) {
     int visibility, has_sessions;
-    if (!PyArg_ParseTuple(arguments, "ip", &visibility, &has_sessions)) return NULL;
+    if (!PyArg_ParseTuple(arguments, "ip", &visibility, &has_sessions)) return nullptr;
     ENTER(self, FINISHED);
     check_level(h, (Visibility)visibility, has_sessions);
     self->phase = FINISHED;
     Py_RETURN_NONE;
 }
 
-/* Appends a new reference, which may be NULL. After an error the list is NULL. */
+/* Appends a new reference, which may be nullptr. After an error the list is nullptr. */
 static void append(PyObject **list, PyObject *item) {
     if (!item || PyList_Append(*list, item)) Py_CLEAR(*list);
     Py_XDECREF(item);
 }
 
-static PyObject *suspects(Object *self, PyObject *Py_UNUSED(ignored)) {
+static PyObject *suspects(Object *self, PyObject *) {
     ENTER(self, FINISHED);
     PyObject *found = PyList_New(0);
     for (Id t = 0; found && t < h->transactions; t++) {
@@ -134,11 +134,11 @@ static PyObject *begin(Object *self) {
     return (PyObject *)self;
 }
 
-static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *Py_UNUSED(keywords)) {
+static PyObject *create(PyTypeObject *type, PyObject *arguments, PyObject *) {
     PyObject *codes, *spend;
-    if (!PyArg_ParseTuple(arguments, "OO", &codes, &spend)) return NULL;
+    if (!PyArg_ParseTuple(arguments, "OO", &codes, &spend)) return nullptr;
     Object *self = (Object *)type->tp_alloc(type, 0);
-    if (!self) return NULL;
+    if (!self) return nullptr;
     self->history.codes = Py_NewRef(codes);
     self->history.spend = Py_NewRef(spend);
     if (!(self->history.open = PyDict_New()) || !begin(self)) Py_CLEAR(self);
@@ -156,20 +156,20 @@ static void destroy(Object *self) {
 }
 
 static PyMethodDef methods[] = {
-    {"add", (PyCFunction)add, METH_VARARGS, NULL},
-    {"add_event", (PyCFunction)add_map, METH_O, NULL},
-    {"add_lines", (PyCFunction)add_text, METH_VARARGS, NULL},
-    {"end_events", (PyCFunction)close_events, METH_NOARGS, NULL},
-    {"add_plume", (PyCFunction)add_plume, METH_O, NULL},
-    {"end_plume", (PyCFunction)end_plume, METH_O, NULL},
-    {"finish", (PyCFunction)finish, METH_VARARGS, NULL},
-    {"check", (PyCFunction)check, METH_VARARGS, NULL},
-    {"suspects", (PyCFunction)suspects, METH_NOARGS, NULL},
-    {NULL, NULL, 0, NULL},
+    {"add", (PyCFunction)add, METH_VARARGS, nullptr},
+    {"add_event", (PyCFunction)add_map, METH_O, nullptr},
+    {"add_lines", (PyCFunction)add_text, METH_VARARGS, nullptr},
+    {"end_events", (PyCFunction)close_events, METH_NOARGS, nullptr},
+    {"add_plume", (PyCFunction)add_plume, METH_O, nullptr},
+    {"end_plume", (PyCFunction)end_plume, METH_O, nullptr},
+    {"finish", (PyCFunction)finish, METH_VARARGS, nullptr},
+    {"check", (PyCFunction)check, METH_VARARGS, nullptr},
+    {"suspects", (PyCFunction)suspects, METH_NOARGS, nullptr},
+    {nullptr, nullptr, 0, nullptr},
 };
 
 static PyTypeObject type = {
-    PyVarObject_HEAD_INIT(NULL, 0)
+    PyVarObject_HEAD_INIT(nullptr, 0)
     .tp_name = "fencepost.checkers.anomalies.transactions._kernel.History",
     .tp_basicsize = sizeof(Object),
     .tp_flags = Py_TPFLAGS_DEFAULT,

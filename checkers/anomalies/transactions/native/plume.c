@@ -5,13 +5,13 @@
 
 enum { ABORTED = -1, MOST_DIGITS = 18 };
 
-/* Reads a number and the sign after it. Returns the position after that, or NULL. */
+/* Reads a number and the sign after it. Returns the position after that, or nullptr. */
 static inline const char *read_number(const char *text, char sign, Code *number) {
     bool is_negative = *text == '-';
     const char *start = text += is_negative;
     uint64_t amount = 0;
     while (*text >= '0' && *text <= '9') amount = 10 * amount + (uint64_t)(*text++ - '0');
-    if (text == start || text - start > MOST_DIGITS || *text != sign) return NULL;
+    if (text == start || text - start > MOST_DIGITS || *text != sign) return nullptr;
     *number = is_negative ? -(Code)amount : (Code)amount;
     return text + 1;
 }

@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MOST_HOSTS 64
-#define NEXT(function) ((__typeof__(function) *)dlsym(RTLD_NEXT, #function))
+constexpr int MOST_HOSTS = 64;
+#define NEXT(function) ((typeof(function) *)dlsym(RTLD_NEXT, #function))
 
 static struct host {
     char name[256], ip_text[16];
@@ -23,7 +23,7 @@ static struct host {
 } hosts[MOST_HOSTS];
 static int host_count;
 
-__attribute__((constructor)) static void read_hosts(void) {
+[[gnu::constructor]] static void read_hosts(void) {
     const char *text = getenv("FENCEPOST_HOSTS");
     for (int length; text && host_count < MOST_HOSTS; text += length, host_count++) {
         struct host *host = &hosts[host_count];
@@ -55,7 +55,7 @@ union address {
 };
 
 int bind(int file, __CONST_SOCKADDR_ARG own, socklen_t size) {
-    union address copy = {0};
+    union address copy = {};
     if (own.__sockaddr__) memcpy(&copy, own.__sockaddr__, size < sizeof copy ? size : sizeof copy);
     int is_v6 = copy.any.sa_family == AF_INET6, is_only_v6 = 0;
     for (struct host *host = hosts; (is_v6 || copy.any.sa_family == AF_INET) && host < hosts + host_count; host++) {
@@ -72,7 +72,7 @@ int bind(int file, __CONST_SOCKADDR_ARG own, socklen_t size) {
 }
 
 int connect(int file, __CONST_SOCKADDR_ARG peer, socklen_t size) {
-    union address copy = {0};
+    union address copy = {};
     if (peer.__sockaddr__) memcpy(&copy, peer.__sockaddr__, size < sizeof copy ? size : sizeof copy);
     int is_v6 = copy.any.sa_family == AF_INET6, is_named = 0;
     if (is_v6 && IN6_IS_ADDR_LOOPBACK(&copy.v6.sin6_addr)) inet_pton(AF_INET6, "::ffff:127.0.0.1", &copy.v6.sin6_addr);

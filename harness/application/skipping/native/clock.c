@@ -11,8 +11,8 @@
 #include <sys/time.h>
 
 /* Each reading is a little later than the one before, because programs divide by differences and spin on the clock. */
-#define READING_NS 1000
-#define MOST_READINGS_NS 1000000
+constexpr int READING_NS = 1000;
+constexpr int MOST_READINGS_NS = 1'000'000;
 
 struct page *page, *followed;
 
@@ -25,7 +25,7 @@ void *find_original(const char *name) {
 }
 
 /* Go reads the kernel's clock even if it is linked with libc. Returns 1 for Go. The first object is the program. */
-static int find_go(struct dl_phdr_info *program, size_t size, void *unused) {
+static int find_go(struct dl_phdr_info *program, size_t, void *) {
     for (int i = 0; i < program->dlpi_phnum; i++) {
         const ElfW(Phdr) *part = &program->dlpi_phdr[i];
         void *start = (void *)(program->dlpi_addr + part->p_vaddr);
@@ -43,7 +43,7 @@ static bool has_visible_id(void) {
 static void begin_process(void) {
     if (page && !has_visible_id()) {
         munmap(page, sizeof *page);
-        page = NULL;
+        page = nullptr;
     }
     if (!page) return;
     page->tasks[getpid()].due_ns = 0;
@@ -52,21 +52,21 @@ static void begin_process(void) {
 
 static struct page *page_in(const char *variable) {
     const char *path = getenv(variable);
-    int file = path && dl_iterate_phdr(find_go, NULL) != 1 ? open(path, O_RDWR | O_CLOEXEC) : -1;
-    if (file < 0) return NULL;
+    int file = path && dl_iterate_phdr(find_go, nullptr) != 1 ? open(path, O_RDWR | O_CLOEXEC) : -1;
+    if (file < 0) return nullptr;
     bool is_page = lseek(file, 0, SEEK_END) == sizeof *page;
-    void *mapped = is_page ? mmap(NULL, sizeof *page, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0) : MAP_FAILED;
+    void *mapped = is_page ? mmap(nullptr, sizeof *page, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0) : MAP_FAILED;
     close(file);
-    if (mapped == MAP_FAILED) return NULL;
+    if (mapped == MAP_FAILED) return nullptr;
     madvise(mapped, sizeof *page, MADV_DONTDUMP);
     return mapped;
 }
 
 static void join(void) {
     followed = page_in("FENCEPOST_WALL_CLOCK");
-    struct page *mapped = followed ? NULL : page_in("FENCEPOST_CLOCK");
+    struct page *mapped = followed ? nullptr : page_in("FENCEPOST_CLOCK");
     if (!mapped) return;
-    sigaction(WAKE_SIGNAL, &(struct sigaction){.sa_handler = on_wake_signal, .sa_flags = SA_RESTART}, NULL);
+    sigaction(WAKE_SIGNAL, &(struct sigaction){.sa_handler = on_wake_signal, .sa_flags = SA_RESTART}, nullptr);
     page = mapped;
     begin_process();
 }
@@ -79,16 +79,16 @@ bool is_joined(void) {
         join();
         errno = error;
     }
-    return page != NULL;
+    return page != nullptr;
 }
 
-__attribute__((constructor)) static void start(void) {
-    if (is_joined()) pthread_atfork(end_alone, NULL, begin_process);
+[[gnu::constructor]] static void start(void) {
+    if (is_joined()) pthread_atfork(end_alone, nullptr, begin_process);
 }
 
 /* Some programs reset every signal at their start. Ours must keep its handler. */
 int sigaction(int number, const struct sigaction *action, struct sigaction *old) {
-    return REAL(sigaction)(number, page && number == WAKE_SIGNAL ? NULL : action, old);
+    return REAL(sigaction)(number, page && number == WAKE_SIGNAL ? nullptr : action, old);
 }
 
 sighandler_t signal(int number, sighandler_t handler) {
@@ -163,7 +163,7 @@ Time for_kernel(Time time, struct timespec *copy) {
 }
 
 int clock_gettime(clockid_t clock, struct timespec *time) {
-    struct page *source = is_shared(clock) ? page : is_wall(clock) ? followed : NULL;
+    struct page *source = is_shared(clock) ? page : is_wall(clock) ? followed : nullptr;
     if (!source) return REAL(clock_gettime)(clock, time);
     *time = from_ns(read_ns(source) + (is_wall(clock) ? source->epoch_ns : 0));
     return 0;

@@ -6,18 +6,17 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/epoll.h>
 #include <time.h>
 #include <unistd.h>
 
-#define SECOND_NS INT64_C(1000000000)
-#define NEVER INT64_MAX
+constexpr int64_t SECOND_NS = 1'000'000'000;
+constexpr int64_t NEVER = INT64_MAX;
 
 /* page.py has the same constants and layout, and describes the fields. */
-#define WAKE_SIGNAL 57
-#define MOST_TASKS (1 << 22)
+constexpr int WAKE_SIGNAL = 57;
+constexpr int MOST_TASKS = 1 << 22;
 enum port { PORT_OUTSIDE, PORT_OF_CLUSTER, PORT_OF_SERVER, PORT_OF_CLIENT, PORT_CALLED };
 
 struct task {
@@ -80,5 +79,5 @@ void *find_original(const char *name);
 #define REAL(function) ({ \
     static void *_Atomic original; \
     if (!original) original = find_original(#function); \
-    (__typeof__(function) *)original; \
+    (typeof(function) *)original; \
 })

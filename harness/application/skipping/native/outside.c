@@ -9,10 +9,10 @@
 #include <sys/timerfd.h>
 #include <sys/uio.h>
 
-#define DNS_PORT 53
+constexpr int DNS_PORT = 53;
 /* The first bytes of a TLS connection, and how long its first answer is awaited after what may be session tickets. */
 #define TLS_HANDSHAKE "\x16\x03"
-#define AFTER_TICKETS_NS (10 * SECOND_NS)
+constexpr int64_t AFTER_TICKETS_NS = 10 * SECOND_NS;
 
 /* A connection to another server is ASKED from a write until the next read, and otherwise ANSWERED. */
 enum mark { PLAIN, ANSWERED, ASKED, ARMED };
@@ -85,7 +85,7 @@ void reset_marks(void) {
     note_alarm();
 }
 
-#define SETTING_ALARM(call) ({ __auto_type result = call; note_alarm(); result; })
+#define SETTING_ALARM(call) ({ auto result = call; note_alarm(); result; })
 
 unsigned alarm(unsigned seconds) { return SETTING_ALARM(REAL(alarm)(seconds)); }
 

@@ -8,12 +8,12 @@
 #include <stdio.h>
 
 /* A thread spins if it polls so often in vain, with next to no work. */
-#define TURNS 100
-#define MOST_TURN_NS 10000
-#define MOST_JAVA_TURN_NS 40000
+constexpr int TURNS = 100;
+constexpr int MOST_TURN_NS = 10'000;
+constexpr int MOST_JAVA_TURN_NS = 40'000;
 /* The rest doubles from the first to the second, so a short spin is hardly late. */
-#define LEAST_REST_NS 1000000
-#define MOST_REST_NS 64000000
+constexpr int LEAST_REST_NS = 1'000'000;
+constexpr int MOST_REST_NS = 64'000'000;
 
 struct spin {
     int turns;
@@ -22,11 +22,11 @@ struct spin {
 
 /* A read or a write ends both. A brief wait, or the waking of a thread, ends only the first: Java's loop wakes its
  * heartbeat thread in every turn, and competes with it for a lock. */
-static __thread struct spin in_poll __attribute__((tls_model("initial-exec")));
-static __thread struct spin in_epoll __attribute__((tls_model("initial-exec")));
+[[gnu::tls_model("initial-exec")]] static thread_local struct spin in_poll;
+[[gnu::tls_model("initial-exec")]] static thread_local struct spin in_epoll;
 
-void end_spin(void) { in_poll = (struct spin){0}; }
-void end_java_spin(void) { in_epoll = (struct spin){0}; }
+void end_spin(void) { in_poll = (struct spin){}; }
+void end_java_spin(void) { in_epoll = (struct spin){}; }
 
 static int64_t cpu_ns(void) {
     struct timespec time;
@@ -49,7 +49,7 @@ static bool is_selector_of_java_client(int file) {
     bool is_found = false;
     char text[160];
     snprintf(text, sizeof text, "/proc/self/fdinfo/%d", file);
-    FILE *members = dlsym(RTLD_DEFAULT, "JNI_CreateJavaVM") ? fopen(text, "re") : NULL;
+    FILE *members = dlsym(RTLD_DEFAULT, "JNI_CreateJavaVM") ? fopen(text, "re") : nullptr;
     while (members && !is_found && fgets(text, sizeof text, members))
         is_found = sscanf(text, "tfd: %d", &member) == 1 && is_to_cluster(member);
     if (members) fclose(members);
@@ -65,7 +65,7 @@ static int64_t count_turn(struct spin *spin, int ready, int64_t most_turn_ns) {
     }
     if (!ready && spin->turns < TURNS) return 0;
     struct spin ended = *spin;
-    *spin = (struct spin){0};
+    *spin = (struct spin){};
     if (ready || cpu_ns() - ended.began_cpu_ns > TURNS * most_turn_ns) return 0;
     if (now_ns() - ended.began_ns > MOST_REST_NS) return 0; /* it has slept by itself */
     if (!ended.rest_ns) return LEAST_REST_NS;
@@ -76,7 +76,7 @@ int poll_at_once(struct pollfd *files, nfds_t count) {
     int ready = REAL(poll)(files, count, 0);
     int64_t rest_ns = count_turn(&in_poll, ready, MOST_TURN_NS);
     if (!rest_ns || !has_broker(files, count)) return ready;
-    ready = poll_until(now_ns() + rest_ns, files, count, NULL);
+    ready = poll_until(now_ns() + rest_ns, files, count, nullptr);
     if (!ready) in_poll.rest_ns = rest_ns;
     return ready;
 }

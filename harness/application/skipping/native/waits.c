@@ -14,16 +14,16 @@
 #include <threads.h>
 
 /* A timeout that never comes, as a duration and as a time. */
-#define FAR_S (INT64_C(1) << 33)
+constexpr int64_t FAR_S = INT64_C(1) << 33;
 
 /* The wait of this thread. `limit` is the timeout that libc gets: far away before the deadline, and then zero. */
-static __thread struct {
+[[gnu::tls_model("initial-exec")]] static thread_local struct {
     volatile int64_t due_ns;
     volatile bool was_woken;
     struct timespec limit;
-} own __attribute__((tls_model("initial-exec")));
+} own;
 
-void on_wake_signal(int number) {
+void on_wake_signal(int) {
     own.was_woken = true;
     if (page && own.due_ns <= now_ns()) own.limit.tv_sec = 0;
 }
@@ -86,7 +86,7 @@ static int jump_unless(int ready, int64_t due_ns) {
 int poll_until(int64_t due_ns, struct pollfd *files, nfds_t count, const sigset_t *mask) {
     bool is_awaiting = count == 1 && due_ns != NEVER && begin_awaiting(files);
     if (!is_awaiting && is_alone_until(due_ns))
-        return jump_unless(REAL(ppoll)(files, count, &(struct timespec){0}, mask), due_ns);
+        return jump_unless(REAL(ppoll)(files, count, &(struct timespec){}, mask), due_ns);
     int ready = POLL(due_ns, mask, REAL(ppoll)(files, count, &own.limit, &during));
     if (is_awaiting) end_awaiting(files->fd);
     return ready;
@@ -99,7 +99,7 @@ int ppoll(struct pollfd *files, nfds_t count, Time timeout, const sigset_t *mask
 
 int poll(struct pollfd *files, nfds_t count, int ms) {
     if (!is_joined()) return REAL(poll)(files, count, ms);
-    return ms ? poll_until(after_ms(ms), files, count, NULL) : poll_at_once(files, count);
+    return ms ? poll_until(after_ms(ms), files, count, nullptr) : poll_at_once(files, count);
 }
 
 /* Programs that were compiled with _FORTIFY_SOURCE call these two. */
@@ -123,7 +123,7 @@ int epoll_pwait(int file, struct epoll_event *events, int count, int ms, const s
 }
 
 int epoll_wait(int file, struct epoll_event *events, int count, int ms) {
-    return epoll_pwait(file, events, count, ms, NULL);
+    return epoll_pwait(file, events, count, ms, nullptr);
 }
 
 #if __GLIBC_PREREQ(2, 35)
@@ -139,11 +139,11 @@ int pselect(int count, fd_set *in, fd_set *out, fd_set *failed, Time timeout, co
 }
 
 int select(int count, fd_set *in, fd_set *out, fd_set *failed, struct timeval *timeout) {
-    if (!timeout) return pselect(count, in, out, failed, NULL, NULL);
+    if (!timeout) return pselect(count, in, out, failed, nullptr, nullptr);
     struct timespec left = {timeout->tv_sec + timeout->tv_usec / 1000000, timeout->tv_usec % 1000000 * 1000};
     if (!may_block(&left)) return REAL(select)(count, in, out, failed, timeout);
     int64_t due_ns = after(&left);
-    int ready = pselect(count, in, out, failed, &left, NULL);
+    int ready = pselect(count, in, out, failed, &left, nullptr);
     left = left_until(due_ns);
     TIMESPEC_TO_TIMEVAL(timeout, &left);
     return ready;
@@ -151,9 +151,9 @@ int select(int count, fd_set *in, fd_set *out, fd_set *failed, struct timeval *t
 
 int clock_nanosleep(clockid_t clock, int flags, Time time, struct timespec *left) {
     if (!is_shared(clock) || !is_valid(time))
-        return REAL(clock_nanosleep)(clock, flags, for_kernel(time, &(struct timespec){0}), left);
+        return REAL(clock_nanosleep)(clock, flags, for_kernel(time, &(struct timespec){}), left);
     int64_t due_ns = flags & TIMER_ABSTIME ? at(clock, time) : after(time);
-    int before = errno, error = poll_until(due_ns, NULL, 0, NULL) ? errno : 0;
+    int before = errno, error = poll_until(due_ns, nullptr, 0, nullptr) ? errno : 0;
     if (error && left && !(flags & TIMER_ABSTIME)) *left = left_until(due_ns);
     errno = before;
     return error;
@@ -170,7 +170,7 @@ int thrd_sleep(Time duration, struct timespec *left) {
     return errno == EINTR ? -1 : -2;
 }
 
-int usleep(useconds_t us) { return nanosleep(&(struct timespec){us / 1000000, us % 1000000 * 1000}, NULL); }
+int usleep(useconds_t us) { return nanosleep(&(struct timespec){us / 1000000, us % 1000000 * 1000}, nullptr); }
 
 unsigned sleep(unsigned seconds) {
     struct timespec left = {seconds, 0};
@@ -183,12 +183,12 @@ unsigned sleep(unsigned seconds) {
  * address again, and by then the handler has made it zero. The self-test checks that. */
 #define WAIT(time, due_ns, call) ({ \
     bool is_booked = is_joined() && is_valid(time); \
-    Time limit = is_booked ? &own.limit : for_kernel(time, &(struct timespec){0}); \
+    Time limit = is_booked ? &own.limit : for_kernel(time, &(struct timespec){}); \
     int64_t outer_ns = is_booked ? book(due_ns) : 0; \
-    if (is_booked) mask_wake_signal(SIG_UNBLOCK, NULL); \
+    if (is_booked) mask_wake_signal(SIG_UNBLOCK, nullptr); \
     long result = REPEAT(call); \
     if (is_booked) { \
-        mask_wake_signal(SIG_BLOCK, NULL); \
+        mask_wake_signal(SIG_BLOCK, nullptr); \
         book(outer_ns); \
     } \
     result; \

@@ -65,7 +65,7 @@ def python(code: str, **options: Any) -> Ran:
 def compiled(target: Path, *arguments: object) -> str:
     if shutil.which("cc") is None:
         pytest.skip("there is no C compiler")
-    subprocess.run(["cc", "-o", target, *map(str, arguments), "-pthread", "-lrt", "-ldl"], check=True)
+    subprocess.run(["cc", "-std=gnu23", "-o", target, *map(str, arguments), "-pthread", "-lrt", "-ldl"], check=True)
     return str(target)
 
 
@@ -82,7 +82,7 @@ def build(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     runtime = subprocess.check_output(["cc", "-print-file-name=libasan.so"], text=True).strip()
     if not os.path.isabs(runtime):
         pytest.skip("the compiler has no AddressSanitizer")
-    flags = "-shared -fPIC -Wall -Werror -fsanitize=address,undefined -fno-sanitize-recover=all"
+    flags = "-shared -fPIC -Wall -Wextra -Werror -fsanitize=address,undefined -fno-sanitize-recover=all"
     sources = (ROOT / "harness/application/skipping/native").glob("*.c")
     path = compiled(tmp_path_factory.mktemp("library") / "clock.so", *flags.split(), *sources)
     return {"path": path, "LD_PRELOAD": runtime, "ASAN_OPTIONS": "detect_leaks=0"}

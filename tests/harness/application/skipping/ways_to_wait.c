@@ -34,25 +34,25 @@ static mtx_t held11, own11;
 static pthread_t holder;
 static long ms;
 
-static void *hold(void *unused) {
+[[noreturn]] static void *hold(void *) {
     pthread_mutex_lock(&held);
     pthread_rwlock_wrlock(&written);
     mtx_lock(&held11);
     for (;;) sleep(100000);
 }
 
-static void *sleep_once(void *unused) {
+static void *sleep_once(void *) {
     usleep(ms * 1000);
-    return NULL;
+    return nullptr;
 }
 
 static void *interrupt(void *thread) {
     usleep(ms * 1000);
     pthread_kill((pthread_t)thread, SIGALRM);
-    return NULL;
+    return nullptr;
 }
 
-static void ignore(int number) {}
+static void ignore(int) {}
 
 static long read_ns(clockid_t clock) {
     struct timespec now;
@@ -95,18 +95,18 @@ static void wait_in(const char *way) {
     /* skipped */
     WAY("sleep", assert(!sleep(ms / 1000)))
     WAY("usleep", assert(!usleep(ms * 1000)))
-    WAY("nanosleep", assert(!nanosleep(&span, NULL)))
-    WAY("thrd_sleep", assert(!thrd_sleep(&span, NULL)))
-    WAY("clock_nanosleep", assert(!clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &wall, NULL)))
-    WAY("SYS_clock_nanosleep", assert(!syscall(SYS_clock_nanosleep, CLOCK_MONOTONIC, TIMER_ABSTIME, &steady, NULL)))
-    WAY("poll", assert(!poll(NULL, 0, ms)))
-    WAY("ppoll", assert(!ppoll(NULL, 0, &span, &all)))
-    WAY("select", assert(!select(0, NULL, NULL, NULL, &span_us) && !span_us.tv_sec))
-    WAY("pselect", assert(!pselect(0, NULL, NULL, NULL, &span, &all)))
+    WAY("nanosleep", assert(!nanosleep(&span, nullptr)))
+    WAY("thrd_sleep", assert(!thrd_sleep(&span, nullptr)))
+    WAY("clock_nanosleep", assert(!clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &wall, nullptr)))
+    WAY("SYS_clock_nanosleep", assert(!syscall(SYS_clock_nanosleep, CLOCK_MONOTONIC, TIMER_ABSTIME, &steady, nullptr)))
+    WAY("poll", assert(!poll(nullptr, 0, ms)))
+    WAY("ppoll", assert(!ppoll(nullptr, 0, &span, &all)))
+    WAY("select", assert(!select(0, nullptr, nullptr, nullptr, &span_us) && !span_us.tv_sec))
+    WAY("pselect", assert(!pselect(0, nullptr, nullptr, nullptr, &span, &all)))
     WAY("epoll_wait", assert(!epoll_wait(epoll, &event, 1, ms)))
     WAY("epoll_pwait", assert(!epoll_pwait(epoll, &event, 1, ms, &all)))
 #if __GLIBC_PREREQ(2, 35)
-    WAY("epoll_pwait2", assert(!epoll_pwait2(epoll, &event, 1, &span, NULL)))
+    WAY("epoll_pwait2", assert(!epoll_pwait2(epoll, &event, 1, &span, nullptr)))
 #endif
     WAY("cond_timedwait", TIMES_OUT(pthread_cond_timedwait(&condition, &own, &wall)))
     WAY("cond_clockwait", TIMES_OUT(pthread_cond_clockwait(&condition, &own, CLOCK_MONOTONIC, &steady)))
@@ -122,13 +122,13 @@ static void wait_in(const char *way) {
     WAY("rwlock_timedwrlock", TIMES_OUT(pthread_rwlock_timedwrlock(&written, &wall)))
     WAY("rwlock_clockrdlock", TIMES_OUT(pthread_rwlock_clockrdlock(&written, CLOCK_MONOTONIC, &steady)))
     WAY("rwlock_clockwrlock", TIMES_OUT(pthread_rwlock_clockwrlock(&written, CLOCK_REALTIME, &wall)))
-    WAY("timedjoin", TIMES_OUT(pthread_timedjoin_np(holder, NULL, &wall)))
-    WAY("clockjoin", TIMES_OUT(pthread_clockjoin_np(holder, NULL, CLOCK_MONOTONIC, &steady)))
+    WAY("timedjoin", TIMES_OUT(pthread_timedjoin_np(holder, nullptr, &wall)))
+    WAY("clockjoin", TIMES_OUT(pthread_clockjoin_np(holder, nullptr, CLOCK_MONOTONIC, &steady)))
     WAY("cnd_timedwait", cnd_t one; cnd_init(&one); assert(cnd_timedwait(&one, &own11, &wall) == thrd_timedout))
     WAY("mtx_timedlock", assert(mtx_timedlock(&held11, &wall) == thrd_timedout))
     WAY("sem_timedwait", FAILS(sem_timedwait(&semaphore, &wall), ETIMEDOUT))
     WAY("sem_clockwait", FAILS(sem_clockwait(&semaphore, CLOCK_MONOTONIC, &steady), ETIMEDOUT))
-    WAY("mq_timedreceive", FAILS(mq_timedreceive(new_queue(), bytes, 1, NULL, &wall), ETIMEDOUT))
+    WAY("mq_timedreceive", FAILS(mq_timedreceive(new_queue(), bytes, 1, nullptr, &wall), ETIMEDOUT))
     WAY("mq_timedsend",
         mqd_t queue = new_queue();
         mq_send(queue, "", 1, 0);
@@ -138,9 +138,9 @@ static void wait_in(const char *way) {
         int result = semtimedop(set, &(struct sembuf){.sem_op = -1}, 1, &span);
         semctl(set, 0, IPC_RMID);
         FAILS(result, EAGAIN))
-    WAY("sigtimedwait", FAILS(sigtimedwait(&all, NULL, &span), EAGAIN))
+    WAY("sigtimedwait", FAILS(sigtimedwait(&all, nullptr, &span), EAGAIN))
     WAY("FUTEX_WAIT", FAILS(syscall(SYS_futex, &word, FUTEX_WAIT_PRIVATE, 0, &span), ETIMEDOUT))
-    WAY("FUTEX_WAIT_BITSET", FAILS(syscall(SYS_futex, &word, FUTEX_WAIT_BITSET, 0, &steady, NULL, -1), ETIMEDOUT))
+    WAY("FUTEX_WAIT_BITSET", FAILS(syscall(SYS_futex, &word, FUTEX_WAIT_BITSET, 0, &steady, nullptr, -1), ETIMEDOUT))
 #ifdef SYS_futex_waitv
     WAY("futex_waitv",
         struct futex_waitv one = {.uaddr = (long)&word, .flags = FUTEX_32};
@@ -148,20 +148,21 @@ static void wait_in(const char *way) {
 #endif
     WAY("in steps of 1 ms, until a thread has ended",
         pthread_t other;
-        pthread_create(&other, NULL, sleep_once, NULL);
-        while (pthread_tryjoin_np(other, NULL)) epoll_wait(epoll, &event, 1, 1))
-    WAY("for a child", if (!fork()) _exit(usleep(ms * 1000)); wait(NULL))
+        pthread_create(&other, nullptr, sleep_once, nullptr);
+        while (pthread_tryjoin_np(other, nullptr)) epoll_wait(epoll, &event, 1, 1))
+    WAY("for a child", if (!fork()) _exit(usleep(ms * 1000)); wait(nullptr))
     WAY("for a socket", if (!fork()) _exit(usleep(ms * 1000)); close(pair[1]); assert(!read(pair[0], bytes, 1)))
-    WAY("with all signals blocked", sigprocmask(SIG_BLOCK, &all, NULL); FAILS(sem_timedwait(&semaphore, &wall), ETIMEDOUT))
+    WAY("with all signals blocked", sigprocmask(SIG_BLOCK, &all, nullptr);
+        FAILS(sem_timedwait(&semaphore, &wall), ETIMEDOUT))
     WAY("with all handlers reset", for (int n = SIGRTMIN; n < SIGRTMAX; n++) signal(n, SIG_DFL); usleep(ms * 1000))
     WAY("after a cancelled alarm", alarm(5); alarm(0); usleep(ms * 1000))
     WAY("after a closed timer",
-        timerfd_settime(timer, 0, &(struct itimerspec){span, span}, NULL);
+        timerfd_settime(timer, 0, &(struct itimerspec){span, span}, nullptr);
         close(timer);
         usleep(ms * 1000))
     WAY("until a signal",
         pthread_t other;
-        pthread_create(&other, NULL, interrupt, (void *)pthread_self());
+        pthread_create(&other, nullptr, interrupt, (void *)pthread_self());
         struct timespec left = {ms / 1000 + 7, 500000000};
         FAILS(nanosleep(&left, &left), EINTR);
         assert(left.tv_sec == 7))
@@ -169,44 +170,44 @@ static void wait_in(const char *way) {
     /* at the real rate */
     WAY("alarm", alarm(1); usleep(ms * 1000); assert(alarm(0) == 1))
     WAY("ualarm", ualarm(ms * 1000, 0); pause())
-    WAY("setitimer", setitimer(ITIMER_REAL, &(struct itimerval){.it_value = span_us}, NULL); pause())
+    WAY("setitimer", setitimer(ITIMER_REAL, &(struct itimerval){.it_value = span_us}, nullptr); pause())
     WAY("timer_settime",
         timer_t id;
-        timer_create(CLOCK_REALTIME, NULL, &id);
-        timer_settime(id, TIMER_ABSTIME, &(struct itimerspec){.it_value = wall}, NULL);
+        timer_create(CLOCK_REALTIME, nullptr, &id);
+        timer_settime(id, TIMER_ABSTIME, &(struct itimerspec){.it_value = wall}, nullptr);
         pause())
     WAY("timerfd",
-        timerfd_settime(timer, TFD_TIMER_ABSTIME, &(struct itimerspec){.it_value = steady}, NULL);
-        poll(&(struct pollfd){timer, POLLIN}, 1, -1))
+        timerfd_settime(timer, TFD_TIMER_ABSTIME, &(struct itimerspec){.it_value = steady}, nullptr);
+        poll(&(struct pollfd){.fd = timer, .events = POLLIN}, 1, -1))
     WAY("SO_RCVTIMEO",
         setsockopt(pair[0], SOL_SOCKET, SO_RCVTIMEO, &span_us, sizeof span_us);
         FAILS(recv(pair[0], bytes, 1, 0), EAGAIN))
     WAY("SO_SNDTIMEO",
         setsockopt(pair[0], SOL_SOCKET, SO_SNDTIMEO, &span_us, sizeof span_us);
         while (write(pair[0], "", 1) > 0) continue)
-    WAY("SYS_nanosleep", syscall(SYS_nanosleep, &span, NULL))
-    WAY("SYS_ppoll", syscall(SYS_ppoll, NULL, 0, &span, NULL, 8))
+    WAY("SYS_nanosleep", syscall(SYS_nanosleep, &span, nullptr))
+    WAY("SYS_ppoll", syscall(SYS_ppoll, nullptr, 0, &span, nullptr, 8))
     WAY("io_getevents",
         aio_context_t context = 0;
         offered(syscall(SYS_io_setup, 1, &context));
-        syscall(SYS_io_getevents, context, 1L, 1L, &(struct io_event){0}, &span))
+        syscall(SYS_io_getevents, context, 1L, 1L, &(struct io_event){}, &span))
 #ifdef IORING_ENTER_EXT_ARG
     WAY("io_uring",
-        long ring = offered(syscall(SYS_io_uring_setup, 1, &(struct io_uring_params){0}));
+        long ring = offered(syscall(SYS_io_uring_setup, 1, &(struct io_uring_params){}));
         struct io_uring_getevents_arg limit = {.ts = (long)&span};
         syscall(SYS_io_uring_enter, ring, 0, 1, IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG, &limit, sizeof limit))
 #endif
     _exit(77);
 }
 
-int main(int count, char **words) {
+int main(int, char **words) {
     ms = atol(words[2]);
     mtx_init(&held11, mtx_timed);
     mtx_init(&own11, mtx_plain);
     mtx_lock(&own11);
     pthread_mutex_lock(&own);
     signal(SIGALRM, ignore);
-    pthread_create(&holder, NULL, hold, NULL);
+    pthread_create(&holder, nullptr, hold, nullptr);
     sleep(1000); /* from now on, a time of the shared clock is far from the kernel's */
     long began_ns = read_ns(CLOCK_MONOTONIC);
     wait_in(words[1]);
@@ -214,9 +215,9 @@ int main(int count, char **words) {
 
     struct timeval day;
     struct timespec utc;
-    gettimeofday(&day, NULL);
+    gettimeofday(&day, nullptr);
     timespec_get(&utc, TIME_UTC);
     long wall_s = read_ns(CLOCK_REALTIME_COARSE) / 1000000000;
-    assert(labs(wall_s - day.tv_sec) + labs(wall_s - utc.tv_sec) + labs(wall_s - time(NULL)) < 10);
+    assert(labs(wall_s - day.tv_sec) + labs(wall_s - utc.tv_sec) + labs(wall_s - time(nullptr)) < 10);
     assert(read_ns(CLOCK_PROCESS_CPUTIME_ID) < 100000000000);
 }

@@ -174,7 +174,7 @@ def test_each_flaw_that_shows_has_a_trigger_and_says_that_real_servers_show_it()
 
 
 @pytest.mark.conformance
-@pytest.mark.needs("jdk25")
+@pytest.mark.needs("java")
 @pytest.mark.parametrize("name", list(filter(can_run, PLACES)))
 def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: str) -> None:
     spec, (release, mode) = bug_reproduction(name).run, PLACES[name]
@@ -202,7 +202,7 @@ def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: st
     [
         pytest.param(("run", "--as-released"), id="model"),
         pytest.param(
-            ("real", "kafka", "--virtual-time"), id="whole", marks=[pytest.mark.conformance, pytest.mark.needs("jdk25")]
+            ("real", "kafka", "--virtual-time"), id="whole", marks=[pytest.mark.conformance, pytest.mark.needs("java")]
         ),
     ],
 )

@@ -21,7 +21,7 @@ from fencepost.histories.event import OK, Event
 from fencepost.histories.history import read_history
 from fencepost.model.configuration.shape import Shape
 
-pytestmark = pytest.mark.needs("jdk25")
+pytestmark = pytest.mark.needs("java")
 CREATION = {"at": "100ms", "client": 0, "f": "create-topic", "key": "orders", "partitions": 1, "configs": {}}
 WRITES = {"at": "1s", "times": 8, "every": "400ms", "client": 0, "f": "produce", "topic": "orders", "partition": 0}
 WORKLOAD = [

@@ -100,7 +100,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
     jvms.close_kept_jvm()
 
 
-@pytest.mark.needs("jdk25")
+@pytest.mark.needs("java")
 def test_a_server_that_cannot_start_names_the_cause(fencepost: Command) -> None:
     code, _, error = fencepost(*REAL, *SHORT, "--broker-property", "metric.reporters=kafka.Missing")
     assert code in (254, 255)
@@ -108,7 +108,7 @@ def test_a_server_that_cannot_start_names_the_cause(fencepost: Command) -> None:
 
 
 @pytest.mark.conformance
-@pytest.mark.needs("jdk25", "maven")
+@pytest.mark.needs("java", "maven")
 def test_standby_controllers_that_hang_are_named_with_their_stacks(fencepost: Command) -> None:
     blocks = (
         "if (heartbeatManager == null && brokerRegistrations.containsKey(record.brokerId())) "
@@ -126,7 +126,7 @@ def test_standby_controllers_that_hang_are_named_with_their_stacks(fencepost: Co
 
 
 @pytest.mark.conformance
-@pytest.mark.needs("jdk25")
+@pytest.mark.needs("java")
 def test_a_broker_that_spins_at_its_start_is_named_with_its_loop(fencepost: Command) -> None:
     schedule = "--schedule", str(DOCS / "findings" / "gap-in-metadata-log.json")
     code, out, _ = fencepost(*REAL, "--seed=1", *schedule, "--broker-property=metadata.log.segment.ms=2000", "--json")

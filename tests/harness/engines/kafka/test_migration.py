@@ -17,7 +17,7 @@ from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER
 
-pytestmark = pytest.mark.needs("jdk25")
+pytestmark = pytest.mark.needs("java")
 _WITHOUT_CUT = r'.*"cut-roles".*', ""
 #: A flaw -> a rule that it breaks, and the pattern and the replacement that make its schedule a control run.
 FLAWS = {

@@ -22,7 +22,7 @@ from fencepost.harness.kafka_code.coverage.changes import ChangedCode
 from fencepost.harness.kafka_code.coverage.hits import Place
 from fencepost.histories.header import Header
 
-needs_java = pytest.mark.needs("jdk25", "maven")
+needs_java = pytest.mark.needs("java", "maven")
 REAL = "real", "kafka", "--virtual-time"
 PATCH = *REAL, "--kafka-code=classes", "--kafka-version=4.3.0", "--schedule=KAFKA-20734", "--json"
 CACHE = "KRaftMetadataCache"

@@ -24,7 +24,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.history import read_history
 
-pytestmark = pytest.mark.needs("jdk25")
+pytestmark = pytest.mark.needs("java")
 REAL = ("real", "kafka", "--virtual-time", "--json")
 SKIPPED = "likely deleted already and hence can be skipped"
 #: A transaction commits while the only replica of one of its partitions restarts. The next one aborts.

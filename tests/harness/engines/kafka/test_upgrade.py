@@ -73,7 +73,7 @@ def test_no_generated_fault_keeps_the_operator_from_finishing(seed: int) -> None
     assert not [fault for fault in spec.schedule if fault.remains or fault.kind in NOT_IN_UPGRADES]
 
 
-@pytest.mark.needs("jdk25")
+@pytest.mark.needs("java")
 @pytest.mark.conformance
 def test_each_node_gets_the_new_release_and_then_the_levels_rise() -> None:
     result = repeated(SHORT.on_whole_kafka(replace(UPGRADE, inspection=Inspection(("AppInfoParser=INFO",)))))
@@ -87,7 +87,7 @@ def test_each_node_gets_the_new_release_and_then_the_levels_rise() -> None:
     assert raised == list(raised_levels("3.9.1", "4.4.0", {}))
 
 
-@pytest.mark.needs("jdk25")
+@pytest.mark.needs("java")
 @pytest.mark.conformance
 def test_share_groups_are_served_and_drained() -> None:
     result = repeated(replace(SHORT, workload_kind=SHARE).on_whole_kafka(WholeKafka("4.4.0", rate=0)))
@@ -99,7 +99,7 @@ def test_share_groups_are_served_and_drained() -> None:
     }
 
 
-@pytest.mark.needs("jdk25")
+@pytest.mark.needs("java")
 @pytest.mark.conformance
 @pytest.mark.parametrize(
     ("crash", "flaws"), [("14200ms for 4s", {"ELR-ENABLED-OFFLINE"}), ("17500ms for 2400ms", set())]

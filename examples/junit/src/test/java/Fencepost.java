@@ -1,5 +1,3 @@
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.io.Writer;
 import java.net.URI;
@@ -8,6 +6,8 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.util.ArrayList;
 import java.util.List;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.ObjectMapper;
 
 /** A `fencepost cluster` for one test. Closing it fails the test unless the verdict is VALID. Copy this file. */
 final class Fencepost implements AutoCloseable {
@@ -29,7 +29,7 @@ final class Fencepost implements AutoCloseable {
 
     /** A field of the first line, such as bootstrap_servers or ca_file. */
     String get(String field) {
-        return addresses.required(field).asText();
+        return addresses.required(field).asString();
     }
 
     /** Injects a scenario, or a fault such as "kill leader orders-0 for 3s". */
@@ -52,8 +52,8 @@ final class Fencepost implements AutoCloseable {
         }
         JsonNode result = JSON.readTree(process.inputReader());
         if (process.waitFor() != 0) {
-            throw new AssertionError(result.path("verdict").asText() + ": " + result.path("violations").findValues("message")
-                + result.path("gaps").findValues("message") + "; " + result.path("replay").asText());
+            throw new AssertionError(result.path("verdict").asString() + ": " + result.path("violations").findValues("message")
+                + result.path("gaps").findValues("message") + "; " + result.path("replay").asString());
         }
     }
 }

@@ -1,4 +1,7 @@
-"""Finds JDK 25. The runtime changes private methods of the JDK, so no other release will do."""
+"""Finds JDK 25, which compiles and runs Fencepost's own Java programs.
+
+Virtual time changes private methods of the JDK, so no other release will do.
+"""
 
 import os
 import re
@@ -52,7 +55,7 @@ def find_jdk() -> Jdk:
         if re.search(rf'^JAVA_VERSION="{RELEASE}\b', jdk.description, re.MULTILINE) and jdk.javac.exists():
             return jdk
     raise InputError(
-        f"virtual time needs JDK {RELEASE}, which was not found; install it (for example openjdk-{RELEASE}-jdk, or "
+        f"JDK {RELEASE} was not found; install it (for example openjdk-{RELEASE}-jdk, or "
         f"`brew install openjdk@{RELEASE}`), or set JAVA_HOME to it"
     )
 
