@@ -363,6 +363,9 @@ def _rare_settings(spec: RunSpec) -> dict[str, str]:
         servers["log.cleanup.policy"] = rng.choice(("delete", "compact"))
     if uses_share_groups(spec):
         servers |= random_values(rng, {**group_defaults("share"), **SHARE_VALUES}, 4)
+        sessions, size = servers.get("group.share.max.share.sessions"), servers.get("group.share.max.size", "200")
+        if sessions is not None and int(sessions) < int(size):
+            servers["group.share.max.size"] = sessions  # Kafka does not start with fewer sessions than members
     if Feature.CLOCK_LEAP in features_in(spec):
         servers |= random_values(rng, COARSE_VALUES, 2)
         servers |= dict.fromkeys(("offsets.retention.check.interval.ms", "log.retention.check.interval.ms"), "500")

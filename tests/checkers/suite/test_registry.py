@@ -85,7 +85,9 @@ def test_the_rules_that_catch_a_known_bug_are_rules_of_its_mode():
         (bug.bug_id, name)
         for bug in all_bugs().values()
         for name in (*bug.rules, *bug.also)
-        if not any(rule.name == name and (bug.mode in rule.modes or bug.mode not in KAFKA_MODES) for rule in RULES)
+        # A migration has the flaws of both other modes, which can also break its own rules.
+        for modes in [{bug.mode, "migration"} if name in bug.also else {bug.mode}]
+        if not any(rule.name == name and (modes & {*rule.modes} or bug.mode not in KAFKA_MODES) for rule in RULES)
     ]
     assert unknown == []
 

@@ -21,7 +21,7 @@ from fencepost.model.protocol.controller import (
     EnvelopeRequest,
 )
 from fencepost.model.protocol.data import FetchRequest, MetadataRequest, ProduceRequest
-from testbeds.base import NO_VIEW, Answer, ClusterView, PartitionView, PendingRequest
+from testbeds.base import NO_VIEW, ClusterView, PartitionView, PendingRequest
 from testbeds.groups import SESSION_S, GroupAnswer, GroupRequest, Heartbeat, Join, Sync
 from testbeds.kraft import MODELLED, Delay, KRaftTestbed, MetadataRecord, QuorumView
 
@@ -39,7 +39,7 @@ class Requester(Node):
         self.answers.append(response)
 
 
-class ModelRequest(PendingRequest[Answer]):
+class ModelRequest[Answer](PendingRequest[Answer]):
     """A request to a node of the model. `read` converts the response, or None, into the answer."""
 
     def __init__(self, requester: Requester, read: Callable[[Any], Answer]) -> None:

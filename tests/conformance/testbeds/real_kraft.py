@@ -20,7 +20,7 @@ from steps.controller import Step
 
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
-from testbeds.base import NO_PARTITION, NO_VIEW, PATIENCE_S, Answer, ClusterView, PartitionView, PendingRequest
+from testbeds.base import NO_PARTITION, NO_VIEW, PATIENCE_S, ClusterView, PartitionView, PendingRequest
 from testbeds.groups import SESSION_S, Commit, GroupAnswer, GroupRequest, Heartbeat, Join, Sync
 from testbeds.kraft import Delay, KRaftTestbed, MetadataRecord, QuorumView
 from testbeds.kraft_nodes import KRaftNodes
@@ -33,7 +33,7 @@ _CONTROL_BATCH = 0x20
 _UNKNOWN_BROKER = 99
 
 
-class RealRequest(PendingRequest[Answer]):
+class RealRequest[Answer](PendingRequest[Answer]):
     """A request over its own connection. `read` converts the response, or None if the connection closed."""
 
     def __init__(self, port: int, request: Any, read: Callable[[Any], Answer]) -> None:

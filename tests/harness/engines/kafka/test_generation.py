@@ -123,6 +123,14 @@ def test_no_default_of_fencepost_overrides_the_users_time_for_a_segment() -> Non
     assert "log.roll.ms" not in VirtualSetup(with_default_settings(own, BUSY_LOGS)).servers()
 
 
+def test_a_seed_has_a_share_session_for_each_member_of_a_group() -> None:
+    specs = (replace(spec_in("kraft", seed, "4.4.0"), workload_kind="share") for seed in range(60))
+    chosen = [with_cluster_of_seed(spec).properties for spec in specs]
+    pairs = [(one.get("group.share.max.size", 200), one.get("group.share.max.share.sessions", 2000)) for one in chosen]
+    assert [pair for pair in pairs if int(pair[1]) < int(pair[0])] == []
+    assert any(int(sessions) < 200 for _, sessions in pairs)
+
+
 def test_a_generated_reboot_takes_at_least_a_second() -> None:
     specs = (replace(spec_in("kraft", seed), draw_from="power-loss", duration_us=20_000_000) for seed in (1, 2, 3))
     losses = [one for spec in specs for one in completed(spec).schedule if one.kind == "power-loss" and not one.remains]
