@@ -128,14 +128,16 @@ def test_the_how_to(tmp_path: Path) -> None:
 
 @pytest.mark.conformance
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("arguments", [("--combined",), ("--mode", "zk", "--kafka-version", "3.9.1")])
-def test_a_sound_cluster_is_valid_under_kills_partitions_and_pauses(tmp_path: Path, arguments: tuple[str, ...]) -> None:
+@pytest.mark.parametrize(("arguments", "version"), [(("--combined",), _VERSION), (("--mode", "zk"), "3.9.1")])
+def test_a_sound_cluster_is_valid_under_kills_partitions_and_pauses(
+    tmp_path: Path, arguments: tuple[str, ...], version: str
+) -> None:
     schedule = [
         {"kind": "kill", "at": "6s", "duration": "3s", "target": "leader orders-0"},
         {"kind": "isolate", "at": "12s", "duration": "5s", "target": "active-controller"},
         {"kind": "pause", "at": "20s", "duration": "5s", "target": "leader orders-0"},
     ]
-    assert _run_schedule(tmp_path, schedule, *arguments, duration="27s")["violations"] == []
+    assert _run_schedule(tmp_path, schedule, *arguments, duration="27s", version=version)["violations"] == []
 
 
 #: What the launcher of broker 3 does -> the rules that this breaks. Its second start follows a kill or the heal.
