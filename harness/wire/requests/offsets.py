@@ -63,7 +63,7 @@ def _commits(request: Message, context: SharedContext) -> Iterator[Described]:
             for partition in topic.partitions
         },
         "member": request.get("member_id", ""),
-        "generation": request.get("generation_id_or_member_epoch", request.get("generation_id", -1)),
+        "generation": request.get("generation_id_or_member_epoch", -1),
         "producer": None if transactional_id is None else [request.producer_id, request.producer_epoch],
         "transactional_id": transactional_id,
     }

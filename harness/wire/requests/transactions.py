@@ -191,7 +191,7 @@ def handle_offset_commit(call: Call) -> None:
         producer_epoch=producer_epoch,
         group=request.group_id,
         offsets=commit.offsets,
-        generation=request.get("generation_id", -1),
+        generation=request.get("generation_id_or_member_epoch", -1),
         member_id=request.get("member_id", ""),
         instance_id=request.get("group_instance_id"),
         transaction_version=_transaction_version(call),

@@ -173,7 +173,7 @@ class RealTransactions:
         answer = self._connection.ask(
             api.TxnOffsetCommitRequest(
                 group_id=request.group,
-                generation_id=request.generation,
+                generation_id_or_member_epoch=request.generation,
                 member_id=request.member_id,
                 topics=(api.TxnOffsetCommitRequestTopic(name=topic, partitions=(partition,)),),
                 **_producer(request),

@@ -167,6 +167,7 @@ def invalid_transactional_requests(peer: Peer) -> None:
 def offsets_in_transactions(peer: Peer) -> None:
     topic, producer = peer.topic(partitions=2), Producer(peer, "offsets")
     member = stable_member(peer, "pipeline", topic)
+    member["generation_id_or_member_epoch"] = member.pop("generation_id")
     for version in (3, 4):
         producer.ask("txn_offset_commit", version, **member, topics=offsets(topic))
     for version, committed in enumerate((True, False, True, True, False)):
@@ -178,7 +179,7 @@ def offsets_in_transactions(peer: Peer) -> None:
         producer.end(committed, version)
     fetch_offsets(peer, "pipeline", topic, require_stable=True)
     producer.ask("add_offsets_to_txn", 3, group_id="pipeline")
-    for wrong in ({"generation_id": 9}, {"member_id": "unknown"}, {"group_instance_id": "unknown"}):
+    for wrong in ({"generation_id_or_member_epoch": 9}, {"member_id": "unknown"}, {"group_instance_id": "unknown"}):
         producer.ask("txn_offset_commit", 3, **{**member, **wrong}, topics=offsets(topic))
     producer.ask("txn_offset_commit", 3, **member, topics=offsets(topic, {"partition_index": 5}))
     producer.ask("txn_offset_commit", 3, **member, topics=offsets(topic, {"committed_metadata": "x" * 4097}))
