@@ -18,7 +18,7 @@ from fencepost.harness.checked_run.triggers.history import (
 )
 from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import Event
+from fencepost.histories.event import OK, Event
 from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.model.bugs.harms import OFFLINE_PARTITION
 from fencepost.model.protocol import errors
@@ -311,6 +311,11 @@ def _kept_removals(history: History) -> Iterator[Act]:
         if is_removed and is_asked:
             end = history.until(update.name, update.event.index, partial(_keeps_all, listed))
             yield Act(update.event.time_us, "REASSIGNMENT-CHANGED", update.key, time_of(end))
+            # That the request had no effect shows only at the end of the run.
+            answers = history.later(update.event.index, ev.Reassign, key=update.key)
+            own = (one for one in answers if one.type == OK and tuple(one.replicas or ()) == after.replicas)
+            if (answer := next(own, None)) is not None:
+                yield Act(update.event.time_us, "REASSIGNMENT-CHANGED", update.key, events=only(answer))
 
 
 @finds("ZK-REASSIGNMENT-CHANGED")

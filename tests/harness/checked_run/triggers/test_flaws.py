@@ -709,6 +709,30 @@ def test_a_flaw_is_named_although_one_with_another_trigger_includes_its_code() -
     assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "zk"))
 
 
+@pytest.mark.parametrize(("partition", "is_repaired"), [("t-0", False), ("t-0", True), ("t-1", False)])
+def test_a_diverged_replica_explains_the_unreplicated_states_of_its_partition(partition, is_repaired) -> None:
+    cluster, violation = WRITTEN["UNREGISTERED-LEADER"](True)
+    append = cluster.of_replica("log-append", 1, role="leader", base_offset=0, records=["a"])
+    diverged = at(append, "LogMatching", "t-0", 1)
+    if is_repaired:
+        cluster.of_replica("log-truncate", 1, end_offset=0)
+    cluster.observe("txn-state-written", 2, {"partition": partition, "state": "Empty"}, "app")
+    untrue = Violation("TxnResponseIsTrue", "", (), END_US, 2, "app")
+    assert is_accepted(cluster, violation, diverged, untrue) == (partition == "t-0" and not is_repaired)
+
+
+@pytest.mark.parametrize("replicas", [[3, 1, 2], [1, 2, 3]])
+def test_a_kept_removal_explains_its_own_request_after_the_topic_is_gone(replicas: list[int]) -> None:
+    cluster = Cluster()
+    cluster.change(removing_replicas=[2])
+    cluster.client("invoke", "reassign", "t-0", {"replicas": [3, 1, 2]})
+    cluster.change(replicas=[3, 1, 2], adding_replicas=[3])
+    answer = cluster.client("ok", "reassign", "t-0", {"replicas": replicas})
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    violation = Violation("ReassignmentTakesEffect", "", (answer.index,), END_US, key="t-0")
+    assert is_accepted(cluster, violation) == (replicas == [3, 1, 2])
+
+
 def test_a_deletion_that_has_promised_copies_explains_nothing() -> None:
     cluster, violation = WRITTEN["GROUP-UNREPLICATED-DELETION"](True)
     assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1"))
