@@ -24,8 +24,9 @@ from fencepost.histories.partition_names import is_partition, is_stand_in_id, to
 #: The paths of the files whose content is needed.
 KAFKA_FILES = (
     r".*-\d+/(\d+\.log(\.cleaned|\.swap)?|(partition\.metadata|quorum-state|leader-epoch-checkpoint)\.tmp"
-    r"|.*\.checkpoint\.part)"
+    r"|.*\.checkpoint\.part)|.*/log-start-offset-checkpoint\.tmp"
 )
+_STARTS_FILE = "log-start-offset-checkpoint.tmp"
 _EPOCHS_FILE = "leader-epoch-checkpoint.tmp"
 _LAST_EPOCH = re.compile(rb"(\d+) (\d+)\n\Z")
 _UNFINISHED_SNAPSHOT = f"{SUFFIX}.part"
@@ -88,6 +89,8 @@ class LogFolders:
             self._undone.update(dict.fromkeys(one for one in (changed.path, path) if is_partition(Path(one).name)))
         if change is FileChange.MOVED and (node, changed.path) in self._folders:
             self._give_up(node, changed.path)
+        elif name == _STARTS_FILE:
+            self._take_small(changed, path, key)
         elif not is_partition(key):
             return
         elif name.endswith((".tmp", _UNFINISHED_SNAPSHOT)):
@@ -131,6 +134,8 @@ class LogFolders:
             small.content, small.is_synced = small.content + changed.data, False
         elif changed.change is FileChange.SYNCED:
             small.is_synced = True
+        elif changed.change is FileChange.MOVED and changed.path.endswith(_STARTS_FILE):
+            self._take_starts(changed.host, path, small.content)
         elif changed.change is FileChange.MOVED and changed.path.endswith(_EPOCHS_FILE):
             if key != METADATA_LOG and (last := _LAST_EPOCH.search(small.content)):
                 folder = self._folders.setdefault((changed.host, path), _Folder())
@@ -140,6 +145,13 @@ class LogFolders:
             self._quorum.replica(changed.host).take_snapshot(_data_of(changed).decode(), small.content)
         elif changed.change is FileChange.MOVED and key != METADATA_LOG:
             self._identify(changed.host, path, key, _topic_id(small.content))
+
+    def _take_starts(self, node: int, directory: str, checkpoint: bytes) -> None:
+        """A log may restart at such an offset after a power loss, although no response has shown it."""
+        for topic, index, offset in map(str.split, checkpoint.decode().splitlines()[2:]):
+            folder = self._folders.get((node, f"{directory}/{topic}-{index}"))
+            if folder is not None and folder.replica is not None:
+                folder.replica.raise_start(int(offset))
 
     def _take_election(self, changed: FileChanged) -> None:
         replica, is_new = self._quorum.replica(changed.host), False

@@ -248,6 +248,13 @@ def test_recovery_begins_a_log_again_at_a_start_that_lies_beyond_its_end(cluster
     assert [one.records for one in cluster.all(ev.LogAppend)] == [["d"]]
 
 
+@pytest.mark.parametrize(("entry", "starts"), [("orders 0 1", [1]), ("orders 1 1", []), ("orders 0 3", [])])
+def test_the_checkpoint_shows_a_start_that_no_response_has(cluster: Cluster, entry: str, starts: list[int]) -> None:
+    cluster.write(1, 0, batch(0, "a", "b"))
+    cluster.store(1, f"{Path(FOLDER).parent}/log-start-offset-checkpoint", f"0\n1\n{entry}\n".encode())
+    assert [one.log_start_offset for one in cluster.all(ev.LogStart)] == starts
+
+
 def test_a_swap_is_a_compaction_and_its_copy_shows_no_leader(cluster: Cluster) -> None:
     cleaned = batch(1, None, "c")
     cluster.write(1, 0, batch(0, "a") + batch(1, "b", "c"))
