@@ -1,10 +1,11 @@
 package fencepost.bridge;
 
 import java.io.*;
+import java.lang.classfile.Attributes;
+import java.lang.classfile.ClassFile;
 import java.lang.invoke.MethodType;
 import java.lang.reflect.*;
 import java.util.*;
-import java.util.spi.ToolProvider;
 
 /** Calls Kafka where its releases differ in parameters. Each parameter gets the first unused value of its type. */
 public final class Arguments {
@@ -43,16 +44,19 @@ public final class Arguments {
 
     /** Kafka is compiled without the names that reflection shows, so they come from the table of local variables. */
     private static String nameOf(Executable callee, int at) {
-        var listing = new StringWriter();
-        var out = new PrintWriter(listing);
-        ToolProvider.findFirst("javap").ifPresent(javap ->
-            javap.run(out, out, "-p", "-s", "-l", "-cp", System.getProperty("java.class.path"), callee.getDeclaringClass().getName()));
-        Class<?> result = callee instanceof Method method ? method.getReturnType() : void.class;
-        String descriptor = "descriptor: " + MethodType.methodType(result, callee.getParameterTypes()).descriptorString();
-        return Arrays.stream(listing.toString().split("\\R\\R"))
-            .filter(member -> member.contains(callee.getName() + "(") && member.contains(descriptor))
-            .flatMap(String::lines).map(line -> line.strip().split("\\s+"))
-            .filter(row -> row.length == 5 && row[0].equals("0") && !row[3].equals("this"))
-            .skip(at).map(row -> row[3]).findFirst().orElse("at position " + (at + 1));
+        Class<?> owner = callee.getDeclaringClass(), result = callee instanceof Method method ? method.getReturnType() : void.class;
+        String name = callee instanceof Method ? callee.getName() : "<init>";
+        String descriptor = MethodType.methodType(result, callee.getParameterTypes()).descriptorString();
+        try (InputStream file = owner.getResourceAsStream("/" + owner.getName().replace('.', '/') + ".class")) {
+            return ClassFile.of().parse(file.readAllBytes()).methods().stream()
+                .filter(member -> member.methodName().equalsString(name) && member.methodType().equalsString(descriptor))
+                .flatMap(member -> member.code().stream())
+                .flatMap(code -> code.findAttributes(Attributes.localVariableTable()).stream())
+                .flatMap(table -> table.localVariables().stream())
+                .filter(variable -> variable.startPc() == 0 && !variable.name().equalsString("this"))
+                .skip(at).map(variable -> variable.name().stringValue()).findFirst().orElse("at position " + (at + 1));
+        } catch (IOException error) {
+            throw new UncheckedIOException(error);
+        }
     }
 }

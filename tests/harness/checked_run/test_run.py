@@ -5,6 +5,7 @@ import os
 import pickle
 import subprocess
 import sys
+import sysconfig
 
 import pytest
 from locations import ROOT
@@ -97,7 +98,8 @@ def test_another_python_gives_the_same_history(result, version):
     if version == "{}.{}".format(*sys.version_info):
         pytest.skip("this is that Python")
     command = [f"python{version}", "-c", DIGEST]
-    environment = {**os.environ, "PYTHONPATH": str(SOURCES)}
+    # A run needs only libraries in pure Python, so ours will do.
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join((str(SOURCES), sysconfig.get_path("purelib")))}
     try:
         subprocess.run([command[0], "-c", ""], capture_output=True, check=True)
     except OSError, subprocess.CalledProcessError:

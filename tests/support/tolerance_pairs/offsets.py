@@ -4,7 +4,7 @@ from typing import Any
 
 from checked_history import results_of
 from coordinator_history import PLACE, Coordinator
-from partition_history import KEY, TOPIC, TOPIC_ID
+from partition_history import KEY, TOPIC, TOPIC_ID, PartitionHistory
 from real_history import ClientHistory
 from tolerated_history import OFFSETS, SECOND, Cluster, checked
 
@@ -325,6 +325,18 @@ def commit_of_a_generation_that_ended_during_its_batch(is_wrong):
     """Outside: the coordinator decided after the rebalance."""
     history = commit_across_a_rebalance(is_wrong)
     return results_of(history.header, history.recorder.events, ClientEpochs)
+
+
+@pair(causes.NOT_OBSERVED, "NoStaleAuthority")
+def marker_of_a_producer_that_may_have_expired(is_wrong):
+    """Outside: it was idle for a microsecond less."""
+    real = {"target": "kafka", "observations": ["log-append", "metadata-applied"]}
+    history = PartitionHistory(properties={"producer.id.expiration.ms": "2000"}, **real)
+    for offset, coordinator_epoch in enumerate((4, 3)):
+        batch = {"base_offset": offset, "records": [f"r{offset}"], "role": "leader", "producer": [7, 2, -1]}
+        history.about("log-append", 1, batch | {"marker": ["COMMIT", coordinator_epoch]}, leader_epoch=0)
+    history.events[-1] = history.events[-1]._replace(time_us=history.events[-2].time_us + 2_000_000 - is_wrong)
+    return results_of(history.header, history.events, ClientEpochs)
 
 
 @pair(causes.NOT_OBSERVED, "OffsetInUseNeverExpires")

@@ -262,8 +262,12 @@ ssize_t mq_timedreceive(mqd_t queue, char *message, size_t size, unsigned *prior
     return UNTIL_WALL(mq_timedreceive, queue, message, size, priority);
 }
 
+/* With a limit of zero, the thread would still sleep for its timer's slack. See `futex`. */
 int semtimedop(int set, struct sembuf *operations, size_t count, Time timeout) {
-    return WAIT(timeout, after(timeout), REAL(semtimedop)(set, operations, count, limit));
+    int calls = 0;
+    return WAIT(timeout, after(timeout),
+                is_booked && calls++ && !limit->tv_sec ? (errno = EAGAIN, -1)
+                                                       : REAL(semtimedop)(set, operations, count, limit));
 }
 
 int sigtimedwait(const sigset_t *signals, siginfo_t *info, Time timeout) {
@@ -280,8 +284,13 @@ static long futex(long *a) {
     if (operation != FUTEX_WAIT && operation != FUTEX_WAIT_BITSET && operation != FUTEX_LOCK_PI)
         return REAL(syscall)(SYS_futex, a[0], a[1], a[2], a[3], a[4], a[5]);
     clockid_t clock = a[1] & FUTEX_CLOCK_REALTIME || operation == FUTEX_LOCK_PI ? CLOCK_REALTIME : CLOCK_MONOTONIC;
-    return WAIT(time, operation == FUTEX_WAIT ? after(time) : at(clock, time),
-                REAL(syscall)(SYS_futex, a[0], a[1], a[2], limit, a[4], a[5]));
+    if (operation != FUTEX_WAIT)
+        return WAIT(time, at(clock, time), REAL(syscall)(SYS_futex, a[0], a[1], a[2], limit, a[4], a[5]));
+    /* With a relative limit of zero, the thread would still sleep for its timer's slack, and the clock could jump
+     * meanwhile. An absolute one has passed. */
+    long absolute = (a[1] & ~FUTEX_CMD_MASK) | FUTEX_WAIT_BITSET;
+    return WAIT(time, after(time),
+                REAL(syscall)(SYS_futex, a[0], is_booked ? absolute : a[1], a[2], limit, a[4], FUTEX_BITSET_MATCH_ANY));
 }
 
 /* Like the original, it reads six arguments however many were given. The calls here could have an absolute time, or
