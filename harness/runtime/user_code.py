@@ -2,6 +2,8 @@
 
 import sys
 from contextlib import redirect_stdout
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.util import module_from_spec
 from pathlib import Path
 from types import ModuleType
 
@@ -27,7 +29,7 @@ def read_source(path: Path, where: str, content: str) -> bytes:
 
 def execute(source: bytes, path: Path, name: str) -> ModuleType:
     """Execute the source as a module of this name. Like a script, it can import the modules beside it."""
-    module = ModuleType(name)
+    module = module_from_spec(ModuleSpec(name, SourceFileLoader(name, str(path))))
     module.__file__ = str(path)
     sys.modules[name] = module  # `dataclass` looks it up
     if str(path.parent) not in sys.path:

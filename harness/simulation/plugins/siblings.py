@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import redirect_stdout
 from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec, PathFinder
+from importlib.util import module_from_spec
 from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
@@ -100,7 +101,8 @@ class Unit(MetaPathFinder, Loader):
             sys.modules.pop(name, None)  # the same code may have been loaded from another directory
         if self._siblings:
             sys.meta_path.insert(0, self)
-        module = sys.modules[self._name] = ModuleType(self._name)  # `dataclass` and `pickle` look it up
+        module = module_from_spec(ModuleSpec(self._name, self))
+        sys.modules[self._name] = module  # `dataclass` and `pickle` look it up
         directory, known = str(self._path.parent), set(sys.modules)
         is_on_path = directory in sys.path
         if not is_on_path:
