@@ -55,7 +55,10 @@ _HANDOVER = 1
 
 
 class _Record(NamedTuple):
-    """decided: the index of the event at which a request for it must be open."""
+    """A committed record.
+
+    decided: the index of the event at which a request for it must be open.
+    """
 
     event: ev.MetadataApplied
     decided: int

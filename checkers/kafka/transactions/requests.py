@@ -126,7 +126,9 @@ class TransactionRequests(ExchangeChecker):
         found: list[LoggedState | None] = []
         for state in reversed(self.state.transaction_logs.states.get(key, ())):
             log = state.partition.replicas.get(node)
-            if log is None or not log.has_copy(state.entry) or state.event.index >= before:
+            if log is None or state.event.index >= before:
+                continue
+            if not log.has_copy(state.entry) and not self._outlasts_log(state, node):
                 continue
             found.append(None if state.name == DEAD else state)
             load = self.state.timeline.last(NOW, ev.TxnCoordinatorLoaded, node=node, key=state.partition.key)
@@ -137,6 +139,15 @@ class TransactionRequests(ExchangeChecker):
             if is_certain and state.entry.offset not in log.absent:
                 return found
         return [*found, None]
+
+    def _outlasts_log(self, state: LoggedState, node: int) -> bool:
+        """A broker deletes a replica first, and only then does its coordinator resign."""
+        timeline, key = self.state.timeline, state.partition.key
+        stop = timeline.last(NOW, ev.ReplicaStopped, node=node, key=key)
+        if stop is None or stop.index < state.event.index or state.replicated is None:
+            return False
+        role = timeline.last(NOW, ev.TxnCoordinatorLoaded, ev.TxnCoordinatorUnloaded, node=node, key=key)
+        return isinstance(role, ev.TxnCoordinatorLoaded) and role.index < stop.index
 
     def _is_in_memory(self, state: LoggedState) -> bool:
         return state in self._confirmed if self.header.is_tapped else is_in_memory(self.header, self.state, state)

@@ -122,7 +122,9 @@ def _new_incarnations_in_isr(history: History) -> Iterator[Act]:
 @finds("ZK-UNSEEN-RESTART")
 def _restarts_before_failover(history: History) -> Iterator[Act]:
     claims = [one for one in history.all(ev.ControllerClaimed) if one.node not in history.header.controllers]
-    for start in history.all(ev.LeaderStart) if claims else ():
+    if not claims:
+        return
+    for start in history.all(ev.LeaderStart):
         name = name_of(start)
         loss = history.last(start.index, ev.DiskLost, node=start.node, key=name)
         if loss is None or (registration := history.registration_after(start.node, loss.index)) is None:

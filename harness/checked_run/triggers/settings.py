@@ -75,7 +75,9 @@ def _stale_settings(history: History) -> Iterator[Act]:
 
 def _dual_writes(history: History, stale: _Stale) -> Iterator[ev.MetadataApplied]:
     """Yield each write in which a migrating controller gives ZooKeeper a stale setting of a topic."""
-    for write in history.later(stale.start.index, ev.MetadataApplied) if history.header.mode == "migration" else ():
+    if history.header.mode != "migration":
+        return
+    for write in history.later(stale.start.index, ev.MetadataApplied):
         # The driver can still be busy with the image from before the end.
         if stale.end is not None and write.time_us > stale.end.time_us + HANDLING_US:
             return

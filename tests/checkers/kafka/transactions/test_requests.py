@@ -64,3 +64,19 @@ def test_a_coordinator_is_busy_only_while_a_change_is_in_progress(state, is_sett
         history.observe("txn-request", 1, "app", {"api": "commit", "producer": [6, 0], "request": number})
         history.add("observe", "txn-response", node=1, key="app", value={"request": number}, error=BUSY)
     assert (TRUE in broken_rules(history.header, history.events, TransactionRequests)) == is_false
+
+
+@pytest.mark.parametrize(("is_committed", "has_resigned"), [(True, False), (True, True), (False, False)])
+def test_a_coordinator_answers_from_memory_between_its_logs_deletion_and_its_resignation(is_committed, has_resigned):
+    history = ProducerHistory(properties={"offsets.topic.num.partitions": "1"}, observations=["txn-request"])
+    history.writes_state("Ongoing", "add", partitions=("orders-0",))
+    if is_committed:
+        history.commits_states()
+    history.observe("replica-stopped", 1, HOME, {"topic_id": "state", "deleted": True}, leader_epoch=0)
+    if has_resigned:
+        history.observe("txn-coordinator-unloaded", 1, HOME, {}, coordinator_epoch=1)
+    request = {"api": "add", "producer": [7, 0], "partitions": ["orders-0"], "request": 1}
+    history.observe("txn-request", 1, "app", request)
+    history.observe("txn-response", 1, "app", {"request": 1})
+    is_true = TRUE not in broken_rules(history.header, history.events, TransactionRequests)
+    assert is_true == (is_committed and not has_resigned)
