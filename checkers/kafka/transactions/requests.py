@@ -42,6 +42,7 @@ from fencepost.checkers.state.transaction_logs import (
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 
 FOLLOWS = Rule(
@@ -159,13 +160,14 @@ class TransactionRequests(ExchangeChecker):
     def _partitions_of(self, request: ev.TxnRequest) -> set[str]:
         """Return the partitions that a request names, or its group's partition of __consumer_offsets.
 
-        A group's partition may be added before __consumer_offsets exists.
+        A group's partition may be added before __consumer_offsets exists, or while a ZooKeeper-mode controller writes
+        the states of its partitions one by one.
         """
         if request.group is None:
             return {*request.partitions}
-        home, count = self.state.metadata.home(OFFSETS_TOPIC, request.group), self._offsets_partitions
-        index = group_partition(request.group, count, self.header.coordinator_hash)
-        return {f"{home}-{index}" if home == OFFSETS_TOPIC else home}
+        known = sum(topic_of(name) == OFFSETS_TOPIC for name in self.state.metadata.partitions)
+        count = max(known, self._offsets_partitions) if self.header.zookeepers or not known else known
+        return {f"{OFFSETS_TOPIC}-{group_partition(request.group, count, self.header.coordinator_hash)}"}
 
     # --- states ---------------------------------------------------------------------------------------------------
 

@@ -1,12 +1,13 @@
 """A coordinator is compared with the requests that it got. Each test changes one event of a correct run."""
 
 import pytest
-from checked_history import broken_rules, with_change
+from checked_history import broken_rules, result_of, with_change
 from producer_history import HOME, ProducerHistory
 from transactional_run import transactional_run
 
 from fencepost.checkers.kafka.offsets.commit_requests import CommitRequests
 from fencepost.checkers.kafka.transactions.requests import TransactionRequests
+from fencepost.histories.group_partitions import group_partition
 
 FOLLOWS, TRUE = "TxnStateFollowsRequests", "TxnResponseIsTrue"
 BUSY = "CONCURRENT_TRANSACTIONS"
@@ -80,3 +81,21 @@ def test_a_coordinator_answers_from_memory_between_its_logs_deletion_and_its_res
     history.observe("txn-response", 1, "app", {"request": 1})
     is_true = TRUE not in broken_rules(history.header, history.events, TransactionRequests)
     assert is_true == (is_committed and not has_resigned)
+
+
+@pytest.mark.parametrize("is_home", [True, False])
+def test_a_groups_partition_is_added_while_zookeeper_has_only_a_part_of_the_topic(is_home):
+    properties = {"offsets.topic.num.partitions": "3"}
+    observations = ["txn-request", "log-append", "metadata-applied"]
+    history = ProducerHistory(properties=properties, observations=observations, zookeepers=[201], target="kafka")
+    state = {"topic_id": "offsets", "partition": 0, "leader": 1, "isr": [1], "replicas": [1]}
+    history.commit(
+        ("TopicRecord", {"name": "__consumer_offsets", "topic_id": "offsets"}),
+        ("PartitionRecord", state | {"leader_epoch": 0, "partition_epoch": 0}),
+    )
+    home = group_partition("billing", 3, history.header.coordinator_hash)
+    assert home != 0
+    history.observe("txn-request", 1, "app", {"api": "add", "producer": [7, 0], "group": "billing", "request": 1})
+    history.writes_state("Ongoing", "add", partitions=(f"__consumer_offsets-{home if is_home else 0}",))
+    violations = result_of(history.header, history.events, TransactionRequests).violations
+    assert any(history.events[-1].index in one.events for one in violations) != is_home
