@@ -269,9 +269,15 @@ class MetadataView(EventRouter):
         """Return the ids that topics of this name have had, the oldest first."""
         return [topic_id for topic_id, name in self._topic_names.items() if name == topic]
 
-    def home(self, topic: str, owner: str) -> str:
-        """Return the partition of an internal topic that stores a group or an id; the topic, if it does not exist."""
+    def home(self, topic: str, owner: str, configured: int = 0) -> str:
+        """Return the partition of an internal topic that stores a group or an id; the topic, if it does not exist.
+
+        configured: the number of partitions with which it is created. That counts before it exists, and while a
+            ZooKeeper-mode controller writes their states one by one.
+        """
         partitions = sum(topic_of(name) == topic for name in self.partitions)
+        if self._has_zookeeper or not partitions:
+            partitions = max(partitions, configured)
         return f"{topic}-{group_partition(owner, partitions, self._coordinator_hash)}" if partitions else topic
 
     def fewest_replicas(self, name: str, partition_epoch: int) -> int:

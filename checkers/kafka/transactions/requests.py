@@ -40,9 +40,8 @@ from fencepost.checkers.state.transaction_logs import (
     is_transactional_append,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 
 FOLLOWS = Rule(
@@ -145,10 +144,12 @@ class TransactionRequests(ExchangeChecker):
         """A broker deletes a replica first, and only then does its coordinator resign."""
         timeline, key = self.state.timeline, state.partition.key
         stop = timeline.last(NOW, ev.ReplicaStopped, node=node, key=key)
-        if stop is None or stop.index < state.event.index or state.replicated is None:
+        if stop is None or not stop.deleted or stop.index < state.event.index or state.replicated is None:
             return False
         role = timeline.last(NOW, ev.TxnCoordinatorLoaded, ev.TxnCoordinatorUnloaded, node=node, key=key)
-        return isinstance(role, ev.TxnCoordinatorLoaded) and role.index < stop.index
+        if not isinstance(role, ev.TxnCoordinatorLoaded) or role.index > stop.index:
+            return False
+        return state.event.node == node or state.event.index < role.index  # it never had a successor's state
 
     def _is_in_memory(self, state: LoggedState) -> bool:
         return state in self._confirmed if self.header.is_tapped else is_in_memory(self.header, self.state, state)
@@ -158,16 +159,10 @@ class TransactionRequests(ExchangeChecker):
         self._seen_by[request.index] = self._possible(request.key, request.node, may_lag=request.api == "verify")
 
     def _partitions_of(self, request: ev.TxnRequest) -> set[str]:
-        """Return the partitions that a request names, or its group's partition of __consumer_offsets.
-
-        A group's partition may be added before __consumer_offsets exists, or while a ZooKeeper-mode controller writes
-        the states of its partitions one by one.
-        """
+        """Return the partitions that a request names, or its group's partition of __consumer_offsets."""
         if request.group is None:
             return {*request.partitions}
-        known = sum(topic_of(name) == OFFSETS_TOPIC for name in self.state.metadata.partitions)
-        count = max(known, self._offsets_partitions) if self.header.zookeepers or not known else known
-        return {f"{OFFSETS_TOPIC}-{group_partition(request.group, count, self.header.coordinator_hash)}"}
+        return {self.state.metadata.home(OFFSETS_TOPIC, request.group, self._offsets_partitions)}
 
     # --- states ---------------------------------------------------------------------------------------------------
 

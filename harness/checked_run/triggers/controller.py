@@ -317,7 +317,8 @@ def _kept_removals(history: History) -> Iterator[Act]:
             answers = history.later(update.event.index, ev.Reassign, key=update.key)
             own = (one for one in answers if one.type == OK and tuple(one.replicas or ()) == after.replicas)
             if (answer := next(own, None)) is not None:
-                yield Act(update.event.time_us, "REASSIGNMENT-CHANGED", update.key, events=only(answer))
+                rules = ("ReassignmentTakesEffect",)
+                yield Act(update.event.time_us, "REASSIGNMENT-CHANGED", update.key, rules=rules, events=only(answer))
 
 
 @finds("ZK-REASSIGNMENT-CHANGED")

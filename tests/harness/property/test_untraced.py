@@ -2,10 +2,9 @@
 
 import shlex
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from types import CodeType, FrameType
-from typing import Any
+from types import CodeType
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -20,18 +19,12 @@ class Tracer:
     def __init__(self) -> None:
         self.files: set[str] = set()
 
-    def trace(self, frame: FrameType, event: str, argument: Any) -> Callable[..., Any]:
-        """For `sys.settrace`."""
-        self.files.add(frame.f_code.co_filename)
-        return self.trace
-
     def line(self, code: CodeType, number: int) -> None:
-        """For `sys.monitoring`."""
         self.files.add(code.co_filename)
 
 
 @contextmanager
-def traced(name: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Tracer]:
+def traced(name: str) -> Iterator[Tracer]:
     """Install a tracer with this name."""
     tracer = Tracer()
     monitoring = sys.monitoring
@@ -47,8 +40,8 @@ def traced(name: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Tracer]:
         monitoring.free_tool_id(tool)
 
 
-def test_hypothesis_does_not_trace_a_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
-    with traced("hypothesis", monkeypatch) as tracer:
+def test_hypothesis_does_not_trace_a_simulation() -> None:
+    with traced("hypothesis") as tracer:
         with untraced():
             shlex.split("one two")
         assert shlex.__file__ not in tracer.files
@@ -56,8 +49,8 @@ def test_hypothesis_does_not_trace_a_simulation(monkeypatch: pytest.MonkeyPatch)
     assert shlex.__file__ in tracer.files
 
 
-def test_other_tracers_are_unaffected(monkeypatch: pytest.MonkeyPatch) -> None:
-    with traced("debugger", monkeypatch) as tracer, untraced():
+def test_other_tracers_are_unaffected() -> None:
+    with traced("debugger") as tracer, untraced():
         shlex.split("one two")
     assert shlex.__file__ in tracer.files
 
@@ -84,4 +77,3 @@ def test_the_installed_hypothesis_tracer_is_recognised() -> None:
 def followed() -> bool:
     """Return whether any tracer is active."""
     return any(sys.monitoring.get_tool(tool) and sys.monitoring.get_events(tool) for tool in range(6))
-    return sys.gettrace() is not None

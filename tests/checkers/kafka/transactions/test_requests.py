@@ -83,6 +83,18 @@ def test_a_coordinator_answers_from_memory_between_its_logs_deletion_and_its_res
     assert is_true == (is_committed and not has_resigned)
 
 
+def test_a_deposed_coordinator_does_not_know_the_state_of_its_successor():
+    history = ProducerHistory(properties={"offsets.topic.num.partitions": "1"}, observations=["txn-request"])
+    history.observe("txn-coordinator-loaded", 2, HOME, {}, coordinator_epoch=0)
+    history.writes_state("Ongoing", "add", partitions=("orders-0",))
+    history.commits_states()
+    history.observe("replica-stopped", 2, HOME, {"topic_id": "state", "deleted": True}, leader_epoch=0)
+    request = {"api": "add", "producer": [7, 0], "partitions": ["orders-0"], "request": 1}
+    history.observe("txn-request", 2, "app", request)
+    history.observe("txn-response", 2, "app", {"request": 1})
+    assert TRUE in broken_rules(history.header, history.events, TransactionRequests)
+
+
 @pytest.mark.parametrize("is_home", [True, False])
 def test_a_groups_partition_is_added_while_zookeeper_has_only_a_part_of_the_topic(is_home):
     properties = {"offsets.topic.num.partitions": "3"}
