@@ -23,7 +23,7 @@ from fencepost.harness.simulation.execution.crash import drive
 from fencepost.harness.simulation.execution.execution import Execution
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Callable, Collection
 
     from fencepost.harness.simulation.spec.spec import RunSpec
 
@@ -53,16 +53,22 @@ def run(
         return examined(engine_of(spec).begin(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch), watch=watch)
 
 
-def examined(run: EngineRun, position: int = 0, watch: ProgressListener = NO_PROGRESS) -> RunResult:
+def examined(
+    run: EngineRun,
+    position: int = 0,
+    watch: ProgressListener = NO_PROGRESS,
+    is_accepted: Callable[[], bool] = lambda: False,
+) -> RunResult:
     """Run to the end, ask each question that applies, and return the result. Call it once.
 
     position: the run's number in its campaign, from 0. A campaign checks determinism only in a sample.
+    is_accepted: whether the campaign does not count the run's failure. Whole Kafka then samples it like a pass.
     """
     run.advance()
     trials = Trials(run.events, watch=watch)
     note_code_activity(run)
     check_shared_state(run)
-    again = ask_about_determinism(run, trials, position)
+    again = ask_about_determinism(run, trials, position, is_accepted)
     baseline = ask_for_baseline(run, trials)
     controller_flaws = ask_about_kafka_code(run, trials, again.acts)
     if run.spec.whole_kafka is None:  # nothing can repair Kafka itself

@@ -64,7 +64,7 @@ class EngineRun(ABC):
 
     @abstractmethod
     def concluded(self, until_us: int | None = None) -> RunResult:
-        """Advance, and return the verdict on the history and its header. Call it once."""
+        """Advance, and return the verdict on the history and its header. With the model, call it once."""
 
     @property
     def has_stopped(self) -> bool:

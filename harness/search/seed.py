@@ -13,12 +13,14 @@ import os
 import time
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.checked_run.run import examined
 from fencepost.harness.engines.choice import engine_of
+from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.report.writing import report_failure
@@ -53,7 +55,7 @@ def simulate_seed(
     sought = config.sought if config.search_only else None
     with infrequent_gc():
         run = engine_of(config.spec).begin(replace(config.spec, seed=seed), sought, is_search=True)
-        result = examined(run, position=seed - config.first)
+        result = examined(run, position=seed - config.first, is_accepted=partial(_is_accepted, config, run))
         name_flaws(result, earlier=earlier_flaws)
         outcome = outcome_of(config, result)
         if isinstance(run, CheckedExecution):
@@ -96,6 +98,16 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
         outcome.virtual_us = result.end_us
         outcome.result = result if config.stores(outcome) else None
     return outcome
+
+
+def _is_accepted(config: CampaignConfig, run: EngineRun) -> bool:
+    """Return whether accepted flaws explain the failure of whole Kafka. With a patch, that needs the baseline's run."""
+    if not config.accepted or run.spec.has_patch:
+        return False
+    result = run.concluded()
+    name_flaws(result)
+    gap = acceptance_of(result, config.accepted)
+    return gap is not None and gap.kind is GapKind.ACCEPTED_FLAW
 
 
 def _unless_accepted(config: CampaignConfig, result: RunResult, outcome: SeedOutcome) -> SeedOutcome:

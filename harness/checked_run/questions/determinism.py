@@ -1,5 +1,7 @@
 """Is a run with a plugin or with Kafka's code a function of its spec? Replaying and shrinking rely on that."""
 
+from collections.abc import Callable
+
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import in_experiment
@@ -11,7 +13,7 @@ from fencepost.histories.text.durations import seconds
 
 #: A campaign repeats its first run, and then one in so many. It also repeats each failure.
 _RUNS_PER_REPETITION = 8
-#: Whole Kafka repeats each failure, and the passes of the seeds that are multiples of this.
+#: Whole Kafka repeats each failure that counts, and the other runs of the seeds that are multiples of this.
 _SEEDS_PER_FRESH_JVM = 10
 _JAVA_ADVICE = "use Kafka's Time, and no thread, unseeded Random or static state"
 
@@ -25,15 +27,17 @@ def check_shared_state(run: EngineRun) -> None:
             run.leave_open(GapKind.UNREALISTIC_CHANGE, why)
 
 
-def ask_about_determinism(run: EngineRun, trials: Trials, position: int) -> Repetition:
+def ask_about_determinism(run: EngineRun, trials: Trials, position: int, is_accepted: Callable[[], bool]) -> Repetition:
     """Repeat a run that depends on foreign code, and leave it open if the histories differ.
 
     position: the run's number in its campaign, from 0.
+    is_accepted: whether its campaign does not count the run's failure. It is asked only of whole Kafka.
     Returns the repetition, which traces the known flaws or the messages of a failure; an empty one if there was none.
     """
     spec, code = run.spec, run.spec.kafka_code
     if spec.whole_kafka is not None:
-        return _in_fresh_jvm(run, trials)
+        is_due = spec.seed % _SEEDS_PER_FRESH_JVM == 0 or (run.has_failed and not is_accepted())
+        return _in_fresh_jvm(run, trials) if run.is_finished and is_due else Repetition(())
     advice = {" or ".join(plugin.file for plugin in spec.plugins): DETERMINISM_ADVICE} if acts_during_run(spec) else {}
     if code is not None and (spec.has_patch or run.has_failed):
         advice[code.build.words] = _JAVA_ADVICE
@@ -50,8 +54,6 @@ def ask_about_determinism(run: EngineRun, trials: Trials, position: int) -> Repe
 
 def _in_fresh_jvm(run: EngineRun, trials: Trials) -> Repetition:
     """If the run does not repeat, something that virtual time does not control has decided it, so nothing counts."""
-    if not run.is_finished or (run.spec.seed % _SEEDS_PER_FRESH_JVM and not run.has_failed):
-        return Repetition(())
     missing, again = trials.repeat(run.spec)
     if missing is None:
         return again

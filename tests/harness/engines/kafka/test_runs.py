@@ -20,6 +20,7 @@ from fencepost.harness.engines.kafka.engine import KafkaEngine
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.results.report.writing import run_picture, stored_run
 from fencepost.harness.results.runs.server_logs import stored_lines
+from fencepost.harness.runtime import pool
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.history import read_history
@@ -437,3 +438,19 @@ def test_a_denial_of_one_topic_leaves_a_commit_open_and_fails_a_fetch(fencepost:
 def test_it_needs_no_client_library_for_python() -> None:
     hidden = "import sys; sys.modules.update(kafka=None, confluent_kafka=None, kazoo=None)"
     subprocess.run([sys.executable, "-c", f"{hidden}; import fencepost.harness.engines.kafka.engine"], check=True)
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize(
+    ("accepted", "seed", "is_repeated"),
+    [("KAFKA-20734", 1, False), ("KAFKA-20734", 10, True), ("ELR-CLEARED", 1, True)],
+)
+def test_a_campaign_repeats_only_a_sample_of_the_accepted_failures(
+    fencepost: Command, monkeypatch: pytest.MonkeyPatch, accepted: str, seed: int, is_repeated: bool
+) -> None:
+    Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
+    monkeypatch.setattr(KafkaEngine, "repeat", lambda *_: Repetition(()))
+    monkeypatch.setattr(pool, "Pool", pool.ThisProcess)
+    options = ("--schedule=schedule.json", f"--accept={accepted}", f"--seed={seed}", "--runs=1", "--no-shrink")
+    _, out, _ = fencepost("campaign", "--real-kafka", "--json", *release("4.4.0"), *options)
+    assert ("in a fresh JVM, it differs" in out, "which --accept covers" in out) == (is_repeated, not is_repeated), out
