@@ -30,9 +30,7 @@ from fencepost.harness.jvm.machine import machine_failure
 from fencepost.harness.jvm.threads import Activity, JavaThread
 
 _OPTIONS = (
-    # Runs repeat only with the first JIT compiler. With C2, which removes locks, a seed has one history in a fresh JVM
-    # and another one later.
-    "-XX:TieredStopAtLevel=1",
+    "-XX:TieredStopAtLevel=1",  # the second JIT compiler, C2, takes longer than a few runs; see `WITH_C2`
     "-XX:+UseSerialGC",
     "-Xms384m",
     "-Xmn192m",
@@ -44,7 +42,7 @@ _OPTIONS = (
     "-XX:-UsePerfData",
     "-XX:+DisplayVMOutputToStderr",
     "-Xlog:disable",
-    "-XX:ReservedCodeCacheSize=200m",
+    "-XX:ReservedCodeCacheSize=400m",
     "-Xshare:off",  # the shared archive has the unchanged classes
     "-XX:+UnlockExperimentalVMOptions",
     "-XX:hashCode=2",  # one identity hash for all objects, because the real ones would order hash tables by chance
@@ -61,6 +59,9 @@ _OPTIONS = (
     "-Duser.language=en",
     "-Duser.country=US",
 )
+#: Further options for a JVM that performs many runs. If C2 removed locks, a seed would have one history in a fresh JVM
+#: and another one later.
+WITH_C2 = ("-XX:TieredStopAtLevel=4", "-XX:-EliminateLocks", "-XX:-EliminateNestedLocks")
 #: The JVM would add these to its options.
 _FOREIGN_OPTIONS = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
 #: The exit code of -XX:+ExitOnOutOfMemoryError.

@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
@@ -13,7 +14,7 @@ from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.java.class_paths import entries_of, is_before, release_of
 from fencepost.harness.java.programs import debugger_option
 from fencepost.harness.jvm.build import built_runtime
-from fencepost.harness.jvm.virtual_jvm import StaticParts, VirtualJvm
+from fencepost.harness.jvm.virtual_jvm import WITH_C2, StaticParts, VirtualJvm
 from fencepost.harness.simulation.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, Inspection
 
 _SOURCES = Path(__file__).with_name("java")
@@ -30,6 +31,8 @@ _STATIC_PARTS = StaticParts(
 _MOST_LEFT_MB = 450
 #: The heap's limit is a multiple of the step, so that one JVM fits all generated clusters.
 _BASE_HEAP_MB, _SERVER_HEAP_MB, _HEAP_STEP_MB = 1_024, 40, 2_048
+#: After so many runs in a row, a JVM with C2 takes over. Its start costs several runs, so a shorter test would lose.
+_RUNS_WITHOUT_C2 = 25
 
 
 class Agent(NamedTuple):
@@ -45,9 +48,24 @@ class Agent(NamedTuple):
     is_of_baseline: bool = False
 
 
+@dataclass(slots=True)
+class _Series:
+    """Consecutive runs with one class path and one agent. jvm: the one that waits for the next run."""
+
+    class_path: str
+    agent: Agent
+    runs: int = 0
+    jvm: VirtualJvm | None = None
+
+    def close_jvm(self) -> None:
+        if self.jvm is not None:
+            self.jvm.close()
+        self.jvm = None
+
+
 NO_AGENT = Agent()
-#: The JVMs that wait for the next run, each with its class path and its agent. The key is `is_of_baseline`.
-_kept: dict[bool, tuple[tuple[str, Agent], VirtualJvm]] = {}
+#: The key is `is_of_baseline`.
+_series: dict[bool, _Series] = {}
 
 
 def with_programs(class_path: str) -> str:
@@ -88,27 +106,32 @@ def borrowed_jvm(
     is_fresh: the JVM is new, and ends with the block.
     heap_mb: from `heap_mb_for`.
     """
-    slot, key = agent.is_of_baseline, (class_path, agent)
-    if not is_fresh and slot in _kept and (_kept[slot][0] != key or _kept[slot][1].most_heap_mb < heap_mb):
-        _kept.pop(slot)[1].close()
-    if slot in _kept and not is_fresh:
-        jvm = _kept.pop(slot)[1]
-    else:
-        jvm = VirtualJvm(built_runtime(), class_path, _STATIC_PARTS, agent.options, agent.class_path, heap_mb)
-    is_kept = False
+    series = _Series(class_path, agent) if is_fresh else _series_of(class_path, agent)
+    if series.runs == _RUNS_WITHOUT_C2 or (series.jvm is not None and series.jvm.most_heap_mb < heap_mb):
+        series.close_jvm()
+    options = (*agent.options, *(WITH_C2 if series.runs >= _RUNS_WITHOUT_C2 else ()))
+    jvm = series.jvm or VirtualJvm(built_runtime(), class_path, _STATIC_PARTS, options, agent.class_path, heap_mb)
+    series.jvm, series.runs = None, series.runs + 1
     try:
         yield jvm
         jvm.end()
-        is_kept = not is_fresh and jvm.escape is None and jvm.heap_mb < _MOST_LEFT_MB
+        if not is_fresh and jvm.escape is None and jvm.heap_mb < _MOST_LEFT_MB:
+            series.jvm = jvm
     finally:
-        if is_kept:
-            _kept[slot] = key, jvm
-        else:
+        if series.jvm is not jvm:
             jvm.close()
+
+
+def _series_of(class_path: str, agent: Agent) -> _Series:
+    series = _series.setdefault(agent.is_of_baseline, _Series(class_path, agent))
+    if (series.class_path, series.agent) != (class_path, agent):
+        series.close_jvm()
+        series = _series[agent.is_of_baseline] = _Series(class_path, agent)
+    return series
 
 
 @atexit.register
 def close_kept_jvm() -> None:
     """End the JVMs that wait for another run."""
-    while _kept:
-        _kept.popitem()[1][1].close()
+    while _series:
+        _series.popitem()[1].close_jvm()
