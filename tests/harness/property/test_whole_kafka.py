@@ -84,7 +84,7 @@ def test_runs_use_the_release_and_share_a_jvm(cluster: ClusterUnderTest) -> None
     pids = []
     for _ in range(2):
         run = cluster.run(["kill leader orders-0 at 1500ms for 500ms"], WORKLOAD).assert_valid()
-        pids.append(jvms._kept[0][1].pid)
+        pids.append(jvms._series[False].jvm.pid)
     assert (run.result.header.release, run.result.header.virtual_time, len(set(pids))) == ("4.4.0", True, 1)
 
 
