@@ -287,7 +287,16 @@ class Disturbances:
         has_timeouts = fault is not None and _leaves_connections(fault)
         if parts := self._header.recovery_us:
             return sum(parts.values()) - (0 if has_timeouts else parts["connections"])
-        return self._session_us + self._lag_us + self.spread_us + (_CONNECTION_US if has_timeouts else 0)
+        return self._session_us + self._lag_us + self.spread_us + (self._silence_us if has_timeouts else 0)
+
+    @cached_property
+    def _silence_us(self) -> int:
+        """The time after which every client and follower has given up a connection that stays silent.
+
+        A replica fetcher sleeps for request.timeout.ms, and then checks whether more than that has passed
+        (NetworkClientUtils.sendAndReceive). If it wakes up on time, it sleeps once more.
+        """
+        return max(_CONNECTION_US, 2 * int(self._header.properties.get("request.timeout.ms", 30_000)) * 1_000)
 
     @cached_property
     def _lag_us(self) -> int:

@@ -14,7 +14,7 @@ from fencepost.harness.simulation.obstacles.virtual_obstacles import settings_of
 from fencepost.harness.simulation.spec.further_settings import FurtherSettings
 from fencepost.harness.simulation.spec.generated_cluster import GENERATED, with_generated_cluster
 from fencepost.harness.simulation.spec.setting_ranges import CONSUMER_RANGES, Ranges, random_settings
-from fencepost.harness.simulation.spec.spec import RunSpec, default_duration_us, theme_in
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of, default_duration_us, theme_in
 from fencepost.model.configuration.effective import KAFKA_TIMEOUTS, SHORTENED_BY
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.kernel.randomness import Stream
@@ -70,6 +70,8 @@ def with_cluster_of_seed(spec: RunSpec) -> RunSpec:
 def _with_short_waits(spec: RunSpec, is_users: bool) -> RunSpec:
     """Shorten the longest waits. is_users: the user has set the consumers, so a drawn setting might not fit."""
     spec = replace(spec, further=FurtherSettings(servers=_SHORT_CONNECTS) | spec.further)
+    # Clients have a setting of this name too, so the profile does not pass it on to the servers.
+    spec = with_default_settings(spec, {"request.timeout.ms": str(config_of(spec).kafka.request_timeout_us // 1_000)})
     if is_users or spec.profile != "campaign" or theme_in(spec) is not None:
         return spec
     drawn = random_settings(Stream(spec.seed, "patience"), {_MAX_POLL: CONSUMER_RANGES[_MAX_POLL]}, 1)

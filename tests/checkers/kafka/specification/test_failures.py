@@ -167,3 +167,17 @@ def test_an_admin_may_wait_for_a_silent_broker_until_its_deadline(waited_s: int,
     history.wait(waited_s)
     history.write(FAIL, "fetch-offsets", "g", {"partitions": [KEY]}, 0, "TIMED_OUT")
     assert rules(history) == expected
+
+
+@pytest.mark.parametrize(
+    ("timeout_ms", "waited_s", "expected"),
+    [(30_000, 65, []), (30_000, 75, LASTING), (3_000, 35, []), (3_000, 45, LASTING)],
+)
+def test_a_follower_may_wait_two_request_timeouts_on_a_silent_connection(
+    timeout_ms: int, waited_s: int, expected: list[str]
+) -> None:
+    """Without that wait, the disturbance would end 14 s after its beginning."""
+    history = started(properties={"request.timeout.ms": str(timeout_ms), "replica.lag.time.max.ms": "1000"})
+    history.recorder.fault(history.now_us, "power-loss", 2, {"nodes": [2], "duration_us": 1_000_000})
+    history.wait(waited_s)
+    assert rules(fail(history)) == expected

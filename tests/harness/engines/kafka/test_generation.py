@@ -57,6 +57,7 @@ def test_a_short_seed_waits_less_for_a_lost_join_and_for_a_stuck_cluster() -> No
     short, written = (VirtualSetup(completed(spec)) for spec in (drawn, replace(drawn, faults=[])))
     assert short.config.client.max_poll_interval_us <= 12_000_000 < written.config.client.max_poll_interval_us
     assert 60_000_000 < short.recovery_us < 90_000_000 < 120_000_000 < written.recovery_us
+    assert short.servers()["request.timeout.ms"] == str(short.config.kafka.request_timeout_us // 1_000) != "30000"
     own = replace(drawn, consumer_properties={"session.timeout.ms": "200000"})
     assert "max.poll.interval.ms" not in with_cluster_of_seed(own).consumer_properties
 
