@@ -77,7 +77,7 @@ def with_local_store(class_path: str) -> str:
 
 
 def kafka_sources(version: str) -> Path:
-    """Return the folder with the source jars of the bridged modules and of `storage`. Raises InputError."""
+    """Return the folder with the source jars of the modules in a coverage report. Raises InputError."""
     return _artifacts("kafka-sources", version, "because no distribution has the source")
 
 

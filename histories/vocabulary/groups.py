@@ -414,6 +414,15 @@ class TxnResponse(Exchange, f="txn-response", section=Section.TRANSACTIONS, key=
     producer: tuple[int, int] = SOME
 
 
+class TxnDescribed(CoordinatorEvent, f="txn-described", section=Section.TRANSACTIONS, key="transactional id"):
+    """Whole Kafka: a coordinator answered DescribeTransactions."""
+
+    state: str
+    partitions: Sequence[str]
+    producer_id: Epoch
+    producer_epoch: Epoch
+
+
 class TxnCoordinatorLoaded(CoordinatorEvent, f="txn-coordinator-loaded", section=Section.TRANSACTIONS):
     """A transaction coordinator loaded its log. Its fields are those of coordinator-loaded."""
 

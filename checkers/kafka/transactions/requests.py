@@ -7,7 +7,7 @@ memory, without an epoch, and may expire from there.
 *TxnResponseIsTrue.* Example: the append of PrepareCommit fails, and the commit is acknowledged all the same. Or the
 retry of a commit gets PRODUCER_FENCED. Or a fenced producer keeps getting the retriable CONCURRENT_TRANSACTIONS,
 although no change is in progress. Or a producer gets the highest epoch, so that none is left for the marker that
-fences it.
+fences it. After the recovery of whole Kafka, each coordinator must also describe its ids as its log has them.
 
 *TxnStateFollowsRequests*, *TxnResponseIsTrue.* This holds after a loss too, because only the records that the
 coordinator's log still has count. A failed append stays in the log but not in memory, so a coordinator may be in any
@@ -211,7 +211,7 @@ class TransactionRequests(ExchangeChecker):
             may_fence = request is None or _sender(request).id in (-1, old.producer_id)
             is_aborted = old.name == ONGOING and PREPARED.get(new.name) == ABORT
             return may_fence and is_aborted and new.producer_epoch > old.producer_epoch
-        if not _is_from(request, old) or old.name in PREPARED:
+        if not _has_producer(old, *request.producer) or old.name in PREPARED:
             return False
         if new.why == "add":
             return new.name == ONGOING and new.producer_epoch == _sender(request).epoch
@@ -254,6 +254,19 @@ class TransactionRequests(ExchangeChecker):
         )
         self.report(TRUE_RESPONSE, message, response, (request.index, *([last.event.index] if last else ())))
 
+    @handles()
+    def _check_description(self, described: ev.TxnDescribed) -> None:
+        possible = self._possible(described.key, described.node)
+        self.compared(TRUE_RESPONSE)
+        if not any(_is_described(one, described) for one in possible):
+            partitions = f" with {', '.join(described.partitions)}" if described.partitions else ""
+            message = (
+                f"At {seconds(described.time_us)} broker {described.node} described {described.key} as "
+                f"{described.state}{partitions} (producer {described.producer_id}, epoch {described.producer_epoch}), "
+                f"but its log has {_state(possible[0])}"
+            )
+            self.report(TRUE_RESPONSE, message, described, [possible[0].event.index] if possible[0] else [])
+
     def _is_busy_without_work(self, seen: list[LoggedState | None], response: ev.TxnResponse) -> bool:
         """Count a CONCURRENT_TRANSACTIONS response, and return whether the coordinator keeps sending it needlessly.
 
@@ -278,9 +291,8 @@ class TransactionRequests(ExchangeChecker):
             )
         if request.api in _VERDICTS:
             return _decides(state, request) and (request.version < 2 or _succeeds(response.producer, state.producer))
-        return (
-            state.name == ONGOING and _is_from(request, state) and self._partitions_of(request) <= {*state.partitions}
-        )
+        is_open = state.name == ONGOING and _has_producer(state, *request.producer)
+        return is_open and self._partitions_of(request) <= {*state.partitions}
 
     def _entitles(self, state: LoggedState | None, request: ev.TxnRequest) -> bool:
         """Whether the request is valid in this state, so that the coordinator must not give a non-retriable error."""
@@ -327,12 +339,20 @@ def _may_be_raised(state: LoggedState) -> bool:
     return state.name == ONGOING and state.event.transaction_version < 2
 
 
-def _is_from(request: ev.TxnRequest, state: LoggedState) -> bool:
-    """Whether the request comes from the producer that has the id in this state."""
-    producer_id, epoch = request.producer
+def _has_producer(state: LoggedState, producer_id: int, epoch: int) -> bool:
+    """Whether this producer has the id in this state."""
     if producer_id != state.producer_id:
         return False
     return epoch == state.producer_epoch or (epoch == state.producer_epoch + 1 and _may_be_raised(state))
+
+
+def _is_described(state: LoggedState | None, described: ev.TxnDescribed) -> bool:
+    """Whether a description shows this state. A coordinator drops each partition that has confirmed its marker."""
+    if state is None:  # An id whose first append has failed is only in memory.
+        return described.state == EMPTY and described.producer_epoch < 0
+    shown, logged = {*described.partitions}, {*state.partitions}
+    is_same = state.name == described.state and _has_producer(state, described.producer_id, described.producer_epoch)
+    return is_same and (shown <= logged if state.name in PREPARED else shown == logged)
 
 
 def _succeeds(new: Sequence[int], old: Sequence[int]) -> bool:

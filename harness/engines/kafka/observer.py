@@ -158,7 +158,10 @@ class VirtualObserver(ObservedMetadata):
         self._cluster.clock.jvm.tell(CONTROLLER_READER_HOST, json.dumps(request))
 
     def describe(self, broker: int) -> Mapping[str, Any] | None:
-        """Return the value of a `broker-described`, or None without an answer. Virtual time passes meanwhile."""
+        """Return the value of a `broker-described`, or None without an answer. Virtual time passes meanwhile.
+
+        The broker's coordinators are asked too (`CoordinatorQueries.java`).
+        """
         request = {"described": broker, "address": f"{self._cluster.host(broker).address}:{BROKER_PORT}"}
         answer = self._ask(OBSERVER_HOST, request, "description")
         return answer["value"] if answer and answer["node"] == broker else None

@@ -4,7 +4,7 @@ import os
 import re
 import tempfile
 import zipfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from itertools import chain
 from pathlib import Path
 
@@ -19,6 +19,8 @@ from fencepost.histories.text.plurals import count
 
 #: Marks a folder as ours. Build tools write a jacoco.exec too.
 _MARK = ".fencepost-coverage"
+#: Kafka's build generates these packages from the schemas of its records. Most of their branches compare or print.
+_GENERATED = "/generated/"
 
 
 def check_folder(folder: Path) -> None:
@@ -47,20 +49,21 @@ def write_report(code: KafkaCode, parts: Mapping[str, tuple[str, ...]], hits: Hi
     present = {part: own for part, own in parts.items() if any(name.startswith(own) for name in names)}
     shares = ", ".join(f"{part} {_percent_reached(branches, own)} %" for part, own in present.items())
     lacks = f"; the source of {count(missing, 'file')} was not found" if missing else ""
-    return f"the coverage of Kafka's code is in {folder / 'index.html'}; branches reached: {shares}{lacks}"
+    reached = f"branches reached, without generated message classes: {shares}"
+    return f"the coverage of Kafka's code is in {folder / 'index.html'}; {reached}{lacks}"
 
 
 def _percent_reached(branches: str, packages: tuple[str, ...]) -> int:
     """Return the share of these packages' branches that ran, rounded down. branches: the output of Report.java."""
-    rows = [row.split("\t") for row in branches.splitlines() if row.startswith(packages)]
+    rows = [row.split("\t") for row in branches.splitlines() if row.startswith(packages) and _GENERATED not in row]
     return 100 * sum(int(reached) for _, reached, _ in rows) // sum(int(total) for *_, total in rows)
 
 
 def _gather_sources(code: KafkaCode, names: list[str], folder: Path) -> int:
     """Copy the source of these classes into a folder. Return the number of files that are missing."""
     own = classes_of(code.build)
-    entries = {f"{name.partition('$')[0]}.java": own[name].entry for name in names}
     released, missing = _released_sources(code.release), 0
+    entries = {_file_of(name, released): own[name].entry for name in names}
     for file, entry in entries.items():
         # The release's source would show other lines for a class that the user has compiled.
         is_released = str(entry) not in code.build.entries or entry.name.endswith(f"-{code.release}.jar")
@@ -75,8 +78,13 @@ def _gather_sources(code: KafkaCode, names: list[str], folder: Path) -> int:
     return missing
 
 
+def _file_of(name: str, released: Container[str]) -> str:
+    outer = name.partition("$")[0]
+    return f"{outer}.scala" if f"{outer}.scala" in released else f"{outer}.java"
+
+
 def _is_changed(code: KafkaCode, file: str) -> bool:
-    name = file.removesuffix(".java").replace("/", ".")
+    name = file.rpartition(".")[0].replace("/", ".")
     return any(change.outer_class == name for change in changes_of(code.build, code.baseline))
 
 
@@ -88,7 +96,7 @@ def _released_sources(release: str) -> dict[str, bytes]:
     sources: dict[str, bytes] = {}
     for path in jars:
         with zipfile.ZipFile(path) as jar:
-            sources |= {name: jar.read(name) for name in jar.namelist() if name.endswith(".java")}
+            sources |= {name: jar.read(name) for name in jar.namelist() if name.endswith((".java", ".scala"))}
     return sources
 
 

@@ -173,6 +173,7 @@ _SENTENCES = {
     "{key} at offset {base_offset}",
     "txn-request": "{who} received a request ({api}) for {key}",
     "txn-response": "{who} answered a request for {key}",
+    "txn-described": "{who} described {key} with the state {state}",
     "txn-state-written": "{who} wrote a state of {key}",
     "txn-coordinator-loaded": "{who} became the transaction coordinator of {key} in epoch {coordinator_epoch}",
     "txn-coordinator-unloaded": "{who} resigned as the transaction coordinator of {key}",

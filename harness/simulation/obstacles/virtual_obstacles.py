@@ -8,7 +8,6 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 
-from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.java.upgrade_paths import why_unsupported
 from fencepost.harness.simulation.obstacles.real_obstacles import (
     CLIENT_PROTOCOL,
@@ -141,8 +140,7 @@ def virtual_obstacles(spec: RunSpec) -> list[str]:
 
 
 def _lacks_share_groups(spec: RunSpec) -> bool:
-    is_old = spec.whole_kafka is not None and is_before(spec.whole_kafka.release, FIRST_WITH_SHARE_GROUPS)
-    return is_old and uses_share_groups(spec)
+    return spec.whole_kafka is not None and not spec.whole_kafka.has_share_groups and uses_share_groups(spec)
 
 
 def refuse_obstacles(spec: RunSpec, where: str) -> None:

@@ -398,6 +398,8 @@ def features_in(spec: RunSpec) -> list[Feature]:
     lacked = [] if spec.whole_kafka is None else list(ONLY_IN_MODEL)
     if spec.whole_kafka is not None and spec.whole_kafka.upgrade_to is not None:
         lacked += [Feature.VOTER_CHANGES, Feature.BROKER_REMOVALS]
+    if spec.whole_kafka is not None and not spec.whole_kafka.has_share_groups:
+        lacked.append(Feature.SHARE_GROUPS)
     return [feature for feature in features_of(spec.mode, spec.seed) if feature not in lacked]
 
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple, Self
 
+from fencepost.harness.java.class_paths import is_before
 from fencepost.histories.errors import InputError
 from fencepost.histories.values import (
     BOOLEAN,
@@ -141,6 +142,11 @@ class WholeKafka:
     followed: Followed | None = None
     inspection: Inspection = field(default_factory=Inspection)
     upgrade_to: str | None = None
+
+    @property
+    def has_share_groups(self) -> bool:
+        """Whether a workload can use the share groups of this release."""
+        return not is_before(self.release, FIRST_WITH_SHARE_GROUPS)
 
     @classmethod
     def named(cls, release: str, where: str) -> Self:

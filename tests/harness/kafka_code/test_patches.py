@@ -145,7 +145,7 @@ def test_a_refactoring_is_valid_once_all_of_it_has_run(fencepost):
     assert (code, "never decided differently" in out, "add --refactoring" in out) == (2, True, True), out
     code, out = fencepost("campaign", *RUN[1:], "--runs=2", "--jobs=1", "--kafka-coverage=coverage", "--refactoring")
     assert (code, "differed from its baseline in 0 of" in out) == (0, True), out
-    assert re.search(r"branches reached: controller [12]\d %", out), out
+    assert re.search(r"branches reached, without generated message classes: controller [12]\d %", out), out
     pages = Path("coverage/org.apache.kafka.controller")
     assert re.search(r'class="fc" id="L261">return Optional.empty', (pages / f"{BUILDER}.java.html").read_text("utf-8"))
     assert re.search(r'class="nc" id="L2366">', (pages / f"{REPLICATION}.java.html").read_text("utf-8"))

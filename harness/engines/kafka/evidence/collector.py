@@ -56,7 +56,7 @@ _OF_BOTH_MODES = (
     *(ev.OffsetCommitAccepted, ev.TxnOffsetsAccepted, ev.OffsetDeleted, ev.OffsetExpired),
     *(ev.GroupGeneration, ev.GroupAssignment, ev.GroupMemberRemoved, ev.ConsumerGroupChanged),
     *(ev.TxnCoordinatorLoaded, ev.TxnCoordinatorUnloaded, ev.TxnRequest, ev.TxnResponse, ev.TxnStateWritten),
-    *(ev.PartitionServed, ev.BrokerDescribed, ev.ServerFault),
+    *(ev.PartitionServed, ev.BrokerDescribed, ev.TxnDescribed, ev.ServerFault),
 )
 _OF_KRAFT = (
     *(ev.RaftState, ev.RaftVoteGranted, ev.RaftAppend, ev.RaftTruncate, ev.RaftHighWatermark, ev.RaftLogStart),

@@ -93,6 +93,7 @@ class TopicPartitions(TypedDict, total=False):
     """Some partitions of a topic, or the errors of their addition to a transaction."""
 
     name: str
+    topic: str
     topicId: str
     partitions: list[int]
     resultsByPartition: list[MessageEntry]
@@ -113,6 +114,7 @@ class MessageEntry(TypedDict, total=False):
     producerId: int
     producerEpoch: int
     verifyOnly: bool
+    transactionState: str
     topics: list[TopicPartitions]
     topicResults: list[TopicPartitions]
     topicPartitions: list[TopicPartitions]
@@ -159,6 +161,7 @@ class Body(TypedDict, total=False):
     producerEpoch: int
     committed: bool
     transactions: list[MessageEntry]
+    transactionStates: list[MessageEntry]
     resultsByTransaction: list[MessageEntry]
     v3AndBelowTransactionalId: str
     v3AndBelowProducerId: int

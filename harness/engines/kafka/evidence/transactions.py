@@ -66,6 +66,7 @@ class TransactionCoordinators(Coordinators[_Values]):
     def subscriptions(self) -> Iterator[Subscription]:
         yield _APIS, Moment.REQUEST_READ, self._take_request
         yield _APIS, Moment.RESPONSE_WRITTEN, self._take_response
+        yield ("DescribeTransactions",), Moment.RESPONSE_WRITTEN, self._take_description
 
     def stop(self, node: int) -> None:
         """Take note that a process has ended."""
@@ -89,6 +90,14 @@ class TransactionCoordinators(Coordinators[_Values]):
             if error is None and one.write is not None:
                 self._acknowledge(one.write)
             self._journal.add(ev.TxnResponse, request.node, request.key, value, error)
+
+    def _take_description(self, exchange: Exchange) -> None:
+        for one in (one for one in exchange.response["transactionStates"] if one["errorCode"] is None):
+            load = self._load_of(exchange.server, one["transactionalId"], has_answered=True)
+            if load is not None and load.role.index < exchange.read_index:
+                value = {"state": one["transactionState"], "partitions": _named(one["topics"])}
+                epochs = {"producer_id": one["producerId"], "producer_epoch": one["producerEpoch"]}
+                self._add(ev.TxnDescribed, load, one["transactionalId"], value, **epochs)
 
     def _replayed(self, records: Iterator[CoordinatorRecord]) -> _Values:
         last = {record.owner: record.fields for record in records if record.kind == TRANSACTION}
@@ -147,7 +156,7 @@ def _partitions_in(value: Mapping[str, Any]) -> list[str]:
 
 
 def _named(topics: Sequence[TopicPartitions]) -> list[str]:
-    return sorted(f"{topic['name']}-{index}" for topic in topics for index in topic["partitions"])
+    return sorted(f"{topic.get('name') or topic['topic']}-{index}" for topic in topics for index in topic["partitions"])
 
 
 def _requests(exchange: Exchange) -> Iterator[tuple[str, dict[str, Any]]]:

@@ -95,6 +95,33 @@ def test_a_deposed_coordinator_does_not_know_the_state_of_its_successor():
     assert TRUE in broken_rules(history.header, history.events, TransactionRequests)
 
 
+@pytest.mark.parametrize(
+    ("last", "is_loaded", "described", "is_true"),
+    [
+        ("PrepareCommit", True, ("PrepareCommit", ["orders-0"], 0), True),
+        ("PrepareCommit", True, ("PrepareCommit", [], 0), True),
+        ("PrepareCommit", True, ("PrepareCommit", ["other-0"], 0), False),
+        ("PrepareCommit", True, ("PrepareCommit", ["orders-0"], 1), False),
+        ("PrepareCommit", True, ("PrepareAbort", ["orders-0"], 0), False),
+        ("PrepareCommit", True, ("Ongoing", ["orders-0"], 0), False),
+        ("PrepareCommit", False, ("Ongoing", ["orders-0"], 0), True),
+        ("Ongoing", True, ("Ongoing", [], 0), False),
+        ("Ongoing", True, ("Empty", [], -1), False),
+        ("Ongoing", False, ("Empty", [], -1), True),
+    ],
+)
+def test_a_coordinator_describes_its_last_state_unless_that_append_may_have_failed(last, is_loaded, described, is_true):
+    history = ProducerHistory(properties={"offsets.topic.num.partitions": "1"}, observations=["txn-request"])
+    history.writes_state("Ongoing", "add", partitions=("orders-0",))
+    history.writes_state(last, "end", partitions=("orders-0",))
+    if is_loaded:
+        history.observe("txn-coordinator-loaded", 1, HOME, {}, coordinator_epoch=2)
+    state, partitions, epoch = described
+    value = {"state": state, "partitions": partitions}
+    history.observe("txn-described", 1, "app", value, coordinator_epoch=2, producer_id=7, producer_epoch=epoch)
+    assert (TRUE not in broken_rules(history.header, history.events, TransactionRequests)) == is_true
+
+
 @pytest.mark.parametrize("is_home", [True, False])
 def test_a_groups_partition_is_added_while_zookeeper_has_only_a_part_of_the_topic(is_home):
     properties = {"offsets.topic.num.partitions": "3"}

@@ -16,7 +16,8 @@ from fencepost.harness.simulation.obstacles.virtual_obstacles import (
     virtual_obstacles,
     within_range,
 )
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.features import Feature, features_of
+from fencepost.harness.simulation.spec.spec import RunSpec, config_of, uses_share_groups
 from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_spec
@@ -77,6 +78,12 @@ def test_only_named_kinds_are_generated() -> None:
 def test_a_seed_of_an_older_release_has_no_feature_that_it_lacks() -> None:
     specs = (with_cluster_of_seed(spec_in("kraft", seed)) for seed in range(1, 16))
     assert not any(config_of(spec).client.uses_consumer_protocol for spec in specs)
+
+
+@pytest.mark.parametrize(("release", "has_share_groups"), [("4.1.0", False), ("4.2.0", True), ("4.4.0", True)])
+def test_a_default_seed_has_share_groups_from_kafka_4_2_on(release: str, has_share_groups: bool) -> None:
+    seed = next(seed for seed in range(16) if Feature.SHARE_GROUPS in features_of("kraft", seed))
+    assert uses_share_groups(completed(spec_in("kraft", seed, release))) is has_share_groups
 
 
 def test_some_seeds_have_kafkas_own_timeouts_unless_the_duration_is_given() -> None:

@@ -142,6 +142,7 @@ public final class Observer {
 
     /** The description is null if the broker has not given it. */
     private static void describe(int node, String address) {
+        CoordinatorQueries.send(new Connection(address, TIMEOUT_MS));
         Map<String, Object> description;
         try {
             description = Description.of(node, new Connection(address, LONG_TIMEOUT_MS));
