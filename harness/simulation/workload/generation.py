@@ -237,7 +237,8 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
         if Feature.LATE_REQUESTS in features_in(spec) and _tests_rebalances(config):
             # Only a late commit of a member that still exists can pass for a current one.
             workload = with_lasting_members(workload, stream("lasting members"), spec.shape.clients, config, times)
-        if Feature.SMALL_LIMITS in features_in(spec):
+        # A Java consumer has one limit for all its polls, so whole Kafka would have to leave these out.
+        if Feature.SMALL_LIMITS in features_in(spec) and spec.whole_kafka is None:
             limit = Op(max_bytes=config.kafka.replica_fetch_max_bytes)
             workload = [
                 operation | limit if operation.f == "poll" and operation.quiet is None else operation

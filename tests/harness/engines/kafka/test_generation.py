@@ -86,6 +86,15 @@ def test_a_default_seed_has_share_groups_from_kafka_4_2_on(release: str, has_sha
     assert uses_share_groups(completed(spec_in("kraft", seed, release))) is has_share_groups
 
 
+def test_a_seed_with_small_limits_has_the_polls_that_it_has_on_the_model() -> None:
+    seed = next(seed for seed in range(16) if Feature.SMALL_LIMITS in features_of("kraft", seed))
+    spec = spec_in("kraft", seed, "4.4.0")
+    whole, model = completed(spec), Execution(replace(spec, whole_kafka=None)).spec
+    limited = [one.without("max_bytes") for one in model.operations if one.max_bytes and one.at_us < 5_000_000]
+    assert limited
+    assert all(one in whole.operations for one in limited)
+
+
 def test_some_seeds_have_kafkas_own_timeouts_unless_the_duration_is_given() -> None:
     specs = [with_cluster_of_seed(spec_in("kraft", seed, "4.4.0")) for seed in range(80)]
     long = [spec for spec in specs if spec.duration_us == 60_000_000]
