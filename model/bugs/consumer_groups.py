@@ -489,7 +489,6 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(
             first="4.0",
             seen=("4.4.0",),
-            caveat="no command repeats it",
             read=("4.3.0",),
             note="The classes of 4.4.0 also throw in a later rebalance, if a new member lacks the former assignor. "
             "The model does not.",
@@ -556,7 +555,6 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(
             first="4.0",
             seen=("4.4.0",),
-            caveat="no command repeats it",
             read=("4.3.0",),
             note="The classes of 4.0.0 show it too. A client that first gets its id with MEMBER_ID_REQUIRED "
             "joins again with that id, so it must also stop.",
@@ -709,12 +707,15 @@ BUGS: tuple[KnownBug, ...] = (
         "GroupMetadataManager.classicGroupJoinToClassicGroup; JIRA was not searched",
         (),
         (),
-        releases=Affected(
-            first="4.4", seen=("4.4.0",), caveat="no command repeats it", note="Earlier releases may have it too."
-        ),
+        also=("CommittedOffsetReadable",),
+        releases=Affected(first="4.4", seen=("4.4.0",), note="Earlier releases may have it too."),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="after a refused join, an empty group seems to have no offsets until the next join",
         stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A JoinGroup for an empty KIP-848 group gets UNKNOWN_MEMBER_ID. It concerns that coordinator's responses "
+            "without an offset, until the group next changes or is loaded."
+        ),
     ),
     KnownBug(
         "KAFKA-20601",

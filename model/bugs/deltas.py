@@ -163,7 +163,6 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(
             first="3.3",
             seen=("4.4.0",),
-            caveat="no command repeats it",
             read=("3.3.0", "3.9.1", "4.0.0", "4.1.0", "4.3.0"),
             note="Earlier releases were not read.",
         ),

@@ -307,7 +307,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=("NoSpuriousFatalError",),
-        releases=Affected(first="0.9", seen=("3.9.1",), caveat="in virtual time only; no command"),
+        releases=Affected(first="0.9", seen=("3.9.1",), caveat="in virtual time only"),
         harm="after a coordinator's failover, a consumer can end with IllegalStateException",
         symptom="the coordinator logs `Setting empty assignments for members`",
         stake=Stake.SERVICE,

@@ -81,7 +81,7 @@ BUGS: tuple[KnownBug, ...] = (
         "LogManager.shutdown in 4.3.0; no JIRA found",
         ("DeletedRecordsStayDeleted",),
         (CheckpointsUnloadedLogs,),
-        releases=Affected(first="2.8", seen=("4.4.0",), caveat="no command repeats it", read=("4.3.0",)),
+        releases=Affected(first="2.8", seen=("4.4.0",), read=("4.3.0",)),
         harm="deleted records return after a failed start",
         workaround="start the controllers first, or repeat DeleteRecords",
         stake=Stake.DELIVERY,

@@ -185,7 +185,6 @@ _LATE_WRITE = (
 )
 
 _IN_VIRTUAL_TIME = Affected(first="3.4", seen=("3.9.1",), caveat="in virtual time only", read=("3.9",))
-_IN_A_SEED = replace(_IN_VIRTUAL_TIME, caveat="in virtual time only; no command")
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
@@ -227,7 +226,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkTopicMigrationClient and PartitionStateMachine.doElectLeaderForPartitions in 3.9; KAFKA-20488",
         ("LeaderBoundedTime", "EventuallyLeaderElected"),
         (IncrementsControllerEpoch, SkipsEpochCheck),
-        releases=replace(_IN_A_SEED, is_reported=True),
+        releases=replace(_IN_VIRTUAL_TIME, is_reported=True),
         harm="after a rollback, partitions get no leader",
         workaround="raise /controller_epoch above the quorum's epoch first",
         stake=Stake.SERVICE,
@@ -278,7 +277,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoStrayReplica", "IsrBoundedTime", "LeaderBoundedTime"),
         (SendsNoFullLeaderAndIsr,),
         also=("IsrEventuallyConverges",),
-        releases=_IN_A_SEED,
+        releases=_IN_VIRTUAL_TIME,
         harm="a broker refuses a topic that was re-created while it was fenced",
         symptom="the broker logs that the topic ID in memory does not match",
         workaround="restart the active controller",
@@ -312,7 +311,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("LeaderCompleteness", "NoAckedRecordLost"),
         (ObeysUnregistered,),
         also=("StrongIsr", "LeaderCandidateCompleteness", "LogMatching", "NoEpochResumedWithLoss"),
-        releases=_IN_A_SEED,
+        releases=_IN_VIRTUAL_TIME,
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker leads without acknowledged records after a power loss",
         stake=Stake.RECORDS,
@@ -332,7 +331,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"),
         (KeepsRestartedMembers,),
         also=("NoEpochResumedWithLoss", "LeaderCompleteness"),
-        releases=_IN_A_SEED,
+        releases=_IN_VIRTUAL_TIME,
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker that has lost records counts as in sync",
         stake=Stake.RECORDS,
@@ -351,7 +350,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkMigrationClient in 3.9",
         ("NoFencedBrokerInIsr", "LeaderBoundedTime"),
         (KeepsGoneLeaders,),
-        releases=_IN_A_SEED,
+        releases=_IN_VIRTUAL_TIME,
         harm="a dead broker stays leader until it returns",
         stake=Stake.SERVICE,
         trigger=Trigger(
@@ -389,9 +388,9 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=(*_STUCK, "NoServerFault"),
-        releases=replace(_IN_A_SEED, first="3.5"),
+        releases=replace(_IN_VIRTUAL_TIME, first="3.5"),
         harm="the creation of a topic stops the dual writes, and brokers on ZooKeeper get no metadata",
-        symptom="the controller logs that another KRaft controller is making writes to ZooKeeper",
+        symptom="the controller logs BadVersion for /migration, or that another KRaft controller is making writes",
         workaround="restart the active controller",
         stake=Stake.METADATA,
         trigger=Trigger(
@@ -422,7 +421,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=("AcknowledgedMetadataWrite", "MetadataWritesLinearizable", "WrittenBehind"),
-        releases=_IN_A_SEED,
+        releases=_IN_VIRTUAL_TIME,
         harm="an acknowledged setting or quota is lost",
         workaround="change no setting while the last broker restarts for the migration",
         stake=Stake.METADATA,
@@ -457,7 +456,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=(*_STUCK, "NoUnexplainedExit", "ServerEventuallyReturns"),
-        releases=replace(_IN_A_SEED, first="3.6"),
+        releases=replace(_IN_VIRTUAL_TIME, first="3.6"),
         harm="a controller exits at every start",
         symptom="the controller logs `Unable to apply BeginTransactionRecord`",
         stake=Stake.SERVICE,
@@ -474,7 +473,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=("WrittenUpToOffset", "RolledBackWhole"),
-        releases=_IN_A_SEED,
+        releases=_IN_VIRTUAL_TIME,
         harm="ZooKeeper lacks a change until the next controller failover",
         workaround="restart the active controller",
         stake=Stake.METADATA,

@@ -157,13 +157,12 @@ BUGS: tuple[KnownBug, ...] = (
         "QuorumState.initialize and KafkaRaftClient.maybeTransition in 4.3.0; KAFKA-20514 is a related report",
         ("UnfencedBoundedTime",),
         (KeepsStoredLeadersAddress,),
-        also=("LeaderBoundedTime", "EventuallyMetadataConverges", "NamedStateExists"),
+        also=("LeaderBoundedTime", "EventuallyMetadataConverges", "NamedStateExists", "NoUnexplainedExit"),
         kafka_config=_DYNAMIC,
         faults=("move-controller",),
         releases=Affected(
             first="4.2",
             seen=("4.4.0",),
-            caveat="once, and no command repeats it",
             read=("4.3.0",),
             note="The classes of 4.2.0 to 4.4.0 show it, but less often than the model. Earlier ones ask only "
             "bootstrap servers once the fetch timeout has expired.",
@@ -174,7 +173,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger=Trigger(
             "An observer starts as the follower of a leader whose address has changed. It concerns that node until "
-            "it learns of another leader.",
+            "it learns of another leader, and its exit if it has not caught up in time.",
             MISSING_BROKER,
         ),
     ),
@@ -204,9 +203,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaRaftClient in 4.4.0; KAFKA-19605 fixed a similar loop; JIRA was not searched",
         (),
         (),
-        releases=Affected(
-            first="4.4", seen=("4.4.0",), caveat="no command repeats it", note="Earlier releases may have it too."
-        ),
+        releases=Affected(first="4.4", seen=("4.4.0",), note="Earlier releases may have it too."),
         harm="each broker uses a whole core during a longer outage of the controllers",
     ),
     KnownBug(

@@ -365,8 +365,8 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaController.onPartitionReassignment (B3 to B6) and Partition.maybeIncrementLeaderHW of 3.9",
         ("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"),
         (ForgetsLeavingReplicas,),
-        also=("AnsweredOnceCommitted",),
-        releases=Affected(first="2.4", seen=("3.9.1",), caveat="only the commit; no command repeats it"),
+        also=("AnsweredOnceCommitted", "LeaderCompleteness"),
+        releases=Affected(first="2.4", seen=("3.9.1",), caveat="in virtual time only"),
         harm="a controller failover during a reassignment loses acknowledged records",
         stake=Stake.RECORDS,
         trigger=Trigger(

@@ -260,7 +260,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=("OnlyInSyncReplicasJoin", "LeaderCandidateCompleteness", "StrongIsr"),
-        releases=Affected(first="3.9", seen=("3.9.1",), caveat="in virtual time only; no command", read=("3.9",)),
+        releases=Affected(first="3.9", seen=("3.9.1",), caveat="in virtual time only", read=("3.9",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a member of the ISR ends below the high watermark; it lacks only compacted records",
         trigger=Trigger(

@@ -251,7 +251,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaController.initializeControllerContext and PartitionStateMachine.initializePartitionState of 3.9",
         ("NoEpochResumedWithLoss",),
         (KeepsRestartedLeaders,),
-        releases=Affected(first="2.2", seen=("3.9.1",), caveat="in virtual time only; no command", read=("3.9",)),
+        releases=Affected(first="2.2", seen=("3.9.1",), caveat="in virtual time only", read=("3.9",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="after a leader's power loss during a controller failover, records are lost and replicas can differ",
         stake=Stake.RECORDS,

@@ -88,9 +88,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=("NoUnexplainedExit", "ServerEventuallyReturns"),
-        releases=Affected(
-            fixed=("3.9.3",), product=Product.ZOOKEEPER, seen=("3.8.4",), caveat="in virtual time only; no command"
-        ),
+        releases=Affected(fixed=("3.9.3",), product=Product.ZOOKEEPER, seen=("3.8.4",), caveat="in virtual time only"),
         harm="after a power loss, a ZooKeeper server exits at every start",
         symptom="the server logs `Unable to load database on disk` with an EOFException",
         workaround="delete the empty log file",

@@ -7,6 +7,7 @@ import pytest
 from locations import ROOT
 
 from docs.generate.flaws import PAGE, commands, confirmed, descriptions
+from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.registry import KnownBug
 
 _PAGE = PAGE.read_text().replace("\\\n", "")
@@ -15,6 +16,13 @@ _CONFIRMED = _PAGE.partition("\n## Reproduced on real brokers\n")[2].partition("
 _FLAWS = dict(section.split("\n", 1) for section in _CONFIRMED.split("\n### ")[1:]) | commands(_PAGE)
 _REAL_RUNS = ROOT / "tests" / "harness" / "real" / "kafka" / "managed" / "test_target.py"
 _OF_CATALOGUE = _REAL_RUNS.parents[1] / "written" / "test_on_real_brokers.py"
+#: The flaws that real servers have shown, and for which the page has no command -> the reason.
+WITHOUT_COMMAND = {
+    "KAFKA-14397": "a flaw of the Java client, outside the table; no schedule was written",
+    "KAFKA-20321": "a fixed flaw of the Java client, outside the table; no schedule was written",
+    "ZOOKEEPER-3911": "the guide to real servers has its schedule, which not every run hits",
+    "ZOOKEEPER-4882": "the guide to real servers has its command",
+}
 
 
 def is_run_on_real_brokers(command: str) -> bool:
@@ -39,6 +47,19 @@ def test_a_confirmed_flaw_has_a_command(flaw: str) -> None:
     shown = re.findall(r"^ *((?:pytest|fencepost real kafka) .*)", _FLAWS[flaw], re.MULTILINE)
     assert shown
     assert all(map(is_run_on_real_brokers, shown))
+
+
+def test_a_flaw_that_real_servers_have_shown_has_a_command_or_a_reason() -> None:
+    seen = (bug for bug in all_entries().values() if bug.releases.seen)
+    lacking = {bug.bug_id for bug in seen if not descriptions(bug) or "no command" in bug.releases.caveat}
+    assert lacking == WITHOUT_COMMAND.keys()
+
+
+def test_a_command_that_selects_a_flaw_by_its_id_finds_it_in_its_tests() -> None:
+    rows = {flaws: command.split()[1] for flaws, command in commands(_PAGE).items() if command.endswith("-k ID")}
+    assert rows
+    for flaws, path in rows.items():
+        assert [flaw for flaw in flaws.split(", ") if f'"{flaw}"' not in (ROOT / path).read_text()] == []
 
 
 def test_a_confirmed_flaw_has_one_description() -> None:

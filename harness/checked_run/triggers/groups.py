@@ -9,10 +9,10 @@ from itertools import islice
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.exchanges import Exchanges
-from fencepost.harness.checked_run.triggers.history import History, finds, only
+from fencepost.harness.checked_run.triggers.history import History, finds, index_of, only
 from fencepost.harness.kafka_code.part import Act
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import Event
+from fencepost.histories.event import OK, Event
 from fencepost.model.protocol import errors
 
 _JOIN = "consumer-heartbeat", ev.JOIN_EPOCH
@@ -298,6 +298,23 @@ def _expiries_in_transactions(history: History) -> Iterator[Act]:
             markers = (one for one in appends if one.marker and one.producer and one.producer[0] == commit.producer[0])
             if next((one.index for one in markers), NOW) > expiry.index:
                 yield Act(expiry.time_us, "KAFKA-19163", expiry.key)
+
+
+@finds("REFUSED-JOIN-HIDES-OFFSETS")
+def _refused_joins(history: History) -> Iterator[Act]:
+    for response in (one for one in history.all(ev.GroupResponse) if one.error == errors.UNKNOWN_MEMBER_ID):
+        node, key, group = response.node, response.key, _consumer_group(history, response)
+        requests = history.earlier(response.index, ev.GroupRequest, node=node, key=key)
+        request = next((one for one in requests if one.request == response.request), None)
+        if request is None or request.api != "join" or group is None or group.members:
+            continue
+        end = history.following(response, ev.ConsumerGroupChanged, ev.GroupGeneration, key=key)
+        for served in history.later(response.index, ev.OffsetsServed, node=node, key=key):
+            if served.index < index_of(end) and all(offset < 0 for offset in served.offsets.values()):
+                fetches = (one for one in history.later(served.index, ev.OffsetFetch, key=key) if one.type == OK)
+                fetch = next((one for one in fetches if one.offsets == served.offsets), served)
+                for event in (served, fetch):
+                    yield Act(response.time_us, "REFUSED-JOIN-HIDES-OFFSETS", key, event.time_us, events=only(event))
 
 
 @finds("LATE-SYNC-GROUP")

@@ -390,7 +390,8 @@ def _unnoticed_writes(history: History) -> Iterator[Act]:
             " ".join(one.lines) for one in history.all(ev.ServerFault) for act in logged if act.events == only(one)
         )
         is_refused = any(FOREIGN_WRITE in text for text in texts)
-        is_stuck = (is_refused and not stay.has_advanced) or index_of(stay.end) in endless
+        # If only no-op records follow, their writes fail without a logged fault.
+        is_stuck = ((is_refused or has_met_settings) and not stay.has_advanced) or index_of(stay.end) in endless
         is_disturbed = _is_disturbed(history, node, last.time_us - HANDLING_US, last.time_us + HANDLING_US)
         if is_stuck and (has_met_settings or is_disturbed):
             start, end = max(last, stay.entry, key=index_of), None if index_of(stay.end) in endless else stay.end

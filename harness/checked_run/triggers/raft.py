@@ -18,6 +18,7 @@ _MISSED, UNSYNCED_START, _AWAY = "MISSED-VOTERS", "RAFT-UNSYNCED-START", "ONLY-V
 _CANDIDATE, _STORED_LEADER, _ANSWERS = "REMOVED-CANDIDATE", "STORED-LEADER-UNKNOWN", "REMOVED-VOTER-ANSWERS"
 _NEEDED, _STAYS = "REMOVED-LEADER-NEEDED", "REMOVED-LEADER-STAYS"
 _ADDRESS = "STALE-LEADER-ADDRESS"
+_NOT_CAUGHT_UP = "waiting for the controller to acknowledge that we are caught up"
 _OF_ELECTIONS = ("EventuallyLeaderElected", "ControllerBoundedTime")
 #: Partitions have these rules too, but no flaw of Raft changes their logs.
 _OF_ANY_LOG = ("LeaderCompleteness", "LogMatching", "MonotonicHighWatermark")
@@ -218,6 +219,8 @@ class _Scan:
 
     def _on_fatal(self, event: Event, node: int, reason: str) -> None:
         """Only Kafka's exception tells these exits from others in the same state."""
+        if (_ADDRESS, node) in self._lasting and _NOT_CAUGHT_UP in reason:
+            self._acts += self._history.on_broker(_ADDRESS, node, event, self._history.following(event, ev.NodeStarted))
         process, voters = self._processes[node], self._voters.get(node)
         role = process.role
         # On whole Kafka, the role is the one that the process has found in its quorum-state file.
@@ -248,7 +251,8 @@ def _at_once(flaw: str, event: Event, rule: str) -> Act:
 def _on_quorum(flaw: str, node: int, from_us: int, until_us: int | None) -> list[Act]:
     """Return a trigger on the quorum, and on all that depends on it."""
     if flaw == _ADDRESS:  # only an observer is lost
-        own = Act(from_us, flaw, f"broker {node}", until_us)
+        without_exit = tuple(rule for rule in rules_of(flaw) if rule != "NoUnexplainedExit")
+        own = Act(from_us, flaw, f"broker {node}", until_us, rules=without_exit)
         return [own, own._replace(object=WHOLE_CLUSTER, through=own.object, node=node)]
     act = Act(from_us, flaw, QUORUM, until_us, rules=LOST_METADATA if flaw == UNSYNCED_START else None)
     rules = tuple(rule for rule in rules_of(flaw) if rule not in _OF_ANY_LOG)

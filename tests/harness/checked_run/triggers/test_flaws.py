@@ -377,6 +377,18 @@ def _lost_tombstone(has_trigger: bool) -> Failure:
     return cluster, replace(at(answer, "CommittedOffsetReadable", "g"), time_us=start.time_us)
 
 
+@written("REFUSED-JOIN-HIDES-OFFSETS")
+def _refused_join(has_trigger: bool) -> Failure:
+    cluster, of_log = Cluster(), {"partition": "__consumer_offsets-0"}
+    empty = {"why": "write", "member": None, "state": "Empty", "topics": {}, "members": {}, "held": None, **of_log}
+    cluster.observe("consumer-group-changed", 1, empty, "g", group_epoch=2, assignment_epoch=2)
+    request = {"api": "join" if has_trigger else "heartbeat", "member": "a", "generation": -1, "request": 1}
+    cluster.observe("group-request", 1, request, "g")
+    cluster.observe("group-response", 1, {"request": 1}, "g", error="UNKNOWN_MEMBER_ID")
+    served = cluster.observe("offsets-served", 1, {"offsets": {"t-0": -1}, **of_log}, "g")
+    return cluster, at(served, "CommittedOffsetReadable", "g", 1)
+
+
 @written("LATE-SYNC-GROUP")
 def _late_sync(has_trigger: bool) -> Failure:
     cluster = Cluster()
@@ -395,8 +407,7 @@ def _leftover_settings(has_trigger: bool) -> Failure:
     _driver(cluster, "DUAL_WRITE")
     settings = {"/config/topics/u": int(has_trigger), "/migration": 1}
     for znodes in (settings, {"/brokers/topics/u": 1}, {"/brokers/topics/u/partitions/0/state": 1, "/migration": 2}):
-        last = cluster.observe("zk-committed", 201, {"zxid": 1, "znodes": znodes})
-    cluster.observe("server-fault", 101, {"at_us": last.time_us, "lines": [FOREIGN_WRITE]})
+        cluster.observe("zk-committed", 201, {"zxid": 1, "znodes": znodes})
     return cluster, Violation("MigrationEventuallyCompletes", "", (), END_US)
 
 

@@ -140,3 +140,18 @@ def test_only_an_observer_that_starts_under_a_moved_leader_keeps_its_address(add
     assert triggers(history) == ({"STALE-LEADER-ADDRESS": False} if expected else {})
     history.state(1, "unattached", 2)
     assert all(triggers(history).values())
+
+
+@pytest.mark.parametrize(
+    ("reason", "is_explained"),
+    [("while waiting for the controller to acknowledge that we are caught up", True), ("OutOfMemoryError", False)],
+)
+def test_a_stale_address_explains_only_the_exit_of_a_broker_that_has_not_caught_up(reason, is_explained):
+    history = WrittenHistory()
+    for one in ("old", "new"):
+        history.observe("raft-voters", 2, {"voters": [], "offset": 0, "own": [2, "2-1", one]}, leader_epoch=1)
+    history.observe("raft-state", 1, {"state": "follower", "leader": 2, "voted": None, "voter": False}, leader_epoch=1)
+    history.observe("node-stopped", 1, {"how": "shutdown", "exit_code": 1, "log_tail": [reason]})
+    acts = raft_triggers(History(history.header, history.recorder.events))
+    assert acts
+    assert any(act.rules is None or "NoUnexplainedExit" in act.rules for act in acts) == is_explained

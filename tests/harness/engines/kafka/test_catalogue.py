@@ -6,14 +6,17 @@ read from one run's history and logs, and is model-labelled.
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from typing import Any, NamedTuple
 
 import pytest
 from command_line import Command, in_process
+from documents import DOCS
 from prerequisites import providing
 
 from fencepost.checkers.suite.registry import WHOLE_KAFKA_RULES
+from fencepost.harness.checked_run import explanation
 from fencepost.harness.checked_run.questions import determinism
 from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
@@ -21,6 +24,9 @@ from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.results.runs.on_real_brokers import release_for
 from fencepost.harness.simulation.obstacles.virtual_obstacles import virtual_obstacles
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, bug_reproduction
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.history import read_history
 from fencepost.histories.modes import Mode
 from fencepost.model.bugs.affected import Evidence
 from fencepost.model.bugs.catalogue import all_bugs
@@ -125,6 +131,76 @@ OTHER_RUNTIME = {
 }
 
 
+Report = dict[str, Any]
+
+
+def _events(report: Report) -> Sequence[Event]:
+    return read_history(Path(report["run_directory"], "history.jsonl")).events
+
+
+def _finally_read(report: Report) -> dict[int, str]:
+    (read,) = (one for one in _events(report) if isinstance(one, ev.FinalRead) and one.type == "ok")
+    return dict(read.records)
+
+
+def _has_deleted_records(report: Report) -> bool:
+    (deletion,) = (one for one in _events(report) if isinstance(one, ev.DeleteRecords) and one.type == "ok")
+    return min(_finally_read(report)) < deletion.low_watermark
+
+
+def _has_lost_write(report: Report) -> bool:
+    writes = (one for one in _events(report) if isinstance(one, ev.Produce) and one.type == "ok")
+    return not {record for one in writes for record in one.records} <= {*_finally_read(report).values()}
+
+
+def _has_partition_without_consumer(report: Report) -> bool:
+    (group,) = (one for one in _events(report) if isinstance(one, ev.DescribeGroup) and one.type == "ok")
+    return {one for own in group.members.values() for one in own} != {"orders-0", "orders-1"}
+
+
+def _has_fatal_subscription(report: Report) -> bool:
+    return any(isinstance(one, ev.Subscribe) and one.error == "UNKNOWN_SERVER_ERROR" for one in _events(report))
+
+
+def _has_busy_observer(report: Report) -> bool:
+    return any("kafka-1-raft-io-thread of node 1 has not blocked" in gap["message"] for gap in report["gaps"])
+
+
+class Steps(NamedTuple):
+    """How whole Kafka shows a flaw with its schedule in `docs/findings`, or else with that of the model.
+
+    harm: the rule that breaks. If no rule of whole Kafka sees the harm, a function finds it in the run.
+    control: a pattern, and the replacement that makes the schedule a control run.
+    """
+
+    harm: str | Callable[[Report], bool]
+    control: tuple[str, str]
+    options: tuple[str, ...] = ()
+    seed: int = 1
+    control_verdict: str = "valid"
+
+
+#: Kafka cleans the metadata log once a minute.
+_CLEANED = ("--broker-property", "metadata.max.retention.ms=1")
+STEPS = {
+    # ZooKeeper mode
+    "ZK-REASSIGNMENT-END": Steps("NoAckedRecordLost", (r'.*"link".*', "")),
+    "ZK-UNSEEN-RESTART": Steps("NoEpochResumedWithLoss", (r',\n.*"pause".*', "")),
+    "LATE-SYNC-GROUP": Steps("NoSpuriousFatalError", (r'.*"replicas": \[2, 1\].*', "")),
+    "ZOOKEEPER-2332": Steps("NoUnexplainedExit", (r'.*"slow-fsync".*', ""), seed=2),  # that seed has ext4
+    # Its control too loses records that only the leader had.
+    "COMPACTED-TAIL": Steps("OnlyInSyncReplicasJoin", ('"compact"', '"delete"'), control_verdict="invalid"),
+    # KRaft
+    "ERASED-CHECKPOINTS": Steps(_has_deleted_records, (r', "isolate[^"]*"', "")),
+    "MOVED-IN-SNAPSHOT": Steps(_has_lost_write, ('"12s"', '"8s"'), _CLEANED),
+    "REFUSED-JOIN-HIDES-OFFSETS": Steps("CommittedOffsetReadable", ('"2500ms"', '"100ms"')),
+    "JOIN-WITHOUT-SESSION": Steps(_has_partition_without_consumer, (r'.*"pause".*', "")),
+    "STALE-LEADER-ADDRESS": Steps("NoUnexplainedExit", (r",\n.*FetchSnapshotRequest.*", ""), _CLEANED),
+    "UPGRADE-BEFORE-PROTOCOL": Steps(_has_fatal_subscription, ('"2100ms"', '"3000ms"')),
+    "OBSERVER-BUSY-LOOP": Steps(_has_busy_observer, ('"remains": true', '"duration": "100ms"')),
+}
+
+
 def places() -> dict[str, tuple[str, Mode]]:
     """Return the newest release that has each flaw in the mode of its schedule, and that mode."""
     clusters: list[tuple[str, Mode]] = [(release, "kraft") for release in (*WITHOUT_ZOOKEEPER, *WITH_ZOOKEEPER)]
@@ -156,6 +232,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
     monkeypatch.chdir(tmp_path)
     # A fresh JVM for each failure would take most of the time, and `test_runs.py` tests that repetition.
     monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))
+    monkeypatch.setattr(explanation, "MAX_FAULTS_OF_WHOLE_KAFKA", 0)  # each experiment would be a further run
     return in_process(monkeypatch, capsys)
 
 
@@ -215,3 +292,30 @@ def test_the_control_run_of_a_flaw_is_valid(fencepost: Command, name: str, engin
     _, out, err = fencepost(*engine, "--json", "--schedule", "control.json", "--kafka-version", NEWEST, "--seed", "1")
     assert out, err
     assert json.loads(out)["verdict"] == "valid"
+
+
+@pytest.mark.conformance
+@pytest.mark.needs("java")
+@pytest.mark.parametrize("is_control", [False, True], ids=["steps", "control"])
+@pytest.mark.parametrize("name", STEPS)
+def test_whole_kafka_shows_a_flaw_only_with_all_its_steps(fencepost: Command, name: str, is_control: bool) -> None:
+    harm, control, options, seed, control_verdict = STEPS[name]
+    own = DOCS / "findings" / f"{name.lower()}.json"
+    schedule = (own if own.exists() else FOLDER / f"{name}.json").read_text()
+    release = WITH_ZOOKEEPER[0] if json.loads(schedule)["mode"] == "zk" else NEWEST
+    with providing("kafka"):
+        kafka_artifacts(release)
+    Path("steps.json").write_text(re.sub(*control, schedule) if is_control else schedule)
+    options += ("--schedule", "steps.json", "--kafka-version", release, "--seed", str(seed))
+    _, out, err = fencepost("real", "kafka", "--virtual-time", "--json", *options)
+    assert out, err
+    report = json.loads(out)
+    if is_control:
+        assert report["verdict"] == control_verdict, (report["violations"], report["gaps"])
+    if callable(harm):
+        assert harm(report) != is_control
+    elif is_control:
+        assert harm not in {one["rule"] for one in report["violations"]}
+    else:
+        assert report["verdict"] == "invalid"
+        assert name in {flaw["id"] for one in report["violations"] if one["rule"] == harm for flaw in one["flaws"]}

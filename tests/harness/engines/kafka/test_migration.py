@@ -11,11 +11,15 @@ from command_line import Command, in_process
 from documents import DOCS
 from prerequisites import providing
 
+from fencepost.harness.checked_run import explanation
 from fencepost.harness.checked_run.questions import determinism
 from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.history import read_history
+from fencepost.model.migration.rollback import QuorumRemoval
 
 pytestmark = pytest.mark.needs("java")
 _WITHOUT_CUT = r'.*"cut-roles".*', ""
@@ -29,7 +33,16 @@ FLAWS = {
     "MIG-KEPT-PARTITION": ("CommittedMetadataRead", *_WITHOUT_CUT),
     "MIG-STATELESS-PARTITION": ("WrittenUpToOffset", r',\n.*"others": "brokers".*', ""),
     "MIG-UNRECORDED-COPY": ("MigrationEventuallyCompletes", '"controller.appended".*?}', '"migration.dual-write"}'),
+    "MIG-EARLY-OBEDIENCE": ("LeaderCompleteness", r',\n.*"kill".*', ""),
+    "MIG-UNSEEN-RESTART": ("UncleanReplicaExcluded", r'.*"slow".*', ""),
+    "MIG-LEADER-GONE": ("NoFencedBrokerInIsr", r'.*"slow".*', ""),
+    "MIG-LATE-SETTING": ("WrittenBehind", r'.*"pause".*', ""),
+    "MIG-LEFTOVER-SETTINGS": ("MigrationEventuallyCompletes", r'.*"fault:began".*', ""),
+    "MIG-SKIPPED-RESYNC": ("WrittenUpToOffset", r',\n.*"cut-roles".*', ""),
+    "MIG-SNAPSHOT-BEFORE-COPY": ("ServerEventuallyReturns", r'.*"properties".*', ""),
 }
+#: A further flaw whose trigger the schedule has. The broker registers again while it is in the ISR.
+ALSO_NAMED = {"MIG-LEADER-GONE": {"KAFKA-18106"}}
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -43,12 +56,14 @@ def _shared_jvm() -> Iterator[None]:
 @pytest.fixture
 def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(explanation, "MAX_FAULTS_OF_WHOLE_KAFKA", 0)  # each experiment would be a further run
     return in_process(monkeypatch, capsys)
 
 
 def schedule_of(flaw: str) -> str:
-    own = FOLDER / f"{flaw}.json"
-    return (own if own.exists() else DOCS / "findings" / f"{flaw.removeprefix('MIG-').lower()}.json").read_text()
+    """Return the schedule for whole Kafka, or else that of the model."""
+    own = DOCS / "findings" / f"{flaw.removeprefix('MIG-').lower()}.json"
+    return (own if own.exists() else FOLDER / f"{flaw}.json").read_text()
 
 
 def run(fencepost: Command, schedule: str) -> dict[str, Any]:
@@ -74,7 +89,10 @@ def test_the_schedule_of_a_flaw_names_it(fencepost: Command, monkeypatch: pytest
     monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))
     report = run(fencepost, schedule_of(flaw))
     assert report["verdict"] == "invalid"
-    assert flaws_behind(report, FLAWS.get(flaw, ["MigrationEventuallyCompletes"])[0]) == {flaw}
+    assert flaws_behind(report, FLAWS.get(flaw, ["MigrationEventuallyCompletes"])[0]) == {
+        flaw,
+        *ALSO_NAMED.get(flaw, ()),
+    }
 
 
 @pytest.mark.parametrize(
@@ -82,6 +100,38 @@ def test_the_schedule_of_a_flaw_names_it(fencepost: Command, monkeypatch: pytest
 )
 def test_the_control_of_a_flaw_is_valid(fencepost: Command, flaw: str) -> None:
     assert run(fencepost, re.sub(*FLAWS[flaw][1:], schedule_of(flaw)))["verdict"] == "valid"
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize("is_control", [False, True], ids=["MIG-STRAY-TOPIC", "MIG-STRAY-TOPIC-control"])
+def test_a_broker_that_has_missed_a_deletion_refuses_the_new_topic(fencepost: Command, is_control: bool) -> None:
+    """No rule sees it, because the broker's restart in KRaft mode ends it before the recovery does."""
+    schedule = schedule_of("MIG-STRAY-TOPIC")
+    folder = Path(
+        run(fencepost, re.sub(r',\n.*"shutdown".*', "", schedule) if is_control else schedule)["run_directory"]
+    )
+    *_, write = (one for one in read_history(folder / "history.jsonl").events if isinstance(one, ev.Produce))
+    assert (write.type, write.error) == (("ok", None) if is_control else ("info", "NOT_LEADER_OR_FOLLOWER"))
+    assert ("does not match the topic ID" in (folder / "logs" / "2.log").read_text()) != is_control
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize("is_control", [False, True], ids=["ROLL-BACK-EPOCH", "ROLL-BACK-EPOCH-control"])
+def test_a_rollback_must_raise_the_controller_epoch(
+    fencepost: Command, monkeypatch: pytest.MonkeyPatch, is_control: bool
+) -> None:
+    """The operator of whole Kafka takes that step. Here it follows Kafka's manual from before KAFKA-20488."""
+    monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))
+    monkeypatch.setattr(QuorumRemoval, "must_compare_epochs", lambda _: is_control)
+    report = run(fencepost, schedule_of("ROLL-BACK-EPOCH"))
+    assert report["verdict"] == "valid" or not is_control
+    events = read_history(Path(report["run_directory"], "history.jsonl")).events
+    records = (record for one in events if isinstance(one, ev.MetadataApplied) for record in one.records)
+    states = (fields for _, kind, fields in records if kind == "PartitionRecord" and fields["topic_name"] == "payments")
+    leaders = {state["partition"]: state["leader"] for state in states}
+    assert sorted(leaders.values()) == ([2, 2] if is_control else [1, 2])  # broker 1 is lost
+    logs = "".join(path.read_text() for path in Path(report["run_directory"], "logs").glob("[12].log"))
+    assert ("was already written by another controller" in logs) != is_control
 
 
 def _with_faults(*faults: dict[str, Any]) -> str:
