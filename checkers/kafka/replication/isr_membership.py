@@ -183,8 +183,10 @@ class IsrMembership(BaseChecker):
             self._one_leader(partition, event)
         elif isinstance(event, ev.IsrProposed):
             key = (partition.name, event.leader_epoch, event.partition_epoch)
-            self._proposals.setdefault(key, []).append(event)
-            self._in_sync(partition, event)
+            earlier = self._proposals.setdefault(key, [])
+            if not self._is_void_copy(partition, event, earlier):
+                self._in_sync(partition, event)
+            earlier.append(event)
             self._check_removals(event)
         self._check_superset(partition, event)
 
@@ -226,6 +228,12 @@ class IsrMembership(BaseChecker):
                     leader.node,
                     partition.key,
                 )
+
+    def _is_void_copy(self, partition: PartitionLedger, event: ev.IsrProposed, earlier: list[ev.IsrProposed]) -> bool:
+        """Whether a leader resends a proposal that was checked, and that a newer committed state has made void."""
+        state = self.state.metadata.partitions.get(partition.name)
+        is_void = state is not None and state.partition_epoch > event.partition_epoch
+        return is_void and any((one.isr, one.broker_epochs) == (event.isr, event.broker_epochs) for one in earlier)
 
     def _in_sync(self, partition: PartitionLedger, event: ev.IsrProposed) -> None:
         """Check that the replicas that a leader proposes have caught up.

@@ -158,6 +158,21 @@ def test_only_a_replica_that_has_caught_up_is_proposed(end: int, broken: bool) -
         assert "proposed replica 3 for the ISR" in history.message("OnlyInSyncReplicasJoin")
 
 
+@pytest.mark.parametrize(("is_resent", "is_void"), [(True, True), (True, False), (False, True)])
+def test_only_a_resent_proposal_that_is_void_may_have_a_replica_that_lags(is_resent: bool, is_void: bool) -> None:
+    history = PartitionHistory(isr=(1, 2))
+    history.leads(1, 0, (1, 2))
+    history.everyone_writes(0, "r0")
+    if is_resent:
+        history.proposes(1, 0, 0, (1, 2, 3), (0, 0, 0))
+    if is_void:
+        history.commit(history.change((1,)))
+    history.everyone_writes(0, "r1", nodes=(1, 2))
+    history.reaches(1, 0, 2, (1, 2))
+    history.proposes(1, 0, 0, (1, 2, 3), (0, 0, 0))
+    assert ("OnlyInSyncReplicasJoin" in history.rules()) is not (is_resent and is_void)
+
+
 @pytest.mark.parametrize("replaced", [True, False])
 def test_a_replaced_leader_cannot_know_what_its_followers_have_truncated(replaced: bool) -> None:
     history = PartitionHistory(isr=(1, 2))
