@@ -125,6 +125,8 @@ def _of_deleted_topics(history: History) -> Iterator[_Stale]:
             nodes = dict.fromkeys((*history.header.controllers, *history.header.brokers))
             late = (node for node in nodes if _applies_at_once(history, node, setting, record))
             yield from (_Stale(_DELETED, node, topic, name, value, record.event, end) for node in late)
+            for node in _with_busy_loader(history, setting):
+                yield _Stale(_DELETED, node, topic, name, value, record.event, None)
             for node in _with_unseen_logs(history, record):
                 yield _Stale(_DELETED, node, topic, name, value, record.event, end, is_shown=False)
             for start in history.all(ev.NodeStarted):
@@ -141,6 +143,20 @@ def _applies_at_once(history: History, node: int, setting: SeenMetadataRecord, r
     last = history.last(removal.event.index, ev.RaftAppend, node=node)
     has_missed = last is not None and last.end_offset <= setting.offset + 1 < removal.offset
     return setting.event is removal.event or has_missed
+
+
+def _with_busy_loader(history: History, setting: SeenMetadataRecord) -> Iterator[int]:
+    """Yield the brokers that have applied a setting and all later deletions of its topic at once, though up to date.
+
+    They do if their metadata thread is busy for that long. It shows only in what they describe at the end.
+    """
+    topic, name, value = (setting.fields[field] for field in ("resource_name", "name", "value"))
+    removal = [one for one in history.records("RemoveTopicRecord") if _removes(one, topic)][-1]
+    is_soon = removal.event.time_us - setting.event.time_us <= HANDLING_US
+    if is_soon and name not in history.metadata.view.own_settings("topic", topic):
+        for described in history.later(removal.event.index, ev.BrokerDescribed):
+            if normalised(described.topics.get(topic, {}).get(name)) == normalised(value):
+                yield described.node
 
 
 def _with_unseen_logs(history: History, removal: SeenMetadataRecord) -> list[int]:
