@@ -107,7 +107,7 @@ class Returns(BaseChecker):
             stop = timeline.last(NOW, ev.NodeStopped, node=absence.node)
             log = "" if stop is None else log_words(stop)
             # A replica may leave the ISR during a fault. The rule is broken only when it has not returned in time.
-            is_early = absence.rule is ISR and absence.shown_by < heal
+            is_early = absence.rule is ISR
             self.report(
                 absence.rule,
                 f"{words}.{log}",
