@@ -230,8 +230,9 @@ class TransactionReads(TransactionChecker):
                 if is_requested or has_expired(self.state, partition, record):
                     self.withdraw(ATOMICITY, NOT_OBSERVED)  # no read can show it any more
                     return False
-                if was_lost(self.state, partition, record):
-                    return True
+            is_outside = offset is not None and offset >= 0 and not final.start <= offset < final.end
+            if is_outside and was_lost(self.state, partition, record):
+                return True
         if final is None and (reason := why_offline(self.header, self.state, partition)) is not None:
             self.withdraw(ATOMICITY, reason)
         else:

@@ -267,6 +267,18 @@ def test_a_committed_record_of_a_transaction_may_expire(deleted, verdict):
     assert result_of(history.header, history.events, TransactionReads).verdict == verdict
 
 
+@pytest.mark.parametrize(("kept", "verdict"), [(3, "invalid"), (4, "unknown")])
+def test_a_committed_record_beyond_the_final_read_is_lost_if_a_leader_began_without_it(kept, verdict):
+    history = whole_kafka(transactions=True)
+    transacts(history, sends=[[KEY, "r3", 3]])
+    history.truncates(2, kept, 0)
+    history.commit(history.change((2,), 2))
+    history.leads(2, 1, (2,))
+    level, ends = {"isolation_level": "read_committed"}, dict.fromkeys(("end_offset", "stable_offset"), 3)
+    history.asks("final-read", KEY, level, result={**level, **ends, "records": [[0, "r0"]], "log_start_offset": 0})
+    assert result_of(history.header, history.events, TransactionReads).verdict == verdict
+
+
 @pytest.mark.parametrize("checker", [TransactionReads, ExactlyOnce])
 @pytest.mark.parametrize(("gone", "is_offline"), [([1], True), ([2], False)])
 def test_an_output_may_go_unread_only_in_an_offline_partition(checker, gone, is_offline):
