@@ -185,7 +185,7 @@ class CampaignConfig:
     def store_policy(self) -> StorePolicy:
         """Which runs are stored, and which are set aside."""
         by_chance: tuple[GapKind, ...] = OF_SCENARIOS if self.subject.about.draw_from is None else OF_GENERATED_FAULTS
-        if self.is_simulation and names_own_workload(self.spec):  # a seed's faults may defeat all of a few operations
+        if self.is_simulation and _may_idle(self.spec):
             by_chance = (*by_chance, GapKind.IDLE_WORKLOAD)
         return StorePolicy(self.keep == "all", by_chance, self.is_remote)
 
@@ -196,6 +196,15 @@ class CampaignConfig:
     def sets_aside(self, outcome: SeedOutcome) -> bool:
         """Whether a run does not count, because chance kept it from testing anything."""
         return self.store_policy.sets_aside(outcome)
+
+
+def _may_idle(spec: RunSpec) -> bool:
+    """Return whether a seed may leave its workload with nothing to check.
+
+    Its faults may defeat all of a few operations, and its retention may delete all output of whole Kafka's pipeline.
+    With a patch, the patch could be the cause.
+    """
+    return names_own_workload(spec) or (spec.whole_kafka is not None and spec.draws_cluster and not spec.has_patch)
 
 
 class Campaign:

@@ -2,14 +2,19 @@
 
 import json
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.engines.kafka import generation
 from fencepost.harness.engines.kafka.clients import longest_transaction_us, must_begin
 from fencepost.harness.engines.kafka.generated_settings import BUSY_LOGS, with_cluster_of_seed, with_default_settings
 from fencepost.harness.engines.kafka.generation import completed
 from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import CampaignConfig
+from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.execution.execution import Execution
 from fencepost.harness.simulation.obstacles.virtual_obstacles import (
     operation_obstacles,
@@ -184,3 +189,10 @@ def test_a_final_read_does_not_wait_for_a_timeout_that_the_brokers_refuse(excess
     timeout_us = config.kafka.transaction_max_timeout_us + excess_us
     waited_us = longest_transaction_us([Op("txn", timeout_us=timeout_us)], config)
     assert waited_us == (config.producer.transaction_timeout_us if excess_us else timeout_us)
+
+
+def test_a_campaign_sets_aside_an_idle_workload_only_in_a_generated_cluster() -> None:
+    drawn = spec_in("kraft", 0, "4.4.0")
+    for spec, is_set_aside in ((drawn, True), (replace(drawn, draws_cluster=False), False)):
+        config = CampaignConfig(SimulatedSeeds(spec), 0, 1, 1, Path("store"))
+        assert config.sets_aside(SeedOutcome(0, "unknown", gaps=[Gap(GapKind.IDLE_WORKLOAD, "")])) == is_set_aside
