@@ -11,6 +11,9 @@ from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
 
+#: The first append of a batch, and the nodes that have appended it.
+type _Copied = tuple[ev.LogAppend, set[int]]
+
 
 class Copies(EventRouter):
     """Remembers who has appended each record. Takes each event after the ledger, and none of a simulation."""
@@ -19,14 +22,17 @@ class Copies(EventRouter):
         if not header.is_tapped:
             self.consumes = frozenset()
         self._ledger = ledger
-        #: The entries of one batch share its first append, and the set of the nodes that have appended it.
-        self._appended: dict[LogEntry, tuple[ev.LogAppend, set[int]]] = {}
+        self._appended: dict[LogEntry, _Copied] = {}
+        #: A replica whose log differs further back gets other entries for the same batch.
+        self._batches: dict[tuple[str, int, int, tuple[str, ...]], _Copied] = {}
 
     @handles()
     def _take_append(self, event: ev.LogAppend) -> None:
-        entries = self._ledger.of(event).replica(event.node).entries[event.base_offset :]
+        partition = self._ledger.of(event)
+        entries = partition.replica(event.node).entries[event.base_offset :]
         if entries and entries[-1] not in self._appended:
-            self._appended.update(dict.fromkeys(entries, (event, set[int]())))
+            batch = partition.name, event.base_offset, event.leader_epoch, tuple(event.records)
+            self._appended.update(dict.fromkeys(entries, self._batches.setdefault(batch, (event, set()))))
         if entries:
             self._appended[entries[-1]][1].add(event.node)
 

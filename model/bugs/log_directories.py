@@ -177,7 +177,7 @@ BUGS: tuple[KnownBug, ...] = (
             "A process that has not registered leads with a log that a power loss has shortened. In its predecessor's "
             "epoch, it concerns that replica until it drops those offsets, and the partition for good if it leads "
             "before. In a new epoch, it concerns the partition for good.",
-            (*LOST_RECORDS, "DecisionIsFinal", "TxnResponseIsTrue"),
+            LOST_RECORDS,
         ),
     ),
     KnownBug(

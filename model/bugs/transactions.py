@@ -216,8 +216,9 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="use transaction protocol 2",
         stake=Stake.ATOMICITY,
         trigger=Trigger(
-            "In protocol version 1, a coordinator decides on an EndTxn that a later one had overtaken. It concerns "
-            "that transaction and the rest of it.",
+            "In protocol version 1, a coordinator decides on an EndTxn that a later one had overtaken, or a leader "
+            "appends such a marker of a completed transaction. It concerns the transaction that this ends, and the "
+            "rest of it.",
             TORN_TRANSACTION,
         ),
     ),

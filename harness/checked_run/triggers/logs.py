@@ -124,9 +124,6 @@ def _leaderships_from_metadata_log(history: History) -> Iterator[Act]:
         if append is not None and is_written:
             end = _repair(history, name, node, append, append.base_offset - _is_cut_inside(history, append))
             yield from history.on_replica("UNREGISTERED-LEADER", name, node, append, end)
-            # While a member of the ISR has another log, no later state of a transaction counts as replicated.
-            _, *owners = history.on_partition("UNREGISTERED-LEADER", led.key, append, end)
-            yield from (act._replace(rules=("DecisionIsFinal", "TxnResponseIsTrue")) for act in owners)
 
 
 @finds("MIG-EARLY-OBEDIENCE")

@@ -125,6 +125,26 @@ def _late_ends(history: History) -> Iterator[Act]:
             continue
         if decision.time_us <= late.time_us + HANDLING_US and not _has_own_request(history, late, decision):
             yield from _torn_in_two(history, decision)
+    yield from _late_markers(history)
+
+
+def _late_markers(history: History) -> Iterator[Act]:
+    """A late copy of a marker has the producer's current epoch too. It ends the next transaction in its partition."""
+    owners = {state.producer_id: state.key for state in history.all(ev.TxnStateWritten)}
+    for late in (one for one in history.all(ev.LateRequest) if one.api == "WriteTxnMarkers"):
+        for append in history.later(late.index, ev.LogAppend, node=late.node):
+            if append.time_us > late.time_us + HANDLING_US:
+                break
+            if not (append.role == "leader" and append.marker and append.producer and append.producer[0] in owners):
+                continue
+            states = history.earlier(append.index, ev.TxnStateWritten, key=owners[append.producer[0]])
+            completion = next((one for one in states if one.state in COMPLETED), None)
+            if completion is None or completion.transaction_version > 1:
+                continue
+            if (COMPLETED[completion.state], completion.producer_epoch) == (append.marker[0], append.producer[1]):
+                acts = history.on_partition("KAFKA-17754", append.key, append)
+                acts.append(Act(append.time_us, "KAFKA-17754", completion.key, through=append.key))
+                yield from (act._replace(events=only(append)) for act in acts)
 
 
 def _has_own_request(history: History, late: Event, decision: ev.TxnStateWritten) -> bool:

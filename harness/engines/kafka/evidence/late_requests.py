@@ -7,7 +7,7 @@ from fencepost.harness.engines.kafka.evidence.messages import Exchange, Moment, 
 from fencepost.histories import vocabulary as ev
 
 #: Each sender has one connection at a time for these, so it has given up the older one.
-_APIS = ("AlterPartition", "BrokerRegistration", "EndTxn", "Envelope")
+_APIS = ("AlterPartition", "BrokerRegistration", "EndTxn", "Envelope", "WriteTxnMarkers")
 
 
 class LateRequests:

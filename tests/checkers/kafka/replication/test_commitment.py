@@ -88,3 +88,15 @@ def test_a_followers_high_watermark_is_within_its_log(high_watermark: int, broke
     history.truncates(2, 2, 1)
     history.follower_reaches(2, 1, high_watermark)
     assert rules(history) == broken
+
+
+@pytest.mark.parametrize(("copied", "broken"), [("r1", []), ("other", ["AnsweredOnceCommitted"])])
+def test_on_whole_kafka_a_follower_with_another_past_has_appended_a_record_too(copied: str, broken: list[str]) -> None:
+    history = PartitionHistory(isr=(1, 2), target="kafka", observations=["log-append", "produce-answered"])
+    history.leads(1, 0, (1, 2))
+    history.writes(1, 0, "r0", role="leader")
+    history.writes(2, 0, "diverged")
+    history.writes(1, 0, "r1", role="leader")
+    history.writes(2, 0, copied)
+    history.answers(1, 0, 1, "r1")
+    assert rules(history) == broken

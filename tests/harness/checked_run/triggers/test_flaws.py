@@ -482,6 +482,23 @@ def is_accepted(cluster: Cluster, *violations: Violation, spec: RunSpec | None =
     return acceptance_of(result, accepted_flaws(["known"], result.spec)) is not None
 
 
+@pytest.mark.parametrize(
+    ("is_late", "version", "verdict", "is_named"),
+    [(True, 1, "COMMIT", True), (False, 1, "COMMIT", False), (True, 2, "COMMIT", False), (True, 1, "ABORT", False)],
+)
+def test_a_late_copy_of_a_marker_is_known_in_version_1(
+    is_late: bool, version: int, verdict: str, is_named: bool
+) -> None:
+    cluster = Cluster()
+    state = {"state": "CompleteCommit", "why": "end", "partitions": [], "partition": "__transaction_state-0"}
+    cluster.observe("txn-state-written", 2, state, "app", producer_id=7, producer_epoch=0, transaction_version=version)
+    if is_late:
+        cluster.observe("late-request", 1, {"api": "WriteTxnMarkers", "from": 2})
+    marker = {"role": "leader", "base_offset": 0, "records": ["m"], "marker": [verdict, 0], "producer": [7, 0, -1]}
+    append = cluster.of_replica("log-append", 1, **marker)
+    assert is_accepted(cluster, at(append, "TxnAtomicity", "t-0")) == is_named
+
+
 def test_the_catalogue_states_each_trigger_that_is_found_and_names_only_real_rules() -> None:
     assert sorted(flaw for flaws in FINDERS.values() for flaw in flaws) == WITH_TRIGGER
     assert {rule for flaw in WITH_TRIGGER for rule in rules_of(flaw)} - {rule.name for rule in RULES} == set()
@@ -718,18 +735,6 @@ def test_a_flaw_is_named_although_one_with_another_trigger_includes_its_code() -
     cluster.header.update(Header(mode="zk", zookeepers=[101]))
     violation = at(cluster.change(removing_replicas=[2]), "LeaderCandidateCompleteness", "t-0", 2)
     assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "zk"))
-
-
-@pytest.mark.parametrize(("partition", "is_repaired"), [("t-0", False), ("t-0", True), ("t-1", False)])
-def test_a_diverged_replica_explains_the_unreplicated_states_of_its_partition(partition, is_repaired) -> None:
-    cluster, violation = WRITTEN["UNREGISTERED-LEADER"](True)
-    append = cluster.of_replica("log-append", 1, role="leader", base_offset=0, records=["a"])
-    diverged = at(append, "LogMatching", "t-0", 1)
-    if is_repaired:
-        cluster.of_replica("log-truncate", 1, end_offset=0)
-    cluster.observe("txn-state-written", 2, {"partition": partition, "state": "Empty"}, "app")
-    untrue = Violation("TxnResponseIsTrue", "", (), END_US, 2, "app")
-    assert is_accepted(cluster, violation, diverged, untrue) == (partition == "t-0" and not is_repaired)
 
 
 @pytest.mark.parametrize("replicas", [[3, 1, 2], [1, 2, 3]])

@@ -323,6 +323,19 @@ def test_the_guide_shows_what_is_printed(tmp_path: Path) -> None:
 
 
 @pytest.mark.conformance
+@pytest.mark.parametrize(("version", "verdict", "flaws"), [("1", "invalid", {"KAFKA-17754"}), ("2", "valid", set())])
+def test_a_late_marker_ends_the_next_transaction(
+    fencepost: Command, version: str, verdict: str, flaws: set[str]
+) -> None:
+    options = ("--transaction-version", version, "--broker-property", "request.timeout.ms=500", "--seed", "1")
+    report, _ = run(fencepost, *release("4.4.0"), "--schedule", str(DOCS / "findings" / "late-marker.json"), *options)
+    assert (report["verdict"], {flaw["id"] for one in report["violations"] for flaw in one["flaws"]}) == (
+        verdict,
+        flaws,
+    )
+
+
+@pytest.mark.conformance
 def test_a_failure_that_does_not_repeat_is_unknown(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
     monkeypatch.setattr(KafkaEngine, "repeat", lambda *_: Repetition(()))
