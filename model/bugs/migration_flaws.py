@@ -226,10 +226,16 @@ BUGS: tuple[KnownBug, ...] = (
         "ZkTopicMigrationClient and PartitionStateMachine.doElectLeaderForPartitions in 3.9; KAFKA-20488",
         ("LeaderBoundedTime", "EventuallyLeaderElected"),
         (IncrementsControllerEpoch, SkipsEpochCheck),
+        also=("IsrEventuallyConverges",),
         releases=replace(_IN_VIRTUAL_TIME, is_reported=True),
         harm="after a rollback, partitions get no leader",
         workaround="raise /controller_epoch above the quorum's epoch first",
         stake=Stake.SERVICE,
+        trigger=Trigger(
+            "After a rollback, a controller has a lower epoch than the quorum that last wrote a partition's state. It "
+            "concerns that partition until its state changes, or a controller reaches that epoch.",
+            OFFLINE_PARTITION,
+        ),
     ),
     KnownBug(
         "ROLL-BACK-PARTITION-EPOCH",

@@ -52,7 +52,7 @@ class Unrecovered(NamedTuple):
 
 
 class CommittedRecovery(BaseChecker):
-    """Checks at the end that every broker is unfenced, and that the quorum and every partition have a leader."""
+    """Checks at the end that every broker is unfenced, and that the quorum and each partition have a live leader."""
 
     name = "committed-recovery"
     claim = ClaimKind.RECOVERY
@@ -93,10 +93,10 @@ def unrecovered(
 
     It leaves out the brokers that a permanent fault or an operator has removed, and the partitions that wait for them.
     """
-    # Without a controller, the committed metadata stays as healthy as it was.
-    if not is_zookeeper and (roles := events.all(ev.RaftState)) and not _has_leader(events, roles):
-        yield Unrecovered(LEADER_ELECTED, "the quorum had no leader", shown_by=(roles[-1].index,))
     heal = events.all(ev.Heal)[-1]
+    # Without a controller, the committed metadata stays as healthy as it was.
+    if not is_zookeeper and (roles := events.all(ev.RaftState)) and not _has_leader(events, roles, heal):
+        yield Unrecovered(LEADER_ELECTED, "the quorum had no leader", shown_by=(roles[-1].index,))
     gone = {*heal.outside, *(() if is_zookeeper else metadata.unregistered)}
     for broker in sorted({*brokers, *metadata.brokers} - gone):
         if metadata.is_unfenced(broker):
@@ -111,18 +111,23 @@ def unrecovered(
             changed = metadata.states[name][-1][0]
             since_us = max(heal.time_us, (events.last(changed + 1, ev.MetadataApplied) or heal).time_us)
             yield Unrecovered(REASSIGNED, words, None, key_of(name), (changed,), since_us + _COMPLETION_US)
-        if partition.leader >= 0 or _waits_for(gone, partition):
+        failed = sorted(gone.intersection((partition.leader, *partition.isr)))
+        if (partition.leader >= 0 and not failed) or _waits_for(gone, partition):
             continue
         # In ZooKeeper mode, a topic loses its leaders before it is removed.
         created = metadata.created[partition.topic_id]
         deletions = events.all(ev.DeleteTopic, key=topic_of(name)) if is_zookeeper else ()
         if not any(one.may_act_later or (one.type == OK and one.index > created) for one in deletions):
             words = f"partition {key_of(name)} had no leader (ISR {list(partition.isr)})"
+            if partition.leader >= 0:
+                state = f"leader {partition.leader}, ISR {list(partition.isr)}"
+                words = f"partition {key_of(name)} ({state}) still depended on the failed brokers {failed}"
             yield Unrecovered(ISR, words, key=key_of(name), shown_by=(metadata.states[name][-1][0],))
 
 
-def _has_leader(events: EventIndex, roles: Sequence[ev.RaftState]) -> bool:
-    last = {role.node: role for role in roles}.values()
+def _has_leader(events: EventIndex, roles: Sequence[ev.RaftState], heal: ev.Heal) -> bool:
+    # A leader that stays paused or isolated may never report that it has lost its role.
+    last = {role.node: role for role in roles if role.node not in heal.outside}.values()
     return any(role.state == "leader" and events.following(role, ev.NodeStopped) is None for role in last)
 
 

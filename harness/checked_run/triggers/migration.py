@@ -22,7 +22,7 @@ from fencepost.harness.checked_run.triggers.history import (
 from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
 from fencepost.model.bugs.harms import FORMER_STATE
 from fencepost.model.migration import driver
@@ -409,6 +409,26 @@ def _has_met_settings(history: History, write: ev.ZkCommitted) -> bool:
                 earlier = (one.znodes for one in history.earlier(commit.index, ev.ZkCommitted))
                 return bool(next((written[path] for written in earlier if path in written), 0))
     return False
+
+
+@finds("ROLL-BACK-EPOCH")
+def _states_of_higher_epoch(history: History) -> Iterator[Act]:
+    if (release := _release_in(history)) is None:
+        return
+    # A state znode has the quorum's own epoch, and not that of /controller_epoch.
+    epochs = {
+        identity(f"{quorum.owner_of(entry)}-{entry[2]}", entry[1]): commit.leader_epoch
+        for _, commit, quorum, changed in _dual_changes(history)
+        for entry in changed
+        if entry[0] == "state" and entry in quorum.entries and commit.index < release.index
+    }
+    successors = history.later(release.index, ev.ControllerClaimed)
+    claims = [one for one in successors if one.node not in history.header.controllers]
+    for name, epoch in epochs.items():
+        if claims and claims[0].controller_epoch < epoch:
+            reached = next((one for one in claims if one.controller_epoch >= epoch), None)
+            end = min(reached, history.until(name, claims[0].index, lambda _: True), key=index_of)
+            yield from history.on_partition("ROLL-BACK-EPOCH", key_of(name), claims[0], end)
 
 
 # --- deletions that a broker has missed -----------------------------------------------------------------------------

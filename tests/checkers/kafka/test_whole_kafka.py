@@ -19,12 +19,14 @@ from fencepost.checkers.invariants import STATEMENTS
 from fencepost.checkers.kafka.black_box.services import Services
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.recovery.committed_state import CommittedRecovery
+from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.registry import CHECKERS, REAL_KAFKA_RULES, WHOLE_KAFKA_RULES
 from fencepost.checkers.suite.settlement import conclude
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.history import History, read_history
+from fencepost.histories.partition_names import index_of, key_of
 
 Events = Sequence[Event]
 OF_REAL_TIME = [checker for checker in CHECKERS if HistorySource.REAL_KAFKA in checker.targets]
@@ -157,11 +159,21 @@ def test_a_power_loss_may_take_only_what_need_not_be_synced(flush_messages: str 
 
 
 def ending_with(mode: str, kind: str, fields: dict[str, Any], is_overdue: bool, outside: Sequence[int] = ()) -> Events:
-    """Return the history with one more committed record, and an end before or after that of the recovery period."""
+    """Return the history with one more committed record, and an end before or after that of the recovery period.
+
+    outside: the nodes with a permanent fault. Before that record, they leave their ISRs.
+    """
     events = recorded(mode).events
     applied, heal, end = last(events, ev.MetadataApplied), last(events, ev.Heal), last(events, ev.QuietEnd)
-    offset = applied.end_offset
-    more = applied._replace(value={**applied.value, "end_offset": offset + 1, "records": [[offset, kind, fields]]})
+    metadata, changes = MetadataView(recorded(mode).header), []
+    for event in events:
+        metadata.feed(event)
+    for name, partition in metadata.partitions.items() if outside else ():
+        isr = [node for node in partition.isr if node not in outside] or list(partition.isr)
+        state = {"topic_id": partition.topic_id, "partition": index_of(key_of(name)), "isr": isr, "leader": isr[0]}
+        changes.append(("PartitionChangeRecord", state))
+    records = [[offset, *one] for offset, one in enumerate([*changes, (kind, fields)], applied.end_offset)]
+    more = applied._replace(value={**applied.value, "end_offset": records[-1][0] + 1, "records": records})
     events = inserted(replaced(events, heal, value={**heal.value, "outside": outside}), end, more)
     end_us = heal.time_us + heal.quiet_us - (not is_overdue)
     return replaced(events, last(events, ev.QuietEnd), time_us=end_us)
@@ -209,6 +221,32 @@ def test_a_partition_may_lack_a_leader_only_if_its_isr_has_failed(
     offline = {"topic_id": written.topic_id, "partition": 0, "leader": -1, "isr": [2], "eligible_leader_replicas": []}
     events = ending_with(mode, "PartitionChangeRecord", offline, is_overdue=True, outside=outside)
     assert recovery(mode, events) == (["IsrEventuallyConverges"] * is_violated, False)
+
+
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
+@pytest.mark.parametrize(
+    ("leader", "isr", "is_violated"), [(2, [2, 3], True), (3, [2, 3], True), (3, [1, 3], False), (2, [2], False)]
+)
+def test_a_partition_may_depend_on_a_failed_broker_only_if_no_other_can_lead(
+    mode: str, leader: int, isr: list[int], is_violated: bool
+) -> None:
+    written = last(recorded(mode).events, ev.LogAppend, lambda one: one.key == "orders-0")
+    state = {"topic_id": written.topic_id, "partition": 0, "leader": leader, "isr": isr, "eligible_leader_replicas": []}
+    events = ending_with(mode, "PartitionChangeRecord", state, is_overdue=True, outside=[2])
+    assert recovery(mode, events) == (["IsrEventuallyConverges"] * is_violated, False)
+
+
+def test_a_partition_may_not_keep_an_unregistered_leader() -> None:
+    events = ending_with("kraft", "UnregisterBrokerRecord", {"broker_id": 2, "broker_epoch": 0}, is_overdue=True)
+    assert set(recovery("kraft", events)[0]) == {"IsrEventuallyConverges"}
+
+
+@pytest.mark.parametrize("is_leader", [True, False])
+def test_a_controller_with_a_permanent_fault_does_not_count_as_the_leader(is_leader: bool) -> None:
+    leader = last(recorded("kraft").events, ev.RaftState, lambda one: one.state == "leader").node
+    failed = next(node for node in recorded("kraft").header.controllers if (node == leader) == is_leader)
+    events = ending_with("kraft", "NoOpRecord", {}, is_overdue=True, outside=[failed])
+    assert recovery("kraft", events) == (["EventuallyLeaderElected"] * is_leader, False)
 
 
 @pytest.mark.parametrize(("outside", "is_violated"), [([], True), ([3], True), ([2], False)])

@@ -466,6 +466,17 @@ def _skipped_resync(has_trigger: bool) -> Failure:
     return cluster, at(_dual_write(cluster, 3_000_000), "WrittenUpToOffset", "t")
 
 
+@written("ROLL-BACK-EPOCH")
+def _higher_epoch(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.commit(_COPIED)
+    _driver(cluster, "DUAL_WRITE")
+    cluster.change(leader=2)
+    cluster.observe("migration-released", 201, {})
+    claim = cluster.observe("controller-claimed", 1, {}, controller_epoch=int(not has_trigger))
+    return cluster, at(claim, "IsrEventuallyConverges", "t-0")
+
+
 def on_whole_kafka(release: str = "4.4.0", mode: Mode = "kraft") -> RunSpec:
     branch, _, patch = release.rpartition(".")
     return replace(RunSpec(1, mode=mode).with_release(branch), kafka_patch=int(patch), whole_kafka=WholeKafka(release))

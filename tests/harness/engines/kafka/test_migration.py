@@ -124,12 +124,8 @@ def test_a_rollback_must_raise_the_controller_epoch(
     monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))
     monkeypatch.setattr(QuorumRemoval, "must_compare_epochs", lambda _: is_control)
     report = run(fencepost, schedule_of("ROLL-BACK-EPOCH"))
-    assert report["verdict"] == "valid" or not is_control
-    events = read_history(Path(report["run_directory"], "history.jsonl")).events
-    records = (record for one in events if isinstance(one, ev.MetadataApplied) for record in one.records)
-    states = (fields for _, kind, fields in records if kind == "PartitionRecord" and fields["topic_name"] == "payments")
-    leaders = {state["partition"]: state["leader"] for state in states}
-    assert sorted(leaders.values()) == ([2, 2] if is_control else [1, 2])  # broker 1 is lost
+    assert report["verdict"] == ("valid" if is_control else "invalid")
+    assert flaws_behind(report, "IsrEventuallyConverges") == (set() if is_control else {"ROLL-BACK-EPOCH"})
     logs = "".join(path.read_text() for path in Path(report["run_directory"], "logs").glob("[12].log"))
     assert ("was already written by another controller" in logs) != is_control
 
