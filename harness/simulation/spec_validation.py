@@ -35,7 +35,13 @@ from fencepost.model.configuration.checked import (
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 from fencepost.model.configuration.client import read_client_file
 from fencepost.model.configuration.effective import EffectiveConfig
-from fencepost.model.configuration.known import RELEASE_OF_MODE
+from fencepost.model.configuration.known import (
+    RELEASE_OF_MODE,
+    client_fields,
+    modelled_fields,
+    old_consumer_fields,
+    zookeeper_fields,
+)
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.resource_settings import check_topic, static_values
 from fencepost.nemesis.core.faults import Fault
@@ -55,6 +61,7 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
     check_racks(spec.shape, spec.mode, where)
     spec = in_stored_form(spec, schedule or where)
     _check_each_setting(spec, where)
+    _check_modelled(spec, where)
     config = config_of(spec)
     _check_topic_settings(spec, config, where)
     check_assignments(spec.assignments, spec.shape, config.kafka, where)
@@ -83,6 +90,21 @@ def _check_each_setting(spec: RunSpec, where: str) -> None:
     read_client_file(properties(spec.producer_properties), "producer", RELEASE_OF_MODE[spec.mode])
     read_client_file(properties(spec.consumer_properties), "consumer", RELEASE_OF_MODE[spec.mode])
     read_zookeeper_properties(properties(spec.zookeeper_properties), typed=True)
+
+
+def _check_modelled(spec: RunSpec, where: str) -> None:
+    """Refuse a setting that Kafka accepts, but the model lacks. Only options and files can give those."""
+    parts = (
+        ("properties", spec.properties, modelled_fields(), "--broker-property"),
+        ("producer_properties", spec.producer_properties, client_fields(), "--producer-property"),
+        ("consumer_properties", spec.consumer_properties, client_fields(), "--consumer-property"),
+        ("zookeeper_properties", spec.zookeeper_properties, zookeeper_fields(), "--zookeeper-properties"),
+        ("consumer_config", spec.consumer_config, old_consumer_fields(), None),
+    )
+    for part, settings, modelled, option in parts:
+        if lacking := [name for name in settings if name not in modelled]:
+            advice = f", and give it to whole Kafka with {option}" if option else ""
+            raise InputError(f"{where}: {part}: {lacking[0]:.60} is not modelled; take it out{advice}")
 
 
 def _check_topic_settings(spec: RunSpec, config: EffectiveConfig, where: str) -> None:

@@ -120,3 +120,18 @@ def test_bad_specs_are_refused_in_one_line(change, words):
 def test_a_spec_must_be_an_object(data):
     with pytest.raises(InputError, match=r"spec\.json: a spec must be a JSON object"):
         spec_from_data(data, "spec.json")
+
+
+@pytest.mark.parametrize(
+    ("part", "name"),
+    [
+        ("properties", "metadata.max.retention.bytes"),
+        ("producer_properties", "send.buffer.bytes"),
+        ("consumer_properties", "of.a.plugin"),
+        ("zookeeper_properties", "preAllocSize"),
+        ("consumer_config", "socket.receive.buffer.bytes"),
+    ],
+)
+def test_a_spec_with_a_setting_that_the_model_lacks_is_refused(part: str, name: str) -> None:
+    with pytest.raises(InputError, match=f"^s.json: {part}: {name} is not modelled; take it out"):
+        spec_from_data({"seed": 1, "mode": "zk", part: {name: "5"}}, "s.json")
