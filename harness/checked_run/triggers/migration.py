@@ -31,6 +31,8 @@ from fencepost.model.procedures.migration_steps import FINALISE
 from fencepost.model.zk_controller import znodes
 
 _COMPLETION = ("MigrationEventuallyCompletes", "RollBackEventuallyCompletes")
+#: After a fault, a driver is connected to ZooKeeper again within this time.
+_RECONNECTION_US = 5_000_000
 _BEGIN_AFTER_SNAPSHOT = ("Unable to apply BeginTransactionRecord", "Can't create a new in-memory snapshot")
 _OF_LATE_RECORDS = {
     **dict.fromkeys(("ConfigRecord", "ClientQuotaRecord"), "MIG-LATE-SETTING"),
@@ -390,13 +392,25 @@ def _unnoticed_writes(history: History) -> Iterator[Act]:
             " ".join(one.lines) for one in history.all(ev.ServerFault) for act in logged if act.events == only(one)
         )
         is_refused = any(FOREIGN_WRITE in text for text in texts)
-        # If only no-op records follow, their writes fail without a logged fault.
-        is_stuck = ((is_refused or has_met_settings) and not stay.has_advanced) or index_of(stay.end) in endless
+        has_failed = is_refused or has_met_settings or _omits_no_ops(history, stay, last)
+        is_stuck = (has_failed and not stay.has_advanced) or index_of(stay.end) in endless
         is_disturbed = _is_disturbed(history, node, last.time_us - HANDLING_US, last.time_us + HANDLING_US)
         if is_stuck and (has_met_settings or is_disturbed):
             start, end = max(last, stay.entry, key=index_of), None if index_of(stay.end) in endless else stay.end
             yield _without_controller(history, flaw, start, end)._replace(time_us=last.time_us)
             yield from logged
+
+
+def _omits_no_ops(history: History, stay: _Stay, last: ev.ZkCommitted) -> bool:
+    """Return whether Kafka's driver, although undisturbed, no longer writes the offsets of no-op records.
+
+    Those writes fail without a logged fault (KafkaZkClient.updateMigrationState).
+    """
+    idle_us = int(history.header.properties.get("metadata.max.idle.interval.ms", 500)) * 1_000
+    end_us = (stay.end or history.events[-1]).time_us
+    since_us = end_us - idle_us - _RECONNECTION_US
+    is_due = history.header.is_tapped and stay.entry.state == driver.DUAL_WRITE and idle_us > 0
+    return is_due and last.time_us < since_us and not _is_disturbed(history, stay.entry.node, since_us, end_us)
 
 
 def _has_met_settings(history: History, write: ev.ZkCommitted) -> bool:

@@ -552,6 +552,20 @@ def test_a_history_that_just_misses_the_trigger_names_no_flaw(flaw: str, monkeyp
     assert not is_accepted(*WRITTEN[flaw](False))
 
 
+@pytest.mark.parametrize("missing", [None, "fault", "no-op records", "time", "end of the fault"])
+def test_a_lost_answer_needs_no_logged_fault_if_no_op_records_stay_unwritten(missing: str | None) -> None:
+    cluster = _migration()
+    properties = {"metadata.max.idle.interval.ms": "0" if missing == "no-op records" else "100"}
+    cluster.header.update(Header(target="kafka", observations=["log-append"], properties=properties))
+    _driver(cluster, "DUAL_WRITE")
+    cluster.observe("zk-committed", 201, {"zxid": 1, "znodes": {"/migration": 1}})
+    duration_us = END_US * (missing == "end of the fault")
+    cluster.fault("isolate", {"nodes": [1 if missing == "fault" else 101], "duration_us": duration_us})
+    end = cluster.observe("node-started", 1, {}, at_us=2_000_000 if missing == "time" else END_US)
+    spec = on_whole_kafka("3.9.1", "migration")
+    assert is_accepted(cluster, at(end, "MigrationEventuallyCompletes"), spec=spec) == (missing is None)
+
+
 @pytest.mark.parametrize(("has_led", "is_known"), [(False, False), (True, True)])
 def test_a_gap_explains_lost_records_only_once_its_replica_has_led(has_led: bool, is_known: bool) -> None:
     cluster, violation = WRITTEN["GAP-AFTER-ROLL"](True)
