@@ -104,17 +104,25 @@ def _new_incarnations_in_isr(history: History) -> Iterator[Act]:
     # At a migration's copy, the quorum's registrations replace ZooKeeper's without a restart.
     copies = {one.event.index for one in history.records("ZkMigrationStateRecord") if takes_over(one.kind, one.fields)}
     previous: dict[int, int] = {}
+    # The brokers that only their new registration has fenced. Any other fencing should have shrunk the ISRs itself.
+    replaced: set[int] = set()
     for event, change in history.metadata.registrations:
+        if change.after is None or not change.after.fenced:
+            replaced.discard(change.broker)
         if not change.is_new_incarnation or event.index in copies:
             continue
         node, since = change.broker, previous.get(change.broker)
         previous[node] = event.index
         if since is None or event.node in history.header.zookeepers:
             continue
+        if change.before is not None and not change.before.fenced:
+            replaced.add(node)
         for name in list(history.metadata.updates):
             if (state := history.state_at(name, event.index)) is None or node not in state.isr or len(state.isr) == 1:
                 continue
-            yield Act(event.time_us, "KAFKA-18106", key_of(name), events=only(event), rules=("NoFencedBrokerInIsr",))
+            if node in replaced:
+                rules = ("NoFencedBrokerInIsr",)
+                yield Act(event.time_us, "KAFKA-18106", key_of(name), events=only(event), rules=rules)
             if (loss := history.last(event.index, ev.DiskLost, node=node, key=name)) and loss.index > since:
                 yield from history.on_candidate("KAFKA-18106", Update(event, name, state, state, 0), node)
 

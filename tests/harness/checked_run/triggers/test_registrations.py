@@ -24,6 +24,17 @@ def test_a_new_incarnation_explains_only_what_it_has_just_lost(missing: str | No
     assert bool(triggered_flaws(["KAFKA-18106"], [failure], history.header, history.events)) == (missing is None)
 
 
+@pytest.mark.parametrize("earlier", [None, "restart", "fencing"])
+def test_a_new_incarnation_explains_a_fenced_member_unless_it_was_fenced_otherwise(earlier: str | None) -> None:
+    history = PartitionHistory()
+    if earlier is not None:
+        history.commit(history.registration(3) if earlier == "restart" else history.unfence(3, fenced=True))
+    history.register(3)
+    commit = history.events[-2]  # the first controller's report
+    failure = ReportedViolation("NoFencedBrokerInIsr", "", "", commit.time_us, key=KEY, events=(commit.index,))
+    assert bool(triggered_flaws(["KAFKA-18106"], [failure], history.header, history.events)) == (earlier != "fencing")
+
+
 @pytest.mark.parametrize("missing", [None, "loss", "failover", "same epoch", "early registration"])
 def test_a_failover_explains_a_resumed_epoch_only_if_it_hides_the_restart(missing: str | None) -> None:
     history = PartitionHistory()

@@ -41,8 +41,6 @@ FLAWS = {
     "MIG-SKIPPED-RESYNC": ("WrittenUpToOffset", r',\n.*"cut-roles".*', ""),
     "MIG-SNAPSHOT-BEFORE-COPY": ("ServerEventuallyReturns", r'.*"properties".*', ""),
 }
-#: A further flaw whose trigger the schedule has. The broker registers again while it is in the ISR.
-ALSO_NAMED = {"MIG-LEADER-GONE": {"KAFKA-18106"}}
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -89,10 +87,7 @@ def test_the_schedule_of_a_flaw_names_it(fencepost: Command, monkeypatch: pytest
     monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))
     report = run(fencepost, schedule_of(flaw))
     assert report["verdict"] == "invalid"
-    assert flaws_behind(report, FLAWS.get(flaw, ["MigrationEventuallyCompletes"])[0]) == {
-        flaw,
-        *ALSO_NAMED.get(flaw, ()),
-    }
+    assert flaws_behind(report, FLAWS.get(flaw, ["MigrationEventuallyCompletes"])[0]) == {flaw}
 
 
 @pytest.mark.parametrize(
