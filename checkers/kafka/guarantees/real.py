@@ -177,24 +177,26 @@ class RealReader(OperationReader):
 
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:
         assert send.promise is not None
+        cause, start = self._in_logs(partition, send.records)
+        # Polls show only the next leader, which may still have had the record.
         before = [leader for leader in partition.leaders if leader.index < send.promise.index]
         epoch = max((one.leader_epoch for one in before), default=-1)
         successor = next((leader for leader in partition.leaders if leader.leader_epoch > epoch), None)
-        return self._in_logs(partition, send.records) or self._cause(partition, send.sent, send.acks), successor
+        return cause or self._cause(partition, send.sent, send.acks), start or successor
 
     def why_replaced(self, partition: Partition, *records: str) -> Cause:
         sent = (send.sent for send in partition.sends if any(record in records for record in send.records))
-        return self._in_logs(partition, records) or self._cause(partition, min(sent, default=None), ACKS_ALL)
+        return self._in_logs(partition, records)[0] or self._cause(partition, min(sent, default=None), ACKS_ALL)
 
-    def _in_logs(self, partition: Partition, records: Sequence[str]) -> Cause | None:
-        """Return the cause with which the replicas' logs, if the history has them, have lost one of these records."""
+    def _in_logs(self, partition: Partition, records: Sequence[str]) -> tuple[Cause | None, Event | None]:
+        """Return why the replicas' logs, if they are known, have lost one of these records, and at which leader."""
         for record in records:
             for ledger, entry in self.state.ledger.written(partition.key, record):
                 if (fork := ledger.fork_at(entry.offset)) is not None:
-                    return fork.consequence()
+                    return fork.consequence(), None
                 if (loss := ledger.loss_of(entry)) is not None and any(map(entry.is_like, loss.entries)):
-                    return loss.cause
-        return None
+                    return loss.cause, loss.start.event
+        return None, None
 
     def _cause(self, partition: Partition, sent: Event | None, acks: int) -> Cause:
         """Explain the loss of a record.

@@ -149,6 +149,17 @@ def test_an_edit_breaks_its_invariant(
     assert not [one for result in run_checkers(history.header, events, OF_REAL_TIME) for one in result.violations]
 
 
+def test_a_lost_record_names_the_leader_that_started_without_it() -> None:
+    events = new_leader_lacks_records("orders")(recorded("kraft").events)
+    start = events[last(events, ev.LogTruncate).index + 1]
+    read = last(events, ev.FinalRead, lambda one: (one.key, one.type) == (start.key, OK))
+    events = replaced(events, read, value={**read.value, "records": read.value["records"][1:]})
+    found = (one for result in run_checkers(recorded("kraft").header, events) for one in result.violations)
+    (loss,) = (one for one in found if one.rule == "NoAckedRecordLost")
+    assert isinstance(start, ev.LeaderStart)
+    assert start.index in loss.events
+
+
 @pytest.mark.parametrize(("flush_messages", "is_violated"), [("1", True), (None, False)])
 def test_a_power_loss_may_take_only_what_need_not_be_synced(flush_messages: str | None, is_violated: bool) -> None:
     history = recorded("kraft")
