@@ -255,17 +255,19 @@ BUGS: tuple[KnownBug, ...] = (
         "COMPACTED-TAIL",
         "any",
         "A leader whose last offsets are compacted away takes a shorter follower for complete. A read that finds no "
-        "record returns the log's end, which counts as that follower's position.",
+        "record returns the log's end, which counts as that follower's position. Until the next write, a "
+        "consumer cannot reach the end offset.",
         "LocalLog.read and Partition.fetchRecords in 3.9",
         (),
         (),
-        also=("OnlyInSyncReplicasJoin", "LeaderCandidateCompleteness", "StrongIsr"),
+        also=("OnlyInSyncReplicasJoin", "LeaderCandidateCompleteness", "StrongIsr", "EventuallyReadable"),
         releases=Affected(first="3.9", seen=("3.9.1",), caveat="in virtual time only", read=("3.9",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a member of the ISR ends below the high watermark; it lacks only compacted records",
         trigger=Trigger(
             "A leader has compacted all offsets from a follower's end to its own, and proposes that follower. It "
-            "concerns that replica until it appends again, and the partition for good if it leads before."
+            "concerns that replica until it appends again, and the partition for good if it leads before. It also "
+            "concerns a final read that times out while the leader's last offset is compacted."
         ),
     ),
     KnownBug(

@@ -511,7 +511,7 @@ def test_a_late_copy_of_a_marker_is_known_in_version_1(
 
 
 def test_the_catalogue_states_each_trigger_that_is_found_and_names_only_real_rules() -> None:
-    assert sorted(flaw for flaws in FINDERS.values() for flaw in flaws) == WITH_TRIGGER
+    assert sorted({flaw for flaws in FINDERS.values() for flaw in flaws}) == WITH_TRIGGER
     assert {rule for flaw in WITH_TRIGGER for rule in rules_of(flaw)} - {rule.name for rule in RULES} == set()
 
 
@@ -564,6 +564,21 @@ def test_a_lost_answer_needs_no_logged_fault_if_no_op_records_stay_unwritten(mis
     end = cluster.observe("node-started", 1, {}, at_us=2_000_000 if missing == "time" else END_US)
     spec = on_whole_kafka("3.9.1", "migration")
     assert is_accepted(cluster, at(end, "MigrationEventuallyCompletes"), spec=spec) == (missing is None)
+
+
+@pytest.mark.parametrize("missing", [None, "last offset", "same leader", "idle log", "same record"])
+def test_a_compacted_tail_explains_a_final_read_that_cannot_reach_the_end(missing: str | None) -> None:
+    cluster = Cluster()
+    cluster.of_replica("log-append", 1, role="leader", base_offset=0, records=["a", "b"])
+    cluster.of_replica("log-compacted", 1, end_offset=2, removed=[0 if missing == "last offset" else 1])
+    if missing == "same record":
+        cluster.of_replica("log-append", 1, role="follower", base_offset=1, records=["c"])
+    cluster.of_replica("leader-start", 2 if missing == "same leader" else 1, end_offset=2)
+    if missing == "idle log":
+        cluster.of_replica("log-append", 1, role="leader", base_offset=2, records=["c"])
+    read = cluster.client("fail", "final-read", "t-0", {}, error="TIMED_OUT")
+    spec = on_whole_kafka("3.9.1", "zk")
+    assert is_accepted(cluster, at(read, "EventuallyReadable", "t-0"), spec=spec) == (missing is None)
 
 
 @pytest.mark.parametrize(("has_led", "is_known"), [(False, False), (True, True)])
