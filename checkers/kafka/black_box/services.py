@@ -4,7 +4,7 @@ Clients retry each operation for the recovery period (`quiet_us` of the heal). E
 at 120 s, and no write to orders-0 was acknowledged until 242 s.
 
 A service is checked only if requests to it kept failing for the whole recovery period, and not because of rights or
-settings.
+settings. If an administrator's test of recovery gives up sooner, and no such request has succeeded, the run is UNKNOWN.
 
 `SERVICES` maps the name of an operation (`f`), such as `produce`, to its rule and its words for a message. An operation
 must succeed once for each key, or only once if it is `about` the cluster.
@@ -74,7 +74,10 @@ class Services(BaseChecker):
         for (f, key, acks), last in sorted(self._refused.items()):
             self.compared(SERVICES[f].rule)
             assert self._heal is not None
-            if last is None or is_refusal(last.error) or (last.time_us < self._heal.time_us + self._heal.quiet_us):
+            if last is None or is_refusal(last.error):
+                continue
+            is_early = last.time_us < self._heal.time_us + self._heal.quiet_us
+            if is_early and not (isinstance(last, ev.Administration) and last.quiet == "service"):
                 continue
             service = SERVICES[f]
             operation = service.words if acks == ev.ACKS_ALL else f"acks={acks} produce to"
@@ -82,7 +85,10 @@ class Services(BaseChecker):
                 f"No {operation} {key or last.key} succeeded from {seconds(self._heal.time_us)}, when all "
                 f"faults had ended, to {seconds(last.time_us)}. The last attempt ended with {last.error}"
             )
-            if any(self._lacking.values()) or not is_recovery_checked(self.header):
+            if is_early:
+                if self._missing_node(service, key).reason is None:
+                    self.gap(f"{words}, before the recovery period was over")
+            elif any(self._lacking.values()) or not is_recovery_checked(self.header):
                 # A topic is missing, or the run does not demand recovery. So this is a reason for UNKNOWN only.
                 self.gap(words)
             else:

@@ -6,7 +6,8 @@ are those of `liveness`, which needs the final state of each server's memory.
 *EventuallyUnfenced*, *LiveBrokerEventuallyRegistered.* In virtual time only the committed registration is checked, and
 not the epoch that the broker uses.
 
-*EventuallyLeaderElected.* In virtual time it is checked only that some running KRaft controller leads.
+*EventuallyLeaderElected.* In virtual time it is checked only that some running KRaft controller leads, and has
+committed in its epoch.
 
 *ReassignmentEnds.* A controller ends a reassignment with the record that completes its ISR. So in virtual time, one
 that has been complete for 10 s after the faults is overdue, also before the recovery period is over.
@@ -96,7 +97,7 @@ def unrecovered(
     heal = events.all(ev.Heal)[-1]
     # Without a controller, the committed metadata stays as healthy as it was.
     if not is_zookeeper and (roles := events.all(ev.RaftState)) and not _has_leader(events, roles, heal):
-        yield Unrecovered(LEADER_ELECTED, "the quorum had no leader", shown_by=(roles[-1].index,))
+        yield Unrecovered(LEADER_ELECTED, "the quorum had no leader that could commit", shown_by=(roles[-1].index,))
     gone = {*heal.outside, *(() if is_zookeeper else metadata.unregistered)}
     for broker in sorted({*brokers, *metadata.brokers} - gone):
         if metadata.is_unfenced(broker):
@@ -128,7 +129,10 @@ def unrecovered(
 def _has_leader(events: EventIndex, roles: Sequence[ev.RaftState], heal: ev.Heal) -> bool:
     # A leader that stays paused or isolated may never report that it has lost its role.
     last = {role.node: role for role in roles if role.node not in heal.outside}.values()
-    return any(role.state == "leader" and events.following(role, ev.NodeStopped) is None for role in last)
+    leaders = (role for role in last if role.state == "leader" and events.following(role, ev.NodeStopped) is None)
+    # A leader whose followers cannot fetch from it is elected again and again, and never becomes the active controller.
+    commits = {(commit.node, commit.leader_epoch) for commit in events.all(ev.RaftHighWatermark)}
+    return any((role.node, role.leader_epoch) in commits for role in leaders)
 
 
 def _waits_for(gone: set[int], partition: PartitionMetadata) -> bool:

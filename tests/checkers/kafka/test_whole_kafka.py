@@ -270,3 +270,11 @@ def test_reads_may_fail_only_if_the_partition_waits_for_a_failed_broker(outside:
     events = [one._replace(**failure) if is_edited else one for one, is_edited in zip(events, is_read, strict=True)]
     (result,) = run_checkers(recorded("kraft").header, events, [Services])
     assert [one.rule for one in result.violations] == ["EventuallyReadable"] * is_violated
+
+
+def test_a_leader_of_the_quorum_counts_only_once_it_has_committed() -> None:
+    events = ending_with("kraft", "NoOpRecord", {}, is_overdue=True)
+    leading = last(events, ev.RaftState, lambda one: one.state == "leader")
+    elected_again = leading._replace(epochs={"leader_epoch": leading.leader_epoch + 1})
+    events = inserted(events, last(events, ev.QuietEnd), elected_again)
+    assert recovery("kraft", events) == (["EventuallyLeaderElected"], False)

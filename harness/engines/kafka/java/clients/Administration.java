@@ -75,6 +75,9 @@ final class Administration {
         };
         try {
             return new Administration(admin, operation).send();
+        } catch (Failure failure) {
+            if ("service".equals(operation.text("quiet")) && failure.error.equals(Failure.TIMED_OUT)) client.replaceAdmin();
+            throw failure;
         } finally {
             if (isDirect) admin.close(Duration.ZERO);
         }

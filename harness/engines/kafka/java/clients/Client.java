@@ -80,6 +80,14 @@ public final class Client {
         return admin;
     }
 
+    /**
+     * Lets the next request begin with new metadata. An Admin keeps sending a controller's requests to one broker, even a
+     * silent one, for metadata.max.age.ms. The former Admin stays open, because other lanes may wait for it.
+     */
+    void replaceAdmin() {
+        admin = null;
+    }
+
     /** Like `admin`, but with the principal of the client's producers and consumers. */
     Admin ownAdmin() {
         String servers = settings.get("consumer").get("bootstrap.servers").asText();
