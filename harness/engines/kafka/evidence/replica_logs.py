@@ -95,6 +95,8 @@ class Replica:
         self.opened_index = -1
         self._journal = journal
         self._start_offset = 0
+        #: The least log start offset of its process. A restart can undo a raise that was in no checkpoint yet.
+        self._kept_start_offset = 0
         #: The end of the log in the history. The files' end is beyond it while an append is being recorded.
         self._end_offset = 0
 
@@ -115,6 +117,7 @@ class Replica:
         """Take note that its process has ended."""
         self._unload()
         self.role, self.watermarks, self.opened_index = None, SentWatermarks(), -1
+        self._kept_start_offset = self.files.start_offset
 
     def _unload(self) -> None:
         if self.partition.coordinator is not None:
@@ -127,7 +130,7 @@ class Replica:
 
     def _position(self) -> dict[str, Any]:
         """Return the log's end, and the least that its high watermark can be."""
-        least = max(self.watermarks.highest or 0, self._start_offset)
+        least = max(self.watermarks.highest or 0, min(self._start_offset, self._kept_start_offset))
         return {"end_offset": self._end_offset, "high_watermark": min(least, self._end_offset), "is_lower_bound": True}
 
     # --- roles --------------------------------------------------------------------------------------------------------
@@ -298,12 +301,12 @@ class Replica:
             "batch_age_us": self._journal.wall_us - max(stamps_ms) * 1_000 if stamps_ms else None,
             "file_bytes": sum(len(one.data) for one in batches if one.end_offset > offset),
         }
-        self._start_offset = offset
+        self._start_offset = self._kept_start_offset = offset
         self.partition.log_start = max(self.partition.log_start, (offset, self.node))
         self.record(ev.LogStart, {**self._position(), **value}, leader_epoch=self.epoch)
 
     def restarted(self, old_end_offset: int) -> None:
-        self._start_offset = self._end_offset = self.files.end_offset
+        self._start_offset = self._kept_start_offset = self._end_offset = self.files.end_offset
         value = {"leader": self.partition.log_start[1], "log_start_offset": self._start_offset}
         self.record(ev.LogReset, {**value, "old_end_offset": old_end_offset}, leader_epoch=self.epoch)
 

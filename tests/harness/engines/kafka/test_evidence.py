@@ -424,3 +424,15 @@ def test_only_a_fetch_from_before_a_truncation_promises_nothing(
         cluster.evidence.take_file(FileChanged(0, 101, change, f"{folder}/{0:020}.log", 0, data))
     cluster.ask("Fetch", 101, 102, {"topic": METADATA_TOPIC}, currentLeaderEpoch=5, fetchOffset=offset)
     assert [(one.promised, one.durable) for one in cluster.all(ev.Promise)] == promises
+
+
+@pytest.mark.parametrize(("restarts", "least"), [(False, 1), (True, 0)])
+def test_a_log_start_that_no_file_has_bounds_the_high_watermark_only_until_a_restart(
+    cluster: Cluster, restarts: bool, least: int
+) -> None:
+    cluster.write(1, 0, batch(0, "a", "b"))
+    cluster.serve(cluster.fetch(epoch=0), high_watermark=-1, start=1)
+    if restarts:
+        cluster.evidence.stop(1)
+    cluster.write(1, 2, batch(2, "c", epoch=1))
+    assert cluster.all(ev.LeaderStart)[-1].high_watermark == least
