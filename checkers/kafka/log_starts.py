@@ -115,6 +115,16 @@ def has_expired(state: SharedState, key: str, record: str) -> bool:
     )
 
 
+def is_in_lasting_log(state: SharedState, key: str, record: str, offset: int | None) -> bool:
+    """Return whether the replicas' files, if the history has them, show a record only in a topic that still exists.
+
+    offset: the one that was acknowledged. A deleted topic may have a copy at another offset, from before a retry.
+    """
+    written = state.ledger.written(key, record)
+    topic_ids = {ledger.topic_id for ledger, entry in written if offset in (None, -1, entry.offset)}
+    return bool(topic_ids) and topic_ids.isdisjoint(state.metadata.removed)
+
+
 def was_lost(state: SharedState, key: str, record: str) -> bool:
     """Return whether the replicas' files, if the history has them, show that a leader began without a record."""
     return any(ledger.loss_of(entry) is not None for ledger, entry in state.ledger.written(key, record))

@@ -28,11 +28,12 @@ from fencepost.checkers.core.rule import Layer, Rule
 from fencepost.checkers.kafka.black_box.exits import log_words
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.deadlines import timed_rule
+from fencepost.checkers.kafka.final_reads import why_offline
 from fencepost.checkers.kafka.recovery.liveness import ISR
 from fencepost.checkers.state.event_index import NOW, EventIndex
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
-from fencepost.histories.partition_names import topic_of
+from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.text.durations import seconds
 
 RETURNS = timed_rule(
@@ -93,7 +94,11 @@ class Returns(BaseChecker):
         self.compared(ISR, len(list(_last_states(timeline, removed))))
         examined = {one.node: one for one in timeline.all(ev.ServerExamined)}
         found = {absence.node: absence for absence in _hung(examined.values())}
-        found |= {absence.node: absence for absence in absences(timeline, heal, polled, removed, _MISSED_POLLS_US)}
+        # A partition that has lost its last possible leader is not reported again, so its last report is outdated.
+        keys = {seen.key for seen in _last_states(timeline, removed)} if heal.outside else ()
+        offline = {key for key in keys if self._is_leaderless(key) and why_offline(self.header, self.state, key)}
+        absent = absences(timeline, heal, polled, removed, _MISSED_POLLS_US, offline)
+        found |= {absence.node: absence for absence in absent}
         found = {node: absence for node, absence in found.items() if node not in end.retired}
         self._note_unexamined(examined, {*found, *heal.outside, *end.retired})
         for absence in found.values():
@@ -118,6 +123,9 @@ class Returns(BaseChecker):
                 details=Details(since_us=absence.since_us),
             )
         return super().finish()
+
+    def _is_leaderless(self, key: str) -> bool:
+        return any(key_of(name) == key and one.leader < 0 for name, one in self.state.metadata.partitions.items())
 
     def _note_unexamined(self, examined: Mapping[int, ev.ServerExamined], settled: Container[int]) -> None:
         header = self.header
@@ -151,7 +159,12 @@ def _thread_words(one: ev.ServerExamined | None) -> str:
 
 
 def absences(
-    events: EventIndex, heal: ev.Heal, polled: Sequence[int], removed: Container[str], patience_us: int = 0
+    events: EventIndex,
+    heal: ev.Heal,
+    polled: Sequence[int],
+    removed: Container[str],
+    patience_us: int = 0,
+    offline: Container[str] = (),
 ) -> list[Absence]:
     """Return one `Absence` for each server that is not back at the end of the history.
 
@@ -161,9 +174,11 @@ def absences(
     polled: the brokers that must have answered a poll since the heal.
     removed: the ids of the topics whose deletion the committed metadata shows.
     patience_us: for how long a broker may have missed its last polls.
+    offline: the partitions whose ISRs are left out.
     """
     found: dict[int, Absence] = {}
-    silent, out_of_sync = _silent(events, heal, polled, patience_us), _out_of_sync(events, heal, removed)
+    silent = _silent(events, heal, polled, patience_us)
+    out_of_sync = (one for one in _out_of_sync(events, heal, removed) if one.shown_by.key not in offline)
     for absence in (*_stopped(events), *silent, *out_of_sync):
         if absence.node not in heal.outside:
             found.setdefault(absence.node, absence)

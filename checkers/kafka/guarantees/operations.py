@@ -7,11 +7,12 @@ acknowledged record, `why_absent` looks for a reason that Kafka's guarantees acc
 Each record has an id of its own, and becomes one `Send`. The client's retries are not visible.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import pairwise
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind, Count
-from fencepost.checkers.core.observations import acknowledged_records, is_read_committed, polls_of
+from fencepost.checkers.core.observations import NEVER, acknowledged_records, is_read_committed, polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.final_reads import why_records_unread
 from fencepost.checkers.kafka.guarantees.traffic import AppendedRecords, Log, Partition, PolledRecords, Reader, Send
@@ -27,6 +28,7 @@ from fencepost.checkers.policy.causes import (
 )
 from fencepost.checkers.policy.policy import Finding
 from fencepost.checkers.state.basis import basis_of
+from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
@@ -69,6 +71,13 @@ class OperationReader(Reader):
         self._number = 0
         #: The number of records that were read, and that are left out because they were lost later.
         self.lost_reads = 0
+        #: (a ledger's name, offset) -> the index of the event in which a replica first compacted that record away
+        self._compacted: dict[tuple[str, int], int] = {}
+
+    @handles()
+    def _on_compacted(self, event: ev.LogCompacted) -> None:
+        for offset in event.removed:
+            self._compacted.setdefault((identity(event.key, event.topic_id), offset), event.index)
 
     @handles(INVOKE)
     def _on_produce(self, event: ev.Produce) -> None:
@@ -129,6 +138,19 @@ class OperationReader(Reader):
                 if pairs:
                     offsets, records = zip(*pairs, strict=True)
                     self.reads.setdefault(key, []).append(PolledRecords(invocation, event, offsets, records, may_skip))
+
+    def around_compacted(self, name: str, read: PolledRecords, known: set[tuple[str, int]]) -> Iterator[PolledRecords]:
+        """Split a read where it skips `known` records, all of which were compacted away before its end.
+
+        CompactionKeepsLatest checks the compaction itself.
+        """
+        start = 0
+        for position, (before, after) in enumerate(pairwise(read.offsets), 1):
+            skipped = [(name, offset) for offset in range(before + 1, after) if (name, offset) in known]
+            if skipped and all(self._compacted.get(record, NEVER) < read.answer.index for record in skipped):
+                yield read._replace(offsets=read.offsets[start:position], records=read.records[start:position])
+                start = position
+        yield read._replace(offsets=read.offsets[start:], records=read.records[start:])
 
     def unsent(self, key: str) -> set[str]:
         """Return the records that were read from a partition, although no client sent them there."""

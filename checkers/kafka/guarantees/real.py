@@ -12,13 +12,14 @@ send with a `promise` must be in the final read. Those checks call the `why_` me
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import pairwise
 
 from fencepost.checkers.core.claims import Count
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.guarantees.operations import Absence, OperationReader, final_log
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, PolledRecords, Send
-from fencepost.checkers.kafka.log_starts import LogStarts, has_expired, was_lost
+from fencepost.checkers.kafka.log_starts import LogStarts, has_expired, is_in_lasting_log, was_lost
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NO_CAUSE, Cause
 from fencepost.checkers.state.failovers import setting_behind_loss
 from fencepost.checkers.state.group_losses import loss_at
@@ -68,7 +69,7 @@ class RealReader(OperationReader):
         ]
         if not life.is_first:
             sends, reads, finals = self._without_predecessors(partition, life, sends, reads, finals)
-        partition.sends, partition.reads = [_within(send, life) for send in sends], reads
+        partition.sends, partition.reads = [_within(send, life) for send in sends], self._split(key, reads)
         for send in partition.sends:
             if send.is_acknowledged and send.acks in self.promised_acks and not send.is_transactional:
                 send.promise = send.answer
@@ -86,6 +87,14 @@ class RealReader(OperationReader):
             self._lasting.update(partition.sends)
             self._check_completeness(partition)
         return partition
+
+    def _split(self, key: str, reads: list[PolledRecords]) -> list[PolledRecords]:
+        """Split the reads where the replicas' logs, if the history has them, show a compaction."""
+        offsets = {offset for read in reads for offset in read.offsets}
+        for name in (ledger.name for ledger in self.state.ledger.partitions.values() if ledger.key == key):
+            known = {(name, offset) for offset in offsets}
+            reads = [part for read in reads for part in self.around_compacted(name, read, known)]
+        return reads
 
     def _leader_ends_by(self, key: str, end_offset: int) -> bool:
         """Whether the replicas' logs, if the history has them, show that the last leader has no further record."""
@@ -108,7 +117,8 @@ class RealReader(OperationReader):
         finals = [(asked, read) for asked, read in finals if read not in stale]
         kept = {record for _, read in finals for _, record in read.records}
         doubtful = _maybe_in_predecessor(sends, predecessor, life)
-        doubtful = {send for send in doubtful if not self._was_appended_to_lasting_log(partition.key, send)}
+        is_placed = partial(is_in_lasting_log, self.state, partition.key)
+        doubtful = {send for send in doubtful if not is_placed(send.records[0], _offset_of(send))}
         if finals and not partition.is_deleted:
             missing = [send for send in doubtful if send.records[0] not in kept and send.acks in self.promised_acks]
             self._gap(
@@ -122,11 +132,6 @@ class RealReader(OperationReader):
             [read for read in reads if read.answer.index in final_answers or others.isdisjoint(read.records)],
             finals,
         )
-
-    def _was_appended_to_lasting_log(self, key: str, send: Send) -> bool:
-        """Whether the replicas' logs, if the history has them, show the record only in a topic that still exists."""
-        topic_ids = {ledger.topic_id for ledger, _ in self.state.ledger.written(key, send.records[0])}
-        return bool(topic_ids) and topic_ids.isdisjoint(self.state.metadata.removed)
 
     def _explain_start(self, partition: Partition, life: Life, log: Log) -> None:
         offsets = ((send, _offset_of(send)) for send in partition.sends)

@@ -10,9 +10,9 @@ of a hand-written produce (`asked_acks` in the header), whose loss is expected. 
 only if it has vanished although no new leader and no disk fault took it.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from copy import copy
-from itertools import groupby, pairwise
+from itertools import groupby
 
 from fencepost.checkers.core.claims import Count
 from fencepost.checkers.core.observations import NEVER, is_read_committed
@@ -57,13 +57,6 @@ class SimulationReader(OperationReader):
         self._entries: dict[Send, LogEntry] = {}
         #: the index of a final read's invocation -> the lowest high watermark that a running leader had then
         self._readable: dict[int, int] = {}
-        #: (a ledger's name, offset) -> the index of the event in which a replica first compacted that record away
-        self._compacted: dict[tuple[str, int], int] = {}
-
-    @handles()
-    def _on_compacted(self, event: ev.LogCompacted) -> None:
-        for offset in event.removed:
-            self._compacted.setdefault((identity(event.key, event.topic_id), offset), event.index)
 
     @handles(INVOKE)
     def _on_final_read(self, event: ev.FinalRead) -> None:
@@ -296,21 +289,8 @@ class SimulationReader(OperationReader):
                 if ledger is not None:
                     offsets, records = zip(*part, strict=True)
                     placed = read._replace(offsets=offsets, records=records)
-                    partitions[ledger.name].reads.extend(self._around_compacted(ledger.name, placed, known))
+                    partitions[ledger.name].reads.extend(self.around_compacted(ledger.name, placed, known))
         self.lost_reads += sum(ledger is None for ledger in places.values())
-
-    def _around_compacted(self, name: str, read: PolledRecords, known: set[tuple[str, int]]) -> Iterator[PolledRecords]:
-        """Split a read where it skips `known` records, all of which were compacted away before its end.
-
-        CompactionKeepsLatest checks the compaction itself.
-        """
-        start = 0
-        for position, (before, after) in enumerate(pairwise(read.offsets), 1):
-            skipped = [(name, offset) for offset in range(before + 1, after) if (name, offset) in known]
-            if skipped and all(self._compacted.get(record, NEVER) < read.answer.index for record in skipped):
-                yield read._replace(offsets=read.offsets[start:position], records=read.records[start:position])
-                start = position
-        yield read._replace(offsets=read.offsets[start:], records=read.records[start:])
 
     def _find(self, key: str, offset: int, record: str) -> PartitionLedger | None:
         """Return the ledger of the partition that has had this record at this offset, or None.

@@ -26,7 +26,8 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.partition_names import key_of, split_partition, topic_of
 
-_FAILS = Trait.FAILS_LOG_DIRECTORY
+#: A write that fails takes its log directory offline too.
+_FAILS = Trait.FAILS_LOG_DIRECTORY | Trait.FAILS_WRITES
 _BALANCING = "auto.leader.rebalance.enable"
 
 

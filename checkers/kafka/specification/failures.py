@@ -22,6 +22,7 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.observations import NEVER
@@ -120,7 +121,9 @@ class Failures(BaseChecker):
                 message += ". No fault and no change of an administrator explains that"
             # A stall that a loss explains must not hide another one of the same id.
             if self.is_new(last.ended.f, key, cause.reason):
-                self.report(LASTING, message, last.ended, (first.began.index,), key=key, cause=cause)
+                needed = self.state.needed_by(last.ended) if isinstance(last.ended, ev.Txn) else ()
+                details = Details(keys=tuple(needed))
+                self.report(LASTING, message, last.ended, (first.began.index,), key=key, cause=cause, details=details)
         return super().finish()
 
     def _loss_before(self, first: _Attempt, last: _Attempt) -> Cause:

@@ -34,7 +34,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.kafka.final_reads import why_offline
-from fencepost.checkers.kafka.log_starts import LogStarts, has_expired, was_lost
+from fencepost.checkers.kafka.log_starts import LogStarts, has_expired, is_in_lasting_log, was_lost
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
 from fencepost.checkers.state import exemptions
@@ -219,7 +219,8 @@ class TransactionReads(TransactionChecker):
             self.withdraw(ATOMICITY, DELETED_TOPIC)
             return False
         final = self.state.transactions.final_reads.get(partition)
-        if final is not None and life.has(final.call.invocation) and sent.index > life.known_from:
+        is_placed = sent.index > life.known_from or is_in_lasting_log(self.state, partition, record, offset)
+        if final is not None and life.has(final.call.invocation) and is_placed:
             if _covers(final, transaction, offset):
                 return True
             if offset is not None and 0 <= offset < final.start:

@@ -4,9 +4,12 @@ from typing import Any
 
 import pytest
 from checked_history import broken_rules, result_of
-from partition_history import KEY, PartitionHistory
+from partition_history import KEY, TOPIC_ID, PartitionHistory
 
+from fencepost.checkers.kafka.black_box.returns import Returns
+from fencepost.checkers.kafka.black_box.services import Services
 from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
+from fencepost.checkers.kafka.log_starts import is_in_lasting_log
 from fencepost.checkers.kafka.registers.records import RequestedRecords
 from fencepost.checkers.kafka.replication.retention import Retention
 from fencepost.checkers.kafka.specification.metadata import KeptMetadata
@@ -16,9 +19,11 @@ from fencepost.checkers.kafka.transactions.fencing import ReplacedProducers
 from fencepost.checkers.kafka.transactions.markers import Markers
 from fencepost.checkers.kafka.transactions.reads import TransactionReads
 from fencepost.checkers.kafka.transactions.requests import TransactionRequests
+from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state.shared import SharedState
 from fencepost.harness.engines.kafka.outages import Outages
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import FAULT, INVOKE, OK
+from fencepost.histories.event import FAULT, INFO, INVOKE, OK
 from fencepost.histories.header import Header
 from fencepost.histories.workload import Op
 
@@ -343,3 +348,58 @@ def test_a_heartbeat_that_wants_to_stay_fenced_may_change_only_log_directories(f
     )
     messages = [one.message for one in result_of(header, history.events, RequestedRecords).violations]
     assert any("BrokerRegistrationChangeRecord" in message for message in messages) != is_requested
+
+
+@pytest.mark.parametrize(
+    ("quiet", "is_retried", "is_open"), [("service", False, True), ("service", True, False), (None, False, False)]
+)
+def test_a_test_of_recovery_that_gives_up_early_leaves_the_run_open(quiet, is_retried, is_open):
+    history = whole_kafka()
+    history.add(FAULT, "heal", value={"quiet_us": 60 * SECOND_US, "outside": []})
+    asked = {"partitions": 1, "replication_factor": 1, "configs": {}, "quiet": quiet}
+    history.add(INVOKE, "create-topic", process=0, key="afterwards", value=asked)
+    history.add(INFO, "create-topic", process=0, key="afterwards", value=asked, error="TIMED_OUT")
+    if is_retried:
+        history.asks("create-topic", "afterwards", asked, result=asked)
+    assert bool(result_of(history.header, history.events, Services).gaps) == is_open
+
+
+@pytest.mark.parametrize(("gone", "broken"), [([1], []), ([3], ["IsrEventuallyConverges"])])
+def test_the_last_isr_of_a_partition_is_outdated_if_its_only_possible_leader_has_failed(gone, broken):
+    history = whole_kafka()
+    history.about("leader-seen", 2, {"isr": [1], "replicas": [1, 2], "told_by": 2}, leader_epoch=0)
+    history.commit(history.change((1,), -1))
+    history.add(FAULT, "heal", value={"quiet_us": 0, "outside": gone})
+    history.add(FAULT, "quiet-end", value={"nodes": {}})
+    assert broken_rules(history.header, history.events, Returns) == broken
+
+
+@pytest.mark.parametrize(("removed", "broken"), [([1], []), ([2], ["int-poll-skip"])])
+def test_a_poll_may_skip_only_a_record_that_was_compacted_away(removed, broken):
+    history = whole_kafka()
+    history.asks("poll", None, {}, result={"records": {KEY: [[0, "r0"], [1, "r1"]]}})
+    history.about("log-compacted", 1, {"end_offset": 3, "removed": removed})
+    history.asks("poll", None, {}, result={"records": {KEY: [[0, "r0"], [2, "r2"]]}})
+    assert broken_rules(history.header, history.events, ClientGuarantees) == broken
+
+
+@pytest.mark.parametrize(("offset", "is_lasting"), [(0, True), (3, False), (None, False)])
+def test_the_acknowledged_offset_shows_which_topic_of_a_name_has_taken_a_retried_record(offset, is_lasting):
+    history = whole_kafka()
+    history.commit(("RemoveTopicRecord", {"topic_id": TOPIC_ID}))
+    append = {"topic_id": "new", "base_offset": 0, "records": ["r3"], "role": "leader"}
+    history.observe("log-append", 1, KEY, append, leader_epoch=0)
+    state = SharedState(history.header, Policy(history.header))
+    for event in history.events:
+        for _, take in state.updates(event):
+            take(event)
+    assert is_in_lasting_log(state, KEY, "r3", offset) == is_lasting
+
+
+@pytest.mark.parametrize(("kind", "broken"), [("full-disk", []), ("slow-fsync", ["MetadataChangeRequested"])])
+def test_a_broker_may_leave_an_isr_after_a_write_has_failed_in_one_of_its_directories(kind, broken):
+    history = PartitionHistory(target="kafka", virtual_time=True, observations=list(ev.OBSERVATIONS))
+    history.add(FAULT, kind, node=3, value={"nodes": [3], "duration_us": SECOND_US})
+    history.commit(history.change((1, 2)))
+    violations = result_of(history.header, history.events, RequestedRecords).violations
+    assert [one.rule for one in violations if one.key == KEY] == broken
