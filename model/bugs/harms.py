@@ -26,7 +26,7 @@ RESUMED_EPOCH = (
 OFFLINE_PARTITION = (
     *("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "ReassignmentEnds", "EventuallyWriteAcked"),
     *("EventuallyReadable", "EventuallyConsumed", "GroupEventuallyJoined", "CommitEventuallyAccepted"),
-    *("CommitEventuallyReadable", "TxnEventuallyEnds", "NoHangingTransaction"),
+    *("CommitEventuallyReadable", "TxnEventuallyEnds", "NoHangingTransaction", "NoLastingFailure"),
 )
 #: A broker does not return, and its partitions lack their replica.
 MISSING_BROKER = (
@@ -38,7 +38,7 @@ MISSING_BROKER = (
 NO_QUORUM = (
     *MISSING_BROKER,
     *("EventuallyLeaderElected", "ControllerBoundedTime", "ControllerAvailability", "EventuallyAdministered"),
-    *("AcceptedOperationEnds", "VoterAdditionEnds", "ServesAfterHeal", "NoLastingFailure", "StaleLeaderBoundedTime"),
+    *("AcceptedOperationEnds", "VoterAdditionEnds", "ServesAfterHeal", "StaleLeaderBoundedTime"),
 )
 #: The quorum has lost committed records, or has two logs.
 LOST_METADATA = (

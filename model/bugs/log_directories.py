@@ -144,7 +144,7 @@ BUGS: tuple[KnownBug, ...] = (
             "After a power loss, a broker opens a log that has a segment beyond its end. It concerns that replica "
             "until it drops those offsets, and the partition for good if it leads before. In the metadata log, it "
             "concerns the broker that spins while it loads.",
-            (*LOST_RECORDS, *MISSING_BROKER),
+            (*LOST_RECORDS, *MISSING_BROKER, "HighWatermarkWithinLog"),  # the gap can be at the end
         ),
     ),
     KnownBug(

@@ -174,7 +174,6 @@ _NOT_UPDATED = (
 )
 #: ZooKeeper lacks a change, and a rollback undoes it.
 _UNDONE = ("WrittenBehind", "AcknowledgedMetadataWrite", "MetadataWritesLinearizable", "EventuallyMetadataConverges")
-_REFUSED = (*OFFLINE_PARTITION, "NoLastingFailure")
 _MISSED_DELETION = (
     "The quorum deletes a topic while a broker on ZooKeeper is fenced, or at most a session before that. {}. It "
     "concerns that broker's logs of the topic, and its later partitions of those names, until the logs are deleted."
@@ -272,7 +271,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4"),
         harm="after a rollback, a broker refuses a new topic",
         stake=Stake.SERVICE,
-        trigger=Trigger(_MISSED_DELETION.format("A rollback comes before the broker's unfencing"), _REFUSED),
+        trigger=Trigger(_MISSED_DELETION.format("A rollback comes before the broker's unfencing"), OFFLINE_PARTITION),
     ),
     KnownBug(
         "MIG-STRAY-TOPIC",
@@ -288,7 +287,7 @@ BUGS: tuple[KnownBug, ...] = (
         symptom="the broker logs that the topic ID in memory does not match",
         workaround="restart the active controller",
         stake=Stake.SERVICE,
-        trigger=Trigger(_MISSED_DELETION.format("The quorum unfences the broker again"), _REFUSED),
+        trigger=Trigger(_MISSED_DELETION.format("The quorum unfences the broker again"), OFFLINE_PARTITION),
     ),
     KnownBug(
         "MIG-KEPT-PARTITION",

@@ -178,6 +178,27 @@ BUGS: tuple[KnownBug, ...] = (
         ),
     ),
     KnownBug(
+        "MOVED-LEADER-UNREACHED",
+        "kraft",
+        "A voter cannot fetch from a leader that has moved. It has one connection for each node id, and its pre-votes "
+        "keep that busy with the old, silent address of its voter set. Only a fetch would update that set.",
+        "KafkaRaftClient.maybeSendVoteRequests and NetworkClient.ready in 4.4.0; no pull request found, JIRA was not "
+        "searched",
+        ("EventuallyLeaderElected",),
+        (),
+        also=("NoUnexplainedExit",),
+        releases=Affected(first="4.0", seen=("4.4.0",), caveat="only in virtual time", note="3.9 was not tried."),
+        condition=Condition.DYNAMIC_QUORUM,
+        harm="after a controller has moved, a quorum that needs it can be down for half a minute or more",
+        workaround="move a controller only while the others are a majority",
+        stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A controller that has moved is elected twice in a row without a commit, while another voter has its "
+            "old address. It concerns the quorum until the next commit, and a broker that gives up its start.",
+            NO_QUORUM,
+        ),
+    ),
+    KnownBug(
         "REFUSED-SNAPSHOT",
         "kraft",
         "A broker repeats a refused FetchSnapshot for ever. The controller cannot serialise its refusal, and answers "

@@ -2,9 +2,11 @@
 
 import re
 from collections import defaultdict
+from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import pairwise
 
-from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, only, time_of
+from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, index_of, only, time_of
 from fencepost.harness.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -17,7 +19,7 @@ from fencepost.model.raft.metadata_log import LOG_FILE
 _MISSED, UNSYNCED_START, _AWAY = "MISSED-VOTERS", "RAFT-UNSYNCED-START", "ONLY-VOTER-AWAY"
 _CANDIDATE, _STORED_LEADER, _ANSWERS = "REMOVED-CANDIDATE", "STORED-LEADER-UNKNOWN", "REMOVED-VOTER-ANSWERS"
 _NEEDED, _STAYS = "REMOVED-LEADER-NEEDED", "REMOVED-LEADER-STAYS"
-_ADDRESS = "STALE-LEADER-ADDRESS"
+_ADDRESS, _UNREACHED = "STALE-LEADER-ADDRESS", "MOVED-LEADER-UNREACHED"
 _NOT_CAUGHT_UP = "waiting for the controller to acknowledge that we are caught up"
 _OF_ELECTIONS = ("EventuallyLeaderElected", "ControllerBoundedTime")
 #: Partitions have these rules too, but no flaw of Raft changes their logs.
@@ -171,8 +173,9 @@ class _Scan:
             self._unsynced_commits.pop(leader, None)
         is_early = sum(end >= offset for end in synced.values()) <= len(synced) // 2
         for voter, tail in self._latest_tails.items():
-            if is_early and synced.get(voter, offset) < offset <= tail.end_offset:
-                tail.is_counted = True
+            if synced.get(voter, offset) < offset <= tail.end_offset:
+                tail.is_counted |= is_early
+                # The rule also knows which voters have synced another batch at that offset.
                 self._acts.append(_at_once(UNSYNCED_START, event, "MajorityReachedHighWatermark"))
         # Whole Kafka has no event of its own for that.
         if (voters := self._voters.get(leader)) and self._committed_voters_offset < voters.offset < offset:
@@ -242,6 +245,34 @@ class _Scan:
         restart = history.following(event, ev.NodeStarted)
         self._acts += history.on_broker(flaw, node, event, restart)
         self._acts.append(Act(event.time_us, flaw, QUORUM, time_of(restart), f"broker {node}", rules=_OF_ELECTIONS))
+
+
+@finds(_UNREACHED)
+def _unreached_leaders(history: History) -> Iterator[Act]:
+    elections = [one for one in history.all(ev.RaftState) if one.state == LEADER]
+    for first, second in pairwise(elections):
+        commit = next(history.later(first.index, ev.RaftHighWatermark), None)
+        if first.node != second.node or index_of(commit) < second.index or not _has_unknown_address(history, second):
+            continue
+        without_exit = tuple(rule for rule in rules_of(_UNREACHED) if rule != "NoUnexplainedExit")
+        for act in _on_quorum(_UNREACHED, first.node, first.time_us, time_of(commit)):
+            yield act._replace(rules=without_exit)
+        for stop in history.later(first.index, ev.NodeStopped):
+            start = history.last(stop.index, ev.NodeStarted, node=stop.node)
+            is_starting = (
+                start is not None and index_of(history.registration_after(stop.node, start.index)) > stop.index
+            )
+            if stop.index < index_of(commit) and stop.node in history.header.brokers and is_starting:
+                yield Act(stop.time_us, _UNREACHED, WHOLE_CLUSTER, events=only(stop))
+
+
+def _has_unknown_address(history: History, elected: ev.RaftState) -> bool:
+    """Return whether the newest voter set of another voter lists a leader at an address that it has left."""
+    newest = {one.node: one for one in history.all(ev.RaftVoters) if one.index < elected.index}
+    if (leaders := newest.pop(elected.node, None)) is None:
+        return False
+    listed = (voter for one in newest.values() if _is_voter(one) for voter in one.voters)
+    return any(voter[:2] == leaders.own[:2] and voter[2] != leaders.own[2] for voter in listed)
 
 
 def _at_once(flaw: str, event: Event, rule: str) -> Act:

@@ -1,7 +1,7 @@
 """Finds the triggers of the flaws that undo the change or the removal of a setting."""
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from itertools import groupby
 from typing import NamedTuple
 
@@ -17,6 +17,7 @@ from fencepost.harness.checked_run.triggers.history import (
     only,
     time_of,
 )
+from fencepost.harness.engines.kafka.evidence.images import Image
 from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -117,13 +118,15 @@ def _of_deleted_topics(history: History) -> Iterator[_Stale]:
                 written[fields["resource_name"]][fields["name"]] = record
             continue
         topic = fields["topic_name"]
-        for setting in written.pop(topic, {}).values():
+        settings = written.pop(topic, {}).values()
+        in_snapshot = [*_with_settings_in_snapshot(history, settings, record)] if settings else []
+        for setting in settings:
             name, value = setting.fields["name"], setting.fields["value"]
             if value is None:
                 continue
             end = next((one.event for one in records if one.offset > record.offset and _removes(one, topic)), None)
             nodes = dict.fromkeys((*history.header.controllers, *history.header.brokers))
-            late = (node for node in nodes if _applies_at_once(history, node, setting, record))
+            late = (node for node in nodes if node in in_snapshot or _applies_at_once(history, node, setting, record))
             yield from (_Stale(_DELETED, node, topic, name, value, record.event, end) for node in late)
             for node in _with_busy_loader(history, setting):
                 yield _Stale(_DELETED, node, topic, name, value, record.event, None)
@@ -148,7 +151,7 @@ def _applies_at_once(history: History, node: int, setting: SeenMetadataRecord, r
 def _with_busy_loader(history: History, setting: SeenMetadataRecord) -> Iterator[int]:
     """Yield the brokers that have applied a setting and all later deletions of its topic at once, though up to date.
 
-    They do if their metadata thread is busy for that long. It shows only in what they describe at the end.
+    They do if their metadata thread is busy for that long. It shows in what they describe at the end.
     """
     topic, name, value = (setting.fields[field] for field in ("resource_name", "name", "value"))
     removal = [one for one in history.records("RemoveTopicRecord") if _removes(one, topic)][-1]
@@ -157,6 +160,24 @@ def _with_busy_loader(history: History, setting: SeenMetadataRecord) -> Iterator
         for described in history.later(removal.event.index, ev.BrokerDescribed):
             if normalised(described.topics.get(topic, {}).get(name)) == normalised(value):
                 yield described.node
+
+
+def _with_settings_in_snapshot(
+    history: History, settings: Collection[SeenMetadataRecord], removal: SeenMetadataRecord
+) -> Iterator[int]:
+    """Yield the nodes of whole Kafka whose next snapshot has the committed metadata, and else only these settings."""
+    if not history.header.is_tapped or any(removal.event.time_us - one.event.time_us > HANDLING_US for one in settings):
+        return
+    log = [record for commit in history.all(ev.MetadataApplied) for record in commit.records]
+    kept = [(one.offset, one.kind, one.fields) for one in settings]
+    for node in history.header.brokers:
+        later = history.later(removal.event.index, ev.RaftSnapshotCreated, node=node)
+        if snapshot := next((one for one in later if one.end_offset > removal.offset), None):
+            before = [one for one in log if one[0] <= removal.offset]
+            after = [one for one in log if removal.offset < one[0] < snapshot.end_offset]
+            stale, committed = (Image().take([*before, *added, *after]).digest for added in (kept, ()))
+            if snapshot.digest == stale != committed:
+                yield node
 
 
 def _with_unseen_logs(history: History, removal: SeenMetadataRecord) -> list[int]:

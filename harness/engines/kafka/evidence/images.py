@@ -28,7 +28,7 @@ class Image:
     def take(self, records: Iterable[Sequence[Any]]) -> Image:
         """Apply records in the history's form, and return this image."""
         for _, kind, fields in records:
-            self._take(kind, fields)
+            self._take(kind, dict(sorted(fields.items())))  # the order that they have in a stored history
         return self
 
     def _take(self, kind: str, fields: RecordFields) -> None:

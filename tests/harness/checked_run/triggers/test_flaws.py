@@ -197,6 +197,19 @@ def _late_heartbeat(has_trigger: bool) -> Failure:
     return cluster, at(unfenced, "NoFencedBrokerInIsr", "t-0", 1)
 
 
+@written("MOVED-LEADER-UNREACHED")
+def _unreached_leader(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    known = [[101, "a", "old" if has_trigger else "new"], [102, "b", "other"]]
+    for own in ([101, "a", "new"], known[1]):
+        cluster.observe("raft-voters", own[0], {"voters": known, "offset": 0, "own": own}, leader_epoch=1)
+    elections = [
+        cluster.observe("raft-state", 101, {"state": "leader", "leader": 101, "voter": True}, leader_epoch=n)
+        for n in (2, 3)
+    ]
+    return cluster, at(elections[-1], "EventuallyLeaderElected")
+
+
 @written("KAFKA-17754")
 def _late_end(has_trigger: bool) -> Failure:
     cluster = Cluster()

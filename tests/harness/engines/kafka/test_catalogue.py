@@ -166,6 +166,11 @@ def _has_busy_observer(report: Report) -> bool:
     return any("kafka-1-raft-io-thread of node 1 has not blocked" in gap["message"] for gap in report["gaps"])
 
 
+def _has_no_controller_for_long(report: Report) -> bool:
+    claims = (one for one in _events(report) if isinstance(one, ev.ControllerClaimed))
+    return next(one.time_us for one in claims if one.time_us > 5_000_000) > 35_000_000
+
+
 class Steps(NamedTuple):
     """How whole Kafka shows a flaw with its schedule in `docs/findings`, or else with that of the model.
 
@@ -178,6 +183,7 @@ class Steps(NamedTuple):
     options: tuple[str, ...] = ()
     seed: int = 1
     control_verdict: str = "valid"
+    command: tuple[str, ...] = ("real", "kafka", "--virtual-time")
 
 
 #: Kafka cleans the metadata log once a minute.
@@ -196,6 +202,12 @@ STEPS = {
     "REFUSED-JOIN-HIDES-OFFSETS": Steps("CommittedOffsetReadable", ('"2500ms"', '"100ms"')),
     "JOIN-WITHOUT-SESSION": Steps(_has_partition_without_consumer, (r'.*"pause".*', "")),
     "STALE-LEADER-ADDRESS": Steps("NoUnexplainedExit", (r",\n.*FetchSnapshotRequest.*", ""), _CLEANED),
+    "MOVED-LEADER-UNREACHED": Steps(
+        _has_no_controller_for_long,
+        ('"move-controller"', '"kill", "duration": "100ms"'),
+        ("--controllers", "2", "--brokers", "1", "--clients", "1", "--profile", "kafka-timeouts"),
+        command=("run", "--real-kafka"),
+    ),
     "UPGRADE-BEFORE-PROTOCOL": Steps(_has_fatal_subscription, ('"2100ms"', '"3000ms"')),
     "OBSERVER-BUSY-LOOP": Steps(_has_busy_observer, ('"remains": true', '"duration": "100ms"')),
 }
@@ -299,7 +311,7 @@ def test_the_control_run_of_a_flaw_is_valid(fencepost: Command, name: str, engin
 @pytest.mark.parametrize("is_control", [False, True], ids=["steps", "control"])
 @pytest.mark.parametrize("name", STEPS)
 def test_whole_kafka_shows_a_flaw_only_with_all_its_steps(fencepost: Command, name: str, is_control: bool) -> None:
-    harm, control, options, seed, control_verdict = STEPS[name]
+    harm, control, options, seed, control_verdict, command = STEPS[name]
     own = DOCS / "findings" / f"{name.lower()}.json"
     schedule = (own if own.exists() else FOLDER / f"{name}.json").read_text()
     release = WITH_ZOOKEEPER[0] if json.loads(schedule)["mode"] == "zk" else NEWEST
@@ -307,7 +319,7 @@ def test_whole_kafka_shows_a_flaw_only_with_all_its_steps(fencepost: Command, na
         kafka_artifacts(release)
     Path("steps.json").write_text(re.sub(*control, schedule) if is_control else schedule)
     options += ("--schedule", "steps.json", "--kafka-version", release, "--seed", str(seed))
-    _, out, err = fencepost("real", "kafka", "--virtual-time", "--json", *options)
+    _, out, err = fencepost(*command, "--json", *options)
     assert out, err
     report = json.loads(out)
     if is_control:
