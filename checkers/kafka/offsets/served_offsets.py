@@ -154,8 +154,10 @@ class ServedOffsets(BaseChecker):
 
     def _is_acknowledged(self, commit: _Commit, answer: _Answer) -> bool:
         promise = answer.home.acknowledged.get((commit.entry.offset, commit.entry.record))
-        is_own = promise is not None and commit.event.index > answer.load.index
-        return is_own and promise is not None and promise.event.index < answer.event.asked_before
+        # A successor can acknowledge the client's retry at the same offset.
+        if promise is None or promise.entry not in (None, commit.entry):
+            return False
+        return commit.event.index > answer.load.index and promise.event.index < answer.event.asked_before
 
     def _is_hidden(self, rule: Rule, answer: _Answer) -> bool:
         hidden = exemptions.hidden_offset(self.state, answer.event, topic_of(answer.partition))
