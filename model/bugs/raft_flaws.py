@@ -77,7 +77,9 @@ BUGS: tuple[KnownBug, ...] = (
         "KRaftControlRecordStateMachine.truncateNewEntries in 4.3.0; no JIRA found",
         ("NoSplitBrain", "LeaderCompleteness", "IndexMatchesSource"),
         (KeepsItsReadPosition,),
-        also=("MetadataMatchesRecords", "DecidedBeforeUsed"),
+        # A broker that has missed its first voter set finds no controller, and exits. So does a node that would have to
+        # truncate committed records.
+        also=("MetadataMatchesRecords", "DecidedBeforeUsed", "NoUnexplainedExit"),
         kafka_config=_DYNAMIC,
         faults=_VOTER_CHANGES,
         releases=Affected(
@@ -92,7 +94,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.METADATA,
         trigger=Trigger(
             "After a truncation, a node appends a voter set below its former log end. It concerns the quorum for good.",
-            (*LOST_METADATA, *NO_QUORUM, "NoUnexplainedExit"),  # a node exits rather than truncate committed records
+            (*LOST_METADATA, *NO_QUORUM),
         ),
     ),
     KnownBug(

@@ -133,7 +133,7 @@ class VirtualCluster(MemberCluster):
             return [node for node in nodes if not self.is_running(node)]
 
         self.clock.wait_for(lambda: self.doubts or exited() or all(map(is_ready, nodes)), _START_US)
-        if self.doubts:
+        if self.doubts or (exited() and all(map(self._has_given_up_registering, exited()))):
             return
         if failed := exited():
             raise ServerError(f"server {failed[0]} has exited", self.host(failed[0]))
@@ -142,6 +142,16 @@ class VirtualCluster(MemberCluster):
             where = stuck and f"; thread {stuck.name} of server {stuck.host} {stuck.activity.value}, at {stuck.place}"
             words = f"server {late[0]} is not ready after {_START_US // 1_000_000} s{where or ''}"
             raise ServerError(words, self.host(late[0]))
+
+    def _has_given_up_registering(self, node: int) -> bool:
+        """Whether a broker of a generated run has exited at its timeout, although another broker has started.
+
+        A flaw can cause that, such as MISSED-VOTERS after the first elections. It must not end a whole campaign, so
+        the run goes on, and the rules check that exit like any other.
+        """
+        is_late = self.clock.jvm.now_us >= self.setup.config.kafka.initial_broker_registration_timeout_us
+        is_generated = self.setup.kafka.has_generated_faults and node in self.brokers and not self.zookeepers
+        return is_late and is_generated and self.observer.controller is not None
 
     def release_of(self, node: int) -> str:
         """Return the release of a server's last process."""

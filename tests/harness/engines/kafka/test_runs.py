@@ -467,3 +467,12 @@ def test_a_campaign_repeats_only_a_sample_of_the_accepted_failures(
     options = ("--schedule=schedule.json", f"--accept={accepted}", f"--seed={seed}", "--runs=1", "--no-shrink")
     _, out, _ = fencepost("campaign", "--real-kafka", "--json", *release("4.4.0"), *options)
     assert ("in a fresh JVM, it differs" in out, "which --accept covers" in out) == (is_repeated, not is_repeated), out
+
+
+@pytest.mark.conformance
+def test_a_broker_that_misses_the_first_voter_set_is_a_violation_and_no_error(fencepost: Command) -> None:
+    """In this seed, broker 1 has fetched from a first leader that is replaced at once."""
+    _, out, err = fencepost("run", "--real-kafka", "--json", *release("4.4.0"), "--seed", "25000175")
+    assert out, err
+    first = json.loads(out)["violations"][0]
+    assert (first["rule"], first["time_us"], first["flaws"][0]["id"]) == ("NoUnexplainedExit", 0, "MISSED-VOTERS")
