@@ -27,6 +27,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.topic_lives import Life
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
@@ -141,6 +142,8 @@ class KeptMetadata(ObjectChecker):
         answer = call.answer
         if isinstance(answer, ev.DescribeTopics):
             for name, topic in self._topics.items():
+                if name in INTERNAL_TOPICS and name not in answer.topics:
+                    continue  # Kafka's admin client omits them by default.
                 seen = _id_or_present(answer.topics[name]) if name in answer.topics else Special.ABSENT
                 words = seen.name.lower() if isinstance(seen, Special) else f"present with the id {seen}"
                 self._add_read(topic, seen, words, call)

@@ -126,6 +126,16 @@ def test_a_consumer_that_only_goes_on_has_fetched_no_offset() -> None:
     assert broken(history) == []
 
 
+@pytest.mark.parametrize(("topic", "rules"), [("__share_group_state", []), ("__mine", [ACKNOWLEDGED])])
+def test_a_listing_may_omit_only_an_internal_topic(topic: str, rules: list[str]) -> None:
+    history = ClientHistory()
+    history.ask("create-topic", "t", {}, {"topic_id": "id"})
+    history.ask("alter-config", topic, {"name": "retention.bytes", "value": "-1"}, {})
+    history.ask("describe-config", topic, {}, {"entries": {"retention.bytes": "-1"}})
+    history.ask("describe-topics", None, {}, {"topics": {"t": "id"}})
+    assert broken(history) == rules
+
+
 @pytest.mark.parametrize(
     ("listed", "rules"), [({"t": "new"}, []), ({"t": "old"}, [ACKNOWLEDGED]), ({}, [ACKNOWLEDGED])]
 )
