@@ -188,6 +188,11 @@ class Steps(NamedTuple):
 
 #: Kafka cleans the metadata log once a minute.
 _CLEANED = ("--broker-property", "metadata.max.retention.ms=1")
+#: The workaround of SHARE-STATE-RETENTION.
+_UNLIMITED_STATE = (
+    '{"at": "4s", "client": 0, "f": "alter-config", "key": "__share_group_state", "name": "retention.bytes", '
+    '"value": "-1"},'
+)
 STEPS = {
     # ZooKeeper mode
     "ZK-REASSIGNMENT-END": Steps("NoAckedRecordLost", (r'.*"link".*', "")),
@@ -210,6 +215,7 @@ STEPS = {
     ),
     "UPGRADE-BEFORE-PROTOCOL": Steps(_has_fatal_subscription, ('"2100ms"', '"3000ms"')),
     "OBSERVER-BUSY-LOOP": Steps(_has_busy_observer, ('"remains": true', '"duration": "100ms"')),
+    "SHARE-STATE-RETENTION": Steps("ShareRecordDelivered", ('(?={"at": "4500ms")', _UNLIMITED_STATE)),
 }
 
 
