@@ -90,11 +90,14 @@ class RealReader(OperationReader):
 
     def _split(self, key: str, reads: list[PolledRecords]) -> list[PolledRecords]:
         """Split the reads where the replicas' logs, if the history has them, show a compaction."""
-        offsets = {offset for read in reads for offset in read.offsets}
-        for name in (ledger.name for ledger in self.state.ledger.partitions.values() if ledger.key == key):
-            known = {(name, offset) for offset in offsets}
-            reads = [part for read in reads for part in self.around_compacted(name, read, known)]
-        return reads
+        offsets, parts = {offset for read in reads for offset in read.offsets}, list[PolledRecords]()
+        for read in reads:
+            # A deleted topic of the same name has other records.
+            written = self.state.ledger.written(key, read.records[0])
+            name = next((ledger.name for ledger, entry in written if entry.offset == read.offsets[0]), "")
+            skipped = offsets.intersection(range(read.offsets[0], read.offsets[-1]))
+            parts += self.around_compacted(name, read, {(name, offset) for offset in skipped})
+        return parts
 
     def _leader_ends_by(self, key: str, end_offset: int) -> bool:
         """Whether the replicas' logs, if the history has them, show that the last leader has no further record."""

@@ -374,11 +374,16 @@ def test_the_last_isr_of_a_partition_is_outdated_if_its_only_possible_leader_has
     assert broken_rules(history.header, history.events, Returns) == broken
 
 
-@pytest.mark.parametrize(("removed", "broken"), [([1], []), ([2], ["int-poll-skip"])])
-def test_a_poll_may_skip_only_a_record_that_was_compacted_away(removed, broken):
-    history = whole_kafka()
+@pytest.mark.parametrize(
+    ("topic_id", "removed", "broken"),
+    [(TOPIC_ID, [1], []), (TOPIC_ID, [2], ["int-poll-skip"]), ("predecessor", [1], ["int-poll-skip"])],
+)
+def test_a_poll_may_skip_only_a_record_that_was_compacted_away(topic_id, removed, broken):
+    history, older = whole_kafka(), {"base_offset": 0, "records": ["o0", "o1", "o2"], "role": "leader"}
+    history.observe("log-append", 1, KEY, {"topic_id": "predecessor", **older}, leader_epoch=0)
+    history.commit(("RemoveTopicRecord", {"topic_id": "predecessor"}))
     history.asks("poll", None, {}, result={"records": {KEY: [[0, "r0"], [1, "r1"]]}})
-    history.about("log-compacted", 1, {"end_offset": 3, "removed": removed})
+    history.observe("log-compacted", 1, KEY, {"topic_id": topic_id, "end_offset": 3, "removed": removed})
     history.asks("poll", None, {}, result={"records": {KEY: [[0, "r0"], [2, "r2"]]}})
     assert broken_rules(history.header, history.events, ClientGuarantees) == broken
 
