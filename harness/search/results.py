@@ -35,7 +35,7 @@ from fencepost.harness.search.cases import AnnouncedFailure, Case, Round, StoreP
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.simulation.plugins.plugin import Plugin, waived_rules
-from fencepost.harness.simulation.spec.spec import RunSpec, names_own_workload
+from fencepost.harness.simulation.spec.spec import RunSpec, is_own_build, names_own_workload
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.fault_families import is_meant_by
 from fencepost.histories.text.plurals import count
@@ -202,9 +202,10 @@ def _may_idle(spec: RunSpec) -> bool:
     """Return whether a seed may leave its workload with nothing to check.
 
     Its faults may defeat all of a few operations, and its retention may delete all output of whole Kafka's pipeline.
-    With a patch, the patch could be the cause.
+    The user's patch or build could be the cause instead.
     """
-    return names_own_workload(spec) or (spec.whole_kafka is not None and spec.draws_cluster and not spec.has_patch)
+    is_released = spec.whole_kafka is not None and not spec.has_patch and not is_own_build(spec)
+    return names_own_workload(spec) or (is_released and spec.draws_cluster)
 
 
 class Campaign:

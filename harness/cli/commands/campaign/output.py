@@ -450,7 +450,7 @@ def _verdict_words(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -
     if idle := campaign.series.set_aside[GapKind.IDLE_RULE]:
         words += f" (in {idle} more, a rule of yours compared nothing)"
     if idle := campaign.series.set_aside[GapKind.IDLE_WORKLOAD]:
-        words += f" (in {idle} more, your operations achieved nothing)"
+        words += f" (in {idle} more, the operations left nothing to check)"
     words += f": {bugs} was not caught" if campaign.config.sought else ""
     return words + summary.losses
 

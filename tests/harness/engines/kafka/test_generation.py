@@ -191,8 +191,9 @@ def test_a_final_read_does_not_wait_for_a_timeout_that_the_brokers_refuse(excess
     assert waited_us == (config.producer.transaction_timeout_us if excess_us else timeout_us)
 
 
-def test_a_campaign_sets_aside_an_idle_workload_only_in_a_generated_cluster() -> None:
+def test_a_campaign_sets_aside_an_idle_workload_only_in_a_generated_cluster_of_a_release() -> None:
     drawn = spec_in("kraft", 0, "4.4.0")
-    for spec, is_set_aside in ((drawn, True), (replace(drawn, draws_cluster=False), False)):
+    own = drawn.on_whole_kafka(WholeKafka("4.4.0", is_local_build=True))
+    for spec, is_set_aside in ((drawn, True), (replace(drawn, draws_cluster=False), False), (own, False)):
         config = CampaignConfig(SimulatedSeeds(spec), 0, 1, 1, Path("store"))
         assert config.sets_aside(SeedOutcome(0, "unknown", gaps=[Gap(GapKind.IDLE_WORKLOAD, "")])) == is_set_aside
