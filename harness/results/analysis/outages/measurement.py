@@ -407,7 +407,7 @@ class _Observer:
         nodes = (partition.led, *gone)
         takes_over = None if serving else self._failover_setting(name, partition)
         self._record(LEADER, name, bool(serving), nodes, takes_over)
-        blocked = [self._blocks_writes(partition, leader) for leader in serving]
+        blocked = [self._blocks_writes(name, leader) for leader in serving]
         can_commit = None in blocked
         blocks_newest = blocked[-1] if blocked else None
         missing, setting = blocks_newest or ([], takes_over)
@@ -419,19 +419,28 @@ class _Observer:
             works = any(replica.is_coordinator and self._serves(node) for node, replica in partition.replicas.items())
             self._record(COORDINATOR, name, works, nodes, _LOADING if serving else takes_over)
 
-    def _blocks_writes(self, partition: _Partition, leader: int) -> tuple[list[int], str | None] | None:
+    def _blocks_writes(self, name: str, leader: int) -> tuple[list[int], str | None] | None:
         """Return the replicas and the setting that prevent a leader from committing; None if it can commit."""
+        partition = self._partitions[name]
         own = partition.replicas[leader]
-        missing = [member for member in own.isr if member != leader and not self._fetches(partition, leader, member)]
+        isr = self._isr_of(name, leader, own)
+        missing = [member for member in isr if member != leader and not self._fetches(partition, leader, member)]
         assigned, min_isr = _assignment(own)
-        if len(own.isr) < min_isr:
+        if len(isr) < min_isr:
             # The replicas that left the ISR are the cause, however long ago they left.
-            return [*missing, *(replica for replica in assigned if replica not in own.isr)], "min.insync.replicas"
+            return [*missing, *(replica for replica in assigned if replica not in isr)], "min.insync.replicas"
         if not missing:
             return None
         # The shorter of two timeouts removes an unresponsive replica from the ISR.
         timeouts = self._session_timeout, "replica.lag.time.max.ms"
         return missing, min(timeouts, key=lambda name: float(self._properties.get(name, "inf")))
+
+    def _isr_of(self, name: str, leader: int, own: Replica) -> Sequence[int]:
+        """On whole Kafka, only a poll shows that the controller has shrunk a leader's ISR within its epoch."""
+        if not self._header.is_tapped:
+            return own.isr
+        shown = self._timeline.last(self._index + 1, ev.LeaderSeen, ev.IsrChanged, node=leader, key=name)
+        return shown.isr if shown is not None and shown.leader_epoch == own.epoch else own.isr
 
     def _fetches(self, partition: _Partition, leader: int, member: int) -> bool:
         replica, reach = partition.replicas.get(member) or Replica(), self._reach

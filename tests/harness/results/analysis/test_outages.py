@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from partition_history import PartitionHistory
 
 from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.results.analysis.outages.totals import Downtime, OutageStats
@@ -310,3 +311,16 @@ def test_the_default_is_blamed_for_one_replica_only_if_it_is_one(
         Header.of({**HEADER, "properties": {"default.replication.factor": default}}), history.recorder.events
     )
     assert {each.setting for each in found if each.key == "single-0"} == {setting}
+
+
+@pytest.mark.parametrize(("isr", "has_ended"), [([1, 2], True), ([1, 2, 3], False)])
+def test_on_whole_kafka_a_poll_shows_that_the_controller_has_shrunk_an_isr(isr, has_ended):
+    history = PartitionHistory(target="kafka", observations=["log-append"], clients=[1001])
+    for node in (1, 2, 3, 1001):
+        history.observe("node-started", node, None, {"incarnation": 1})
+    history.leads(1, 0, (1, 2, 3))
+    history.observe("node-stopped", 3, None, {"how": "kill"})
+    history.about("leader-seen", 1, {"isr": isr, "replicas": [1, 2, 3], "told_by": 1}, leader_epoch=0)
+    history.reaches(1, 0, 0, (1, 2, 3))
+    *_, blocked = (one for one in outages(history.header, history.events, shortest_us=0) if one.what == "writes")
+    assert blocked.ended == has_ended
