@@ -6,7 +6,8 @@ violation even if other replicas still have them.
 *SyncedRecordsSurvive.* Kafka syncs a log by `flush.messages`, by `flush.ms` together with
 `log.flush.scheduler.interval.ms`, when it compacts the log, and at a clean shutdown. The sync of a rolled segment has
 no deadline, and is not required. A wiped disk and a wrong checksum can take synced records too. On whole Kafka, only
-`flush.messages` is checked.
+`flush.messages` is checked, and no loss that begins below the log start offset. Kafka does not sync those records, and
+the history does not show what the segments after them have kept.
 """
 
 from types import MappingProxyType
@@ -15,6 +16,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MESSAGES_AND_FILES, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -53,8 +55,13 @@ class SyncedRecords(BaseChecker):
     def _on_lost(self, event: ev.DiskLost) -> None:
         if not self.is_due(event):
             return
-        self.compared(SURVIVE)
         partition = self.state.ledger.partitions[event.key]
+        start = self.state.timeline.last(event.index, ev.LogStart, node=event.node, key=partition.key)
+        is_deleted = start and start.topic_id == partition.topic_id and event.from_offset < start.log_start_offset
+        if self.header.is_tapped and is_deleted:
+            self.skip(SURVIVE, NOT_OBSERVED)
+            return
+        self.compared(SURVIVE)
         durable = partition.replica(event.node).faults[-1].durable
         if event.from_offset < durable.end_offset:
             message = (

@@ -3,7 +3,7 @@
 from typing import Any
 
 from application_history import Run
-from partition_history import KEY, TOPIC, TOPIC_ID
+from partition_history import KEY, TOPIC, TOPIC_ID, PartitionHistory
 from real_history import ClientHistory
 from tolerated_history import LOGS, Cluster, checked
 
@@ -277,3 +277,16 @@ def restarted_leader_of_a_deleted_topic(is_wrong):
     history.leads(1, 0, (1, 2, 3) if is_wrong else (1, 2))
     history.sees_isr(1, 0, 0, (1, 2))
     return checked(history.header, history.events, "isr-membership")
+
+
+@pair(causes.NOT_OBSERVED, "SyncedRecordsSurvive")
+def unsynced_records_below_the_log_start(is_wrong):
+    """Outside: the loss begins at the log start offset."""
+    properties = {"log.flush.interval.messages": "1"}
+    history = PartitionHistory(target="kafka", observations=["log-append"], properties=properties)
+    history.leads(1, 0, (1, 2, 3))
+    for record in ("r0", "r1", "r2", "r3"):
+        history.writes(1, 0, record, role="leader")
+    history.about("log-start", 1, {"log_start_offset": 1, "end_offset": 4, "high_watermark": 1}, leader_epoch=0)
+    history.observe("disk-lost", 1, f"{KEY}/{TOPIC_ID}", {"from_offset": int(is_wrong), "end_offset": 4})
+    return checked(history.header, history.events, "synced-records")
