@@ -91,7 +91,7 @@ class EvidenceCollector:
         has_old_group_coordinator: Callable[[int], bool] = lambda _: False,
     ) -> None:
         is_migration = bool(voters and zookeepers)
-        journal = self._journal = Journal(recorder, wall_us, zookeepers if is_migration else ())
+        journal = self._journal = Journal(recorder, wall_us, zookeepers, is_migration)
         self._recorder, self._voters, self._zookeepers = recorder, voters, zookeepers
         self.keeps_messages = False
         self._seen: list[Seen] = []

@@ -26,9 +26,11 @@ class Journal:
     refused: the stale requests that were refused, by their `FencedEpoch`.
     """
 
-    def __init__(self, recorder: Recorder, wall_us: Callable[[], int], migrated_from: Sequence[int] = ()) -> None:
-        """Begin an empty journal. migrated_from: the ZooKeeper servers, if the run is a migration."""
-        self._wall_us = wall_us
+    def __init__(
+        self, recorder: Recorder, wall_us: Callable[[], int], zookeepers: Sequence[int], is_migration: bool
+    ) -> None:
+        self._wall_us, self._has_zookeeper = wall_us, bool(zookeepers)
+        migrated_from = zookeepers if is_migration else ()
         self.metadata = self.of_quorum = self.of_zookeeper = MetadataView(Header(coordinator_hash=ABSOLUTE))
         self._migrated_from = migrated_from
         self._merge = MergedMetadataLog(Header(zookeepers=list(migrated_from)))
@@ -93,7 +95,9 @@ class Journal:
             self.metadata.take(merged)
 
     def may_be_deleted(self, topic: str) -> bool:
-        """Whether a client has asked to delete a topic of this name."""
+        """Whether a broker can know that a topic of this name was deleted. On ZooKeeper, it does before the commit."""
+        if not self._has_zookeeper:
+            return any(topic_id in self.metadata.removed for topic_id in self.metadata.ids_of(topic))
         return any(isinstance(event, ev.DeleteTopic) and event.key == topic for event in self._recorder.events)
 
     def obeyed(self, exchange: Exchange, stale: StaleEpoch) -> None:

@@ -436,3 +436,11 @@ def test_a_log_start_that_no_file_has_bounds_the_high_watermark_only_until_a_res
         cluster.evidence.stop(1)
     cluster.write(1, 2, batch(2, "c", epoch=1))
     assert cluster.all(ev.LeaderStart)[-1].high_watermark == least
+
+
+def test_in_kraft_mode_only_a_committed_deletion_explains_a_topics_tombstones(cluster: Cluster) -> None:
+    journal = cluster.evidence._journal
+    cluster.recorder.client(0, "invoke", "delete-topic", 0, "orders", {})
+    assert not journal.may_be_deleted("orders")
+    journal.commit(101, 5, [[4, "RemoveTopicRecord", {"topic_id": str(TOPIC_ID)}]])
+    assert journal.may_be_deleted("orders")
