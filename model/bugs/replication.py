@@ -239,13 +239,18 @@ BUGS: tuple[KnownBug, ...] = (
         "Partition.makeLeader in branch 3.9, from reading the source",
         ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
         (EqualEpochClearsPending,),
-        also=("StrongIsr", "LeaderCompleteness"),
+        also=("StrongIsr", "LeaderCompleteness", "OnlyInSyncReplicasJoin"),
         releases=Affected(
             first="3.3", seen=("4.4.0",), caveat="once, with replica.lag.time.max.ms=5000", read=("3.9.1", "4.3.1")
         ),
         condition=Condition.REPLICAS,
         harm="a leader forgets a pending ISR change, and one crash then loses acknowledged records",
         stake=Stake.RECORDS,
+        trigger=Trigger(
+            "A leader learns a partition epoch from a response. Within a second, it proposes a follower that had then "
+            "reached its high watermark, and no longer has. It concerns that replica until it has caught up.",
+            LOST_RECORDS,
+        ),
     ),
     KnownBug(
         "KAFKA-7128",

@@ -7,7 +7,7 @@ memory, without an epoch, and may expire from there.
 *TxnResponseIsTrue.* Example: the append of PrepareCommit fails, and the commit is acknowledged all the same. Or the
 retry of a commit gets PRODUCER_FENCED. Or a fenced producer keeps getting the retriable CONCURRENT_TRANSACTIONS,
 although no change is in progress. Or a producer gets the highest epoch, so that none is left for the marker that
-fences it. After the recovery of whole Kafka, each coordinator must also describe its ids as its log has them.
+fences it. After the recovery of whole Kafka, each id that a coordinator lists must also have its log's state.
 
 *TxnStateFollowsRequests*, *TxnResponseIsTrue.* This holds after a loss too, because only the records that the
 coordinator's log still has count. A failed append stays in the log but not in memory, so a coordinator may be in any

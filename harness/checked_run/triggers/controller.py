@@ -99,6 +99,29 @@ def _proposals_without_broker_epoch(history: History) -> Iterator[Act]:
                 yield from history.on_candidate("FETCH-BEFORE-REGISTRATION", update, node)
 
 
+@finds("ISR-EQUAL-EPOCH")
+def _proposals_before_metadata(history: History) -> Iterator[Act]:
+    """The metadata of that epoch follows the response, and can find the next proposal pending."""
+    for proposal in history.all(ev.IsrProposed):
+        leader, key, name = proposal.node, proposal.key, name_of(proposal)
+        answer = history.last(proposal.index, ev.IsrChanged, node=leader, key=key)
+        if answer is None or answer.why != "answer" or answer.partition_epoch != proposal.partition_epoch:
+            continue
+        mark = history.last(answer.index, ev.HighWatermark, node=leader, key=key)
+        if mark is None or proposal.time_us > answer.time_us + HANDLING_US:
+            continue
+        for node in sorted({*proposal.isr} - {*answer.isr}):
+            append = history.last(proposal.index, ev.LogAppend, node=node, key=key)
+            end_offset = append.base_offset + len(append.records) if append else 0
+            passed = history.later(answer.index, ev.HighWatermark, node=leader, key=key)
+            is_passed = any(one.index < proposal.index and one.high_watermark > end_offset for one in passed)
+            if mark.high_watermark <= end_offset and is_passed:
+                yield Act(proposal.time_us, "ISR-EQUAL-EPOCH", key, events=only(proposal))
+                for update in history.metadata.updates[name]:
+                    if update.before and update.before.partition_epoch == proposal.partition_epoch:
+                        yield from history.on_candidate("ISR-EQUAL-EPOCH", update, node)
+
+
 @finds("KAFKA-18106")
 def _new_incarnations_in_isr(history: History) -> Iterator[Act]:
     # At a migration's copy, the quorum's registrations replace ZooKeeper's without a restart.

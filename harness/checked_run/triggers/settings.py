@@ -255,7 +255,9 @@ def _explaining(history: History, described: ev.BrokerDescribed, stale: list[_St
     for one in stale:
         shown = described.settings if one.topic is None else described.topics.get(one.topic, {})
         committed = of_broker if one.topic is None else view.own_settings("topic", one.topic)
-        if one.name in shown and one.name not in committed and normalised(shown[one.name]) == normalised(one.value):
+        # A broker's own revived setting also hides the committed default of the cluster.
+        is_removed = one.name not in committed or (one.topic is None and committed[one.name] != one.value)
+        if one.name in shown and is_removed and normalised(shown[one.name]) == normalised(one.value):
             flaws[one.topic, one.name] = one.flaw
     differences = list(outdated(described, view, False, AdminRequests(history.header, view))) if flaws else []
     return sorted(set(flaws.values())) if len(differences) == len(flaws) else []

@@ -210,6 +210,19 @@ def _unreached_leader(has_trigger: bool) -> Failure:
     return cluster, at(elections[-1], "EventuallyLeaderElected")
 
 
+@written("ISR-EQUAL-EPOCH")
+def _cleared_proposal(has_trigger: bool) -> Failure:
+    """Without the trigger, the follower was behind already."""
+    cluster = Cluster(isr=(1,))
+    cluster.of_replica("log-append", 2, role="follower", base_offset=0, records=["a"])
+    cluster.of_replica("high-watermark", 1, role="leader", high_watermark=1 if has_trigger else 2)
+    epochs, of_topic = {"leader_epoch": 0, "partition_epoch": 0}, {"topic_id": "id"}
+    cluster.observe("isr-changed", 1, {**of_topic, "isr": [1], "why": "answer"}, "t-0", **epochs)
+    cluster.of_replica("high-watermark", 1, role="leader", high_watermark=3)
+    proposal = cluster.observe("isr-proposed", 1, {**of_topic, "isr": [1, 2]}, "t-0", **epochs)
+    return cluster, at(proposal, "OnlyInSyncReplicasJoin", "t-0", 1)
+
+
 @written("KAFKA-17754")
 def _late_end(has_trigger: bool) -> Failure:
     cluster = Cluster()
@@ -919,3 +932,19 @@ def test_an_early_marker_in_the_decisions_own_epoch_needs_a_restart(has_restarte
     marker = {"role": "leader", "base_offset": 0, "records": ["m"], "marker": ["ABORT", 5], "producer": [7, 0, -1]}
     append = cluster.observe("log-append", 2, marker, "t-0")
     assert is_accepted(cluster, at(append, "DecisionIsFinal", "t-0")) == has_restarted
+
+
+@pytest.mark.parametrize(("shown", "is_named"), [("-1", True), ("5", False)])
+def test_a_revived_setting_of_a_broker_hides_the_default_of_the_cluster(shown: str, is_named: bool) -> None:
+    cluster, setting = Cluster(), {"resource_type": "broker", "name": "log.retention.bytes"}
+    own = cluster.commit(("ConfigRecord", {**setting, "resource_name": "1", "value": "-1"}))
+    cluster.observe("raft-snapshot-created", 1, {"end_offset": own.end_offset})
+    cluster.commit(("ConfigRecord", {**setting, "resource_name": "", "value": "444"}))
+    cluster.commit(("ConfigRecord", {**setting, "resource_name": "1", "value": None}))
+    cluster.observe("node-started", 1, {})
+    settings = {"log.retention.bytes": shown}
+    partitions = {"t-0": ["id", -1, 0, [1, 2], [1, 2]]}
+    end = cluster.observe(
+        "broker-described", 1, {"partitions": partitions, "topics": {}, "settings": settings, "acls": None}
+    )
+    assert is_accepted(cluster, at(end, "EventuallyMetadataConverges", node=1)) == is_named

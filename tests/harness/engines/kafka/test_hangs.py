@@ -88,6 +88,17 @@ def test_the_heap_grows_with_the_cluster(brokers: int, buffer_mb: int, heap_mb: 
     assert jvms.heap_mb_for(setup) == heap_mb
 
 
+def test_a_long_series_gets_one_jvm_with_c2_but_a_fresh_run_does_not(monkeypatch: pytest.MonkeyPatch) -> None:
+    start = Mock(side_effect=lambda *_: Mock(escape=None, heap_mb=0, most_heap_mb=2_048))
+    monkeypatch.setattr(jvms, "VirtualJvm", start)
+    monkeypatch.setattr(jvms, "built_runtime", Mock())
+    monkeypatch.setattr(jvms, "_series", {})
+    for is_fresh in [False] * 30 + [True, False]:
+        with jvms.borrowed_jvm("classes", is_fresh):
+            pass
+    assert [call.args[3] for call in start.call_args_list] == [(), jvms.WITH_C2, ()]
+
+
 # --- Kafka ------------------------------------------------------------------------------------------------------------
 
 
