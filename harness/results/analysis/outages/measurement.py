@@ -440,7 +440,9 @@ class _Observer:
         if not self._header.is_tapped:
             return own.isr
         shown = self._timeline.last(self._index + 1, ev.LeaderSeen, ev.IsrChanged, node=leader, key=name)
-        return shown.isr if shown is not None and shown.leader_epoch == own.epoch else own.isr
+        if isinstance(shown, ev.LeaderSeen | ev.IsrChanged) and shown.leader_epoch == own.epoch:
+            return shown.isr
+        return own.isr
 
     def _fetches(self, partition: _Partition, leader: int, member: int) -> bool:
         replica, reach = partition.replicas.get(member) or Replica(), self._reach
