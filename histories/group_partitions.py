@@ -2,6 +2,9 @@
 
 from functools import lru_cache
 from typing import Final, Literal
+from uuid import UUID
+
+from fencepost.histories.partition_names import in_base64
 
 OFFSETS_TOPIC = "__consumer_offsets"
 TRANSACTIONS_TOPIC = "__transaction_state"
@@ -34,6 +37,11 @@ def group_partition(group_id: str, partitions: int, formula: CoordinatorHash = A
     """
     value = java_hash(group_id)
     return ((value if formula == MASKED else abs(value)) & 0x7FFFFFFF) % partitions
+
+
+def share_partition_key(group: str, topic_id: str, index: int) -> str:
+    """Return what Kafka hashes to find a share-partition's coordinator. The topic id is a UUID in hexadecimal."""
+    return f"{group}:{in_base64(UUID(topic_id))}:{index}"
 
 
 _ESCAPES = {ord(character): f"%{ord(character):02X}" for character in "%/#=,:[]"}

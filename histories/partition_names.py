@@ -1,6 +1,8 @@
 """Reads the names of partitions. `orders-0` is partition 0 of the topic `orders`, whose name may have dashes too."""
 
+from base64 import urlsafe_b64encode
 from functools import lru_cache
+from uuid import UUID
 
 #: The model's ids begin with the topic's name, which has no colon.
 _STAND_IN = "zxid:"
@@ -36,6 +38,11 @@ def topic_of(name: str) -> str:
 def index_of(name: str) -> int:
     """Return 0 for "orders-0". Raises ValueError if the name has no index."""
     return int(split_partition(name)[1])
+
+
+def in_base64(identifier: UUID) -> str:
+    """Return an id as Kafka's files and tools write it."""
+    return urlsafe_b64encode(identifier.bytes).decode().rstrip("=")
 
 
 def stand_in_id(zxid: int) -> str:

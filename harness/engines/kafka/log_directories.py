@@ -6,6 +6,7 @@ from pathlib import Path
 
 from fencepost.harness.real.hosts.server_host import ServerHost
 from fencepost.harness.real.kafka import servers
+from fencepost.histories.partition_names import in_base64
 
 _METADATA_LOG = "__cluster_metadata-0"
 _META = "meta.properties"
@@ -30,7 +31,7 @@ class LogDirectories:
         self._failed: dict[int, bool] = {}
         self._formats = 0
         #: The id of the directory with the metadata log, by which the quorum knows a voter.
-        self.directory_id = servers.in_base64(servers.directory_id(host.node_id))
+        self.directory_id = in_base64(servers.directory_id(host.node_id))
 
     @property
     def properties(self) -> dict[str, str]:
@@ -54,7 +55,7 @@ class LogDirectories:
         self._formats += 1
         servers.set_identity(folder / _META, self._host.node_id, identifier)
         if folder == self._metadata:
-            self.directory_id = servers.in_base64(identifier)
+            self.directory_id = in_base64(identifier)
 
     def partitions(self) -> dict[int, list[str]]:
         """Return the partitions in each directory that works."""

@@ -12,6 +12,7 @@ from fencepost.harness.java.properties import write_properties
 from fencepost.harness.jvm.virtual_jvm import VirtualJvm, name_of
 from fencepost.harness.real.kafka import servers
 from fencepost.harness.real.zookeeper.servers import CLIENT_PORT
+from fencepost.histories.partition_names import in_base64
 from fencepost.histories.vocabulary import RaftVoters
 
 _COMING_VOTERS = 4
@@ -71,7 +72,7 @@ class MemberCluster(ProgramCluster):
         if not self._is_dynamic:
             return servers.format_command(storage, {**setup.servers(), **servers.FORMATTED_NODE}, setup.levels, path_of)
         voters = ",".join(
-            f"{node}@{self._controller_address(node)}:{servers.in_base64(servers.directory_id(node))}"
+            f"{node}@{self._controller_address(node)}:{in_base64(servers.directory_id(node))}"
             for node in self.controllers
         )
         command = servers.format_command(

@@ -3,7 +3,6 @@
 import re
 import shutil
 import uuid
-from base64 import urlsafe_b64encode
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 
@@ -18,6 +17,7 @@ from fencepost.harness.simulation.spec.further_settings import Reason
 from fencepost.harness.simulation.spec.spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
+from fencepost.histories.partition_names import in_base64
 from fencepost.model.configuration.effective import AS_CONFIGURED, EffectiveConfig
 from fencepost.model.configuration.known import client_fields, modelled_fields
 from fencepost.model.configuration.shape import Shape
@@ -227,8 +227,3 @@ def set_identity(meta: Path, node: int, directory: uuid.UUID) -> None:
 def directory_id(node: int) -> uuid.UUID:
     """Return the id of a node's log directory. Kafka reserves the lowest ids."""
     return uuid.UUID(int=(1 << 120) + node)
-
-
-def in_base64(identifier: uuid.UUID) -> str:
-    """Return an id as Kafka's files and tools write it."""
-    return urlsafe_b64encode(identifier.bytes).decode().rstrip("=")

@@ -26,9 +26,9 @@ from fencepost.harness.engines.kafka.evidence.messages import (
 from fencepost.harness.engines.kafka.evidence.migration_records import MigrationRecords
 from fencepost.harness.engines.kafka.evidence.watermarks import SentWatermarks
 from fencepost.harness.real.kafka.observation.metadata_records import OF_CLUSTER, MetadataSchemas, voters_in
-from fencepost.harness.real.kafka.servers import in_base64
 from fencepost.harness.wire.codec.batches import CONTROL
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.partition_names import in_base64
 from fencepost.histories.seen_epochs import FENCING_ERRORS, EpochKind, FencedEpoch, SeenEpoch
 
 _OF_LEADERS = ("BeginQuorumEpoch", "EndQuorumEpoch")

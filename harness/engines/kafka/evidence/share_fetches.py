@@ -1,13 +1,11 @@
 """The records that brokers lock for the members of share groups, from their ShareFetch responses."""
 
 from collections.abc import Iterator
-from uuid import UUID
 
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.messages import Exchange, Moment, Subscription, parts_of
-from fencepost.harness.real.kafka.servers import in_base64
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.group_partitions import SHARE_TOPIC
+from fencepost.histories.group_partitions import SHARE_TOPIC, share_partition_key
 
 
 class ShareFetches:
@@ -22,10 +20,11 @@ class ShareFetches:
     def _take_response(self, exchange: Exchange) -> None:
         for place, part in parts_of(exchange.response):
             if acquired := part.get("acquiredRecords"):
-                group, topic_id = exchange.request["groupId"], in_base64(UUID(place.topic_id))
+                group = exchange.request["groupId"]
+                owner = share_partition_key(group, place.topic_id, place.index)
                 value = {
                     "group": group,
-                    "state_log": self._journal.metadata.home(SHARE_TOPIC, f"{group}:{topic_id}:{place.index}"),
+                    "state_log": self._journal.metadata.home(SHARE_TOPIC, owner),
                     "client": exchange.client,
                     "asked": exchange.read_index,
                     "ranges": [[one["firstOffset"], one["lastOffset"], one["deliveryCount"]] for one in acquired],

@@ -8,7 +8,8 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.real.kafka.connection.wire import Connection, schema
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
-from fencepost.harness.real.kafka.servers import CLUSTER_ID, CONTROLLER_PORT, directory_id, in_base64
+from fencepost.harness.real.kafka.servers import CLUSTER_ID, CONTROLLER_PORT, directory_id
+from fencepost.histories.partition_names import in_base64
 
 _FIRST_VOTERS = 3
 _TIMEOUT = timedelta(seconds=5)

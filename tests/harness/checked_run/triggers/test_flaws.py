@@ -7,6 +7,7 @@ and has a twin that just misses the trigger.
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
+from uuid import UUID
 
 import pytest
 from written_history import WrittenHistory
@@ -244,14 +245,25 @@ def _unreplicated_decision(has_trigger: bool) -> Failure:
 
 
 @written("SHARE-STATE-RETENTION")
-def _state_beyond_retention(has_trigger: bool, limits: Sequence[tuple[str, str | None]] = (("", "100"),)) -> Failure:
-    cluster, log = Cluster(), "__share_group_state-0"
-    cluster.observe("share-fetched", 1, {"group": "g", "state_log": log, "ranges": [[0, 0, 1]]}, "t-0")
+def _state_beyond_retention(
+    has_trigger: bool, limits: Sequence[tuple[str, str | None]] = (("", "100"),), log: str = "__share_group_state-0"
+) -> Failure:
+    """The group has fetched nothing. Its state of jobs-0 is in partition 0 of two."""
+    cluster, state = Cluster(), {"leader": 1, "isr": [1], "replicas": [1], "leader_epoch": 0, "partition_epoch": 0}
+    state |= {"topic_id": "states", "adding_replicas": [], "removing_replicas": []}
+    jobs = str(UUID(int=7))
+    cluster.commit(
+        ("TopicRecord", {"name": "jobs", "topic_id": jobs}),
+        ("PartitionRecord", {**state, "topic_id": jobs, "partition": 0}),
+        ("TopicRecord", {"name": "__share_group_state", "topic_id": "states"}),
+        *(("PartitionRecord", {**state, "partition": index}) for index in (0, 1)),
+    )
+    cluster.client("invoke", "share-poll", "g", {"consumer": "c", "topics": ["jobs"]})
     for broker, value in limits:
         setting = {"resource_type": "broker", "resource_name": broker, "name": "log.retention.bytes", "value": value}
         cluster.commit(("ConfigRecord", setting))
     start = cluster.observe("log-start", 1, {"log_start_offset": 2, "file_bytes": 100 if has_trigger else 99}, log)
-    return cluster, at(start, "ShareRecordDelivered", "t-0")
+    return cluster, at(start, "ShareRecordDelivered", "jobs-0")
 
 
 def _exit(cluster: Cluster, exception: str) -> Failure:
@@ -921,6 +933,10 @@ def test_only_a_brokers_present_limit_deletes_a_share_groups_state(
     limits: list[tuple[str, str | None]], is_known: bool
 ) -> None:
     assert is_accepted(*WRITTEN["SHARE-STATE-RETENTION"](True, limits)) == is_known
+
+
+def test_retention_in_another_log_of_share_states_explains_nothing() -> None:
+    assert not is_accepted(*WRITTEN["SHARE-STATE-RETENTION"](True, log="__share_group_state-1"))
 
 
 @pytest.mark.parametrize("has_restarted", [True, False])
