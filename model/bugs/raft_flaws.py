@@ -186,9 +186,9 @@ BUGS: tuple[KnownBug, ...] = (
         "keep that busy with the old, silent address of its voter set. Only a fetch would update that set.",
         "KafkaRaftClient.maybeSendVoteRequests and NetworkClient.ready in 4.4.0; no pull request found, JIRA was not "
         "searched",
-        ("EventuallyLeaderElected",),
         (),
-        also=("NoUnexplainedExit",),
+        (),
+        also=("EventuallyLeaderElected", "NoUnexplainedExit"),
         releases=Affected(first="4.0", seen=("4.4.0",), caveat="only in virtual time", note="3.9 was not tried."),
         condition=Condition.DYNAMIC_QUORUM,
         harm="after a controller has moved, a quorum that needs it can be down for half a minute or more",
