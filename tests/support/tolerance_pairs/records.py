@@ -9,7 +9,7 @@ from tolerated_history import LOGS, Cluster, checked
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.policy import causes
-from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OK
+from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, OK, Event
 from tolerance_pairs.pair import pair
 
 LOST = "NoAckedRecordLost"
@@ -288,5 +288,8 @@ def unsynced_records_below_the_log_start(is_wrong):
     for record in ("r0", "r1", "r2", "r3"):
         history.writes(1, 0, record, role="leader")
     history.about("log-start", 1, {"log_start_offset": 1, "end_offset": 4, "high_watermark": 1}, leader_epoch=0)
-    history.observe("disk-lost", 1, f"{KEY}/{TOPIC_ID}", {"from_offset": int(is_wrong), "end_offset": 4})
+    # A minute later, each sync has ended.
+    lost = {"from_offset": int(is_wrong), "end_offset": 4}
+    for f, key, value in ("node-stopped", None, {"how": "power-loss"}), ("disk-lost", f"{KEY}/{TOPIC_ID}", lost):
+        history.events.append(Event(len(history.events), 60_000_000, OBSERVE, f, None, 1, key, value))
     return checked(history.header, history.events, "synced-records")
