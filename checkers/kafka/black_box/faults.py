@@ -9,7 +9,7 @@ closed, within a minute of that replica's deletion.
 
 *NoServerFault.* A migration driver also logs a fault when ZooKeeper refuses it. That is not checked if another
 controller has begun to claim `/controller` since, or if its session has expired within a minute of a fault of it or
-ZooKeeper.
+ZooKeeper. Such an expiry also fails a broker's notification of ISR changes, which it sends again in the next period.
 """
 
 from types import MappingProxyType
@@ -37,6 +37,7 @@ _OF_SHUTDOWNS = Trait.SHUTS_DOWN_PROCESS | Trait.RESTARTS_REPEATEDLY
 #: A server may notice a failed disk this late. Less would blame correct servers, and more would hide their own faults.
 _AFTER_US = 60_000_000
 _OF_DRIVER = "zk migration fault"
+_OF_ISR_NOTIFICATION = "scheduled task 'isr-change-propagation'"
 #: What a driver logs if /migration has another version than it expects.
 FOREIGN_WRITE = "on KRaft Migration ZNode failed"
 _FENCED = ("ControllerMovedException", FOREIGN_WRITE)
@@ -71,9 +72,9 @@ class ServerFaults(BaseChecker):
 
     def _is_refused_by_zookeeper(self, fault: ev.ServerFault) -> bool:
         timeline, text = self.state.timeline, " ".join(fault.lines[:2])
-        if _OF_DRIVER not in text:
+        if _OF_DRIVER not in text and _OF_ISR_NOTIFICATION not in text:
             return False
-        if any(words in text for words in _FENCED):
+        if _OF_DRIVER in text and any(words in text for words in _FENCED):
             # The merged view of a migration has no `migration-claimed`.
             claims = (one for one in timeline.all(ev.MigrationState) if one.state == "BECOME_CONTROLLER")
             owners = [one.node for one in claims if one.time_us <= fault.at_us]

@@ -160,6 +160,22 @@ def counts_after_fault(history, at_s, *lines):
     return history.checked_by(ServerFaults).counts
 
 
+@pytest.mark.parametrize(
+    ("task", "hit", "at_s", "is_explained"),
+    [
+        ("isr-change-propagation", 11, 3, True),
+        ("isr-change-propagation", 12, 3, False),
+        ("isr-change-propagation", 11, 70, False),
+        ("isr-expiration", 11, 3, False),
+    ],
+)
+def test_an_expired_session_may_fail_the_notification_of_isr_changes(task, hit, at_s, is_explained):
+    history = Servers(zookeepers=[201])
+    history.hits("isolate", hit)
+    lines = f"Uncaught exception in scheduled task '{task}'", "ZooKeeperClientExpiredException"
+    assert counts_after_fault(history, at_s, *lines) == ({} if is_explained else {"NoServerFault": 1})
+
+
 @pytest.mark.parametrize(("node", "at_s", "is_explained"), [(11, 3, True), (11, 1, False), (12, 3, False)])
 def test_a_server_may_log_a_fault_while_an_upgrade_shuts_it_down(node, at_s, is_explained):
     history = Servers()
