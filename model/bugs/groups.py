@@ -299,6 +299,24 @@ BUGS: tuple[KnownBug, ...] = (
         ),
     ),
     KnownBug(
+        "GROUP-PENDING-DELETION",
+        "any",
+        "The classic group coordinator deletes an offset of an open transaction only from memory. It writes a "
+        "tombstone only if the partition has a committed offset, so its log and its answers differ after the commit.",
+        "GroupMetadata.removeOffsets; the new coordinator writes that tombstone (KAFKA-14505); JIRA was not searched",
+        (),
+        (),
+        also=("StableOffsetFetch",),
+        releases=Affected(first="2.4", fixed=("4.0.0",), seen=("3.9.1",), caveat="in virtual time only", read=("3.9",)),
+        harm="an offset that is deleted during its transaction stays in the log, so a failover can bring it back",
+        workaround="stop a group's transactional producers before you delete its offsets",
+        stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A deletion of an offset is acknowledged without a tombstone while the offset's transaction is open. It "
+            "concerns the reads that miss that offset."
+        ),
+    ),
+    KnownBug(
         "LATE-SYNC-GROUP",
         "any",
         "A coordinator accepts a late SyncGroup for its predecessor's generation. A generation is stored only with its "

@@ -233,6 +233,22 @@ def _lost_tombstones(history: History) -> Iterator[Act]:
             yield Act(successor.time_us, "GROUP-UNREPLICATED-DELETION", deleted.key, events=events)
 
 
+@finds("GROUP-PENDING-DELETION")
+def _missing_tombstones(history: History) -> Iterator[Act]:
+    for answer in (one for one in history.all(ev.DeleteOffsets) if one.type == OK):
+        for accepted in history.earlier(answer.index, ev.TxnOffsetsAccepted, key=answer.key):
+            appends = history.later(accepted.index, ev.LogAppend, node=accepted.node, key=accepted.partition)
+            markers = (
+                one for one in appends if one.marker and one.producer and one.producer[0] == accepted.producer[0]
+            )
+            if index_of(next(markers, None)) < answer.index:
+                continue
+            tombstones = history.later(accepted.index, ev.OffsetDeleted, key=answer.key)
+            written = {one.of for one in tombstones if one.index < answer.index}
+            if any(key in answer.partitions and key not in written for key in accepted.offsets):
+                yield Act(answer.time_us, "GROUP-PENDING-DELETION", accepted.key, events=only(accepted))
+
+
 @finds("COMPACTED-TAIL")
 def _members_before_compacted_tails(history: History) -> Iterator[Act]:
     for proposal in history.all(ev.IsrProposed):

@@ -415,6 +415,17 @@ def _lost_tombstone(has_trigger: bool) -> Failure:
     return cluster, replace(at(answer, "CommittedOffsetReadable", "g"), time_us=start.time_us)
 
 
+@written("GROUP-PENDING-DELETION")
+def _missing_tombstone(has_trigger: bool) -> Failure:
+    cluster, offset = Cluster(), {"offsets": {"u-0": 7}, "partition": "t-0", "producer": [7, 0]}
+    accepted = cluster.observe("txn-offsets-accepted", 1, offset, "g")
+    if not has_trigger:
+        tombstone = {"of": "u-0", "partition": "t-0", "record_offset": 5, "why": "offsets"}
+        cluster.observe("offset-deleted", 1, tombstone, "g")
+    answer = cluster.client("ok", "delete-offsets", "g", {"partitions": ["u-0"]})
+    return cluster, replace(at(accepted, "StableOffsetFetch", "g"), time_us=answer.time_us)
+
+
 @written("REFUSED-JOIN-HIDES-OFFSETS")
 def _refused_join(has_trigger: bool) -> Failure:
     cluster, of_log = Cluster(), {"partition": "__consumer_offsets-0"}

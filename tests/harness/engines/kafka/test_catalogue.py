@@ -197,6 +197,7 @@ STEPS = {
     # ZooKeeper mode
     "ZK-REASSIGNMENT-END": Steps("NoAckedRecordLost", (r'.*"link".*', "")),
     "ZK-UNSEEN-RESTART": Steps("NoEpochResumedWithLoss", (r',\n.*"pause".*', "")),
+    "GROUP-PENDING-DELETION": Steps("StableOffsetFetch", ('"3500ms"', '"5s"')),
     "LATE-SYNC-GROUP": Steps("NoSpuriousFatalError", (r'.*"replicas": \[2, 1\].*', "")),
     "ZOOKEEPER-2332": Steps("NoUnexplainedExit", (r'.*"slow-fsync".*', ""), seed=2),  # that seed has ext4
     # Its control too loses records that only the leader had.
