@@ -15,6 +15,7 @@ from fencepost.harness.real.kafka.clients import plan
 from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.existing import cleanup
 from fencepost.harness.simulation.spec.topics import TOPICS
+from fencepost.harness.simulation.workload.clients import LATE_TOPIC
 
 FOREIGN = "payroll-of-others"
 #: Never connected to: every client is replaced.
@@ -79,7 +80,7 @@ class FakeKafka:
         code = (
             _DENIED
             if "create" in self.denied
-            else (library.InvalidRequestError.errno if not name.endswith(TOPICS) else 0)
+            else (library.InvalidRequestError.errno if not name.endswith((*TOPICS, LATE_TOPIC)) else 0)
         )
         if not (code or validate_only):
             self.settings[name] = {**self.defaults, **asked["configs"]}
