@@ -236,17 +236,20 @@ def _lost_tombstones(history: History) -> Iterator[Act]:
 @finds("GROUP-PENDING-DELETION")
 def _missing_tombstones(history: History) -> Iterator[Act]:
     for answer in (one for one in history.all(ev.DeleteOffsets) if one.type == OK):
-        for accepted in history.earlier(answer.index, ev.TxnOffsetsAccepted, key=answer.key):
-            appends = history.later(accepted.index, ev.LogAppend, node=accepted.node, key=accepted.partition)
-            markers = (
-                one for one in appends if one.marker and one.producer and one.producer[0] == accepted.producer[0]
-            )
-            if index_of(next(markers, None)) < answer.index:
-                continue
-            tombstones = history.later(accepted.index, ev.OffsetDeleted, key=answer.key)
-            written = {one.of for one in tombstones if one.index < answer.index}
-            if any(key in answer.partitions and key not in written for key in accepted.offsets):
+        requests = history.earlier(answer.index, ev.GroupRequest, key=answer.key)
+        if (request := next((one for one in requests if one.api == "delete-offsets"), None)) is None:
+            continue
+        tombstones = history.later(request.index, ev.OffsetDeleted, key=answer.key)
+        unwritten = {*answer.partitions} - {one.of for one in tombstones if one.index < answer.index}
+        for accepted in history.earlier(request.index, ev.TxnOffsetsAccepted, key=answer.key):
+            if not unwritten.isdisjoint(accepted.offsets) and index_of(_next_marker(history, accepted)) > request.index:
                 yield Act(answer.time_us, "GROUP-PENDING-DELETION", accepted.key, events=only(accepted))
+
+
+def _next_marker(history: History, accepted: ev.TxnOffsetsAccepted) -> Event | None:
+    """Return the first append, on any replica, that ends the transaction of these offsets."""
+    markers = (one for one in history.later(accepted.index, ev.LogAppend, key=accepted.partition) if one.marker)
+    return next((one for one in markers if one.producer and one.producer[0] == accepted.producer[0]), None)
 
 
 @finds("COMPACTED-TAIL")

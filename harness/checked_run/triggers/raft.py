@@ -254,9 +254,8 @@ def _unreached_leaders(history: History) -> Iterator[Act]:
         commit = next(history.later(first.index, ev.RaftHighWatermark), None)
         if first.node != second.node or index_of(commit) < second.index or not _has_unknown_address(history, second):
             continue
-        without_exit = tuple(rule for rule in rules_of(_UNREACHED) if rule != "NoUnexplainedExit")
         for act in _on_quorum(_UNREACHED, first.node, first.time_us, time_of(commit)):
-            yield act._replace(rules=without_exit)
+            yield act._replace(rules=_rules_without_exit(_UNREACHED))
         for stop in history.later(first.index, ev.NodeStopped):
             start = history.last(stop.index, ev.NodeStarted, node=stop.node)
             is_starting = (
@@ -275,6 +274,11 @@ def _has_unknown_address(history: History, elected: ev.RaftState) -> bool:
     return any(voter[:2] == leaders.own[:2] and voter[2] != leaders.own[2] for voter in listed)
 
 
+def _rules_without_exit(flaw: str) -> tuple[str, ...]:
+    """An exit has a trigger of its own, so that a lasting one does not explain every crash."""
+    return tuple(rule for rule in rules_of(flaw) if rule != "NoUnexplainedExit")
+
+
 def _at_once(flaw: str, event: Event, rule: str) -> Act:
     return Act(event.time_us, flaw, QUORUM, event.time_us, node=event.node, rules=(rule,))
 
@@ -282,8 +286,7 @@ def _at_once(flaw: str, event: Event, rule: str) -> Act:
 def _on_quorum(flaw: str, node: int, from_us: int, until_us: int | None) -> list[Act]:
     """Return a trigger on the quorum, and on all that depends on it."""
     if flaw == _ADDRESS:  # only an observer is lost
-        without_exit = tuple(rule for rule in rules_of(flaw) if rule != "NoUnexplainedExit")
-        own = Act(from_us, flaw, f"broker {node}", until_us, rules=without_exit)
+        own = Act(from_us, flaw, f"broker {node}", until_us, rules=_rules_without_exit(flaw))
         return [own, own._replace(object=WHOLE_CLUSTER, through=own.object, node=node)]
     act = Act(from_us, flaw, QUORUM, until_us, rules=LOST_METADATA if flaw == UNSYNCED_START else None)
     rules = tuple(rule for rule in rules_of(flaw) if rule not in _OF_ANY_LOG)

@@ -416,9 +416,16 @@ def _lost_tombstone(has_trigger: bool) -> Failure:
 
 
 @written("GROUP-PENDING-DELETION")
-def _missing_tombstone(has_trigger: bool) -> Failure:
+def _missing_tombstone(has_trigger: bool, is_early: bool = False, has_ended: bool = False) -> Failure:
     cluster, offset = Cluster(), {"offsets": {"u-0": 7}, "partition": "t-0", "producer": [7, 0]}
+    request = {"api": "delete-offsets", "member": "", "generation": -1, "request": 1}
+    if is_early:
+        cluster.observe("group-request", 1, request, "g")
     accepted = cluster.observe("txn-offsets-accepted", 1, offset, "g")
+    if has_ended:  # on the next coordinator
+        cluster.of_replica("log-append", 2, base_offset=0, records=["m"], marker=["COMMIT", 1], producer=[7, 0, -1])
+    if not is_early:
+        cluster.observe("group-request", 1, request, "g")
     if not has_trigger:
         tombstone = {"of": "u-0", "partition": "t-0", "record_offset": 5, "why": "offsets"}
         cluster.observe("offset-deleted", 1, tombstone, "g")
@@ -944,6 +951,11 @@ def test_only_a_brokers_present_limit_deletes_a_share_groups_state(
     limits: list[tuple[str, str | None]], is_known: bool
 ) -> None:
     assert is_accepted(*WRITTEN["SHARE-STATE-RETENTION"](True, limits)) == is_known
+
+
+@pytest.mark.parametrize("change", ["is_early", "has_ended"])
+def test_a_deletion_outside_the_transaction_does_not_explain_its_missing_offset(change: str) -> None:
+    assert not is_accepted(*WRITTEN["GROUP-PENDING-DELETION"](True, **{change: True}))
 
 
 def test_retention_in_another_log_of_share_states_explains_nothing() -> None:
