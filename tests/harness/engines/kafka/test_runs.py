@@ -327,7 +327,8 @@ def test_the_guide_shows_what_is_printed(tmp_path: Path) -> None:
 def test_a_late_marker_ends_the_next_transaction(
     fencepost: Command, version: str, verdict: str, flaws: set[str]
 ) -> None:
-    options = ("--transaction-version", version, "--broker-property", "request.timeout.ms=500", "--seed", "1")
+    settings = (f"transaction.version={version}", "request.timeout.ms=500")
+    options = ("--seed", "1", *(f"--broker-property={one}" for one in settings))
     report, _ = run(fencepost, *release("4.4.0"), "--schedule", str(DOCS / "findings" / "late-marker.json"), *options)
     assert (report["verdict"], {flaw["id"] for one in report["violations"] for flaw in one["flaws"]}) == (
         verdict,
