@@ -250,7 +250,8 @@ class ControllerRequest(Observation, f="controller-request", section=Section.CON
     Each attempt is an event. `api` is an administrator's operation, `alter-partition`, `register-broker`,
     `register-controller`, `heartbeat`, `controlled-shutdown` or `allocate-producer-ids`. A heartbeat is left out if
     the server has had an equal one in the same controller epoch, and has not refused it.
-    The other fields are those of the request that rules need.
+    The other fields are those of the request that rules need. On whole Kafka, a KRaft broker's heartbeat has
+    `metadata_offset`, the last that it has applied.
     """
 
     request: int
@@ -266,6 +267,7 @@ class ControllerRequest(Observation, f="controller-request", section=Section.CON
     supported: Mapping[str, int] = EMPTY
     want_fence: bool = False
     want_shut_down: bool = False
+    metadata_offset: int = -1
     offline_replicas: Sequence[tuple[str, int]] = ()
     level: int = -1
     election_type: str = ""

@@ -169,5 +169,9 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a broker that was long away serves stale offsets, and loses writes with acks=1",
         workaround="restart a broker that has loaded a snapshot while it ran",
         stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A running broker gets a snapshot in place of the record that removes it from a partition's replicas. It "
+            "concerns that replica until the process ends.",
+        ),
     ),
 )

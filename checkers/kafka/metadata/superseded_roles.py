@@ -10,6 +10,10 @@ a leader, and goes on acknowledging writes with acks=1. The next leader has none
 role ends with a new leader epoch, with its removal from the replicas, or with its topic. Other nodes know what is in a
 request that they have answered without an error: LeaderAndIsr, StopReplica, Vote, and the beginning or end of a quorum
 epoch. What a node does in the same instant is not checked, because it changes its roles one by one.
+
+*NoSupersededRole.* In virtual time only the appends of a leading KRaft broker are checked, because a message may be
+sent long after it was made. A broker knows the metadata up to the offset in its heartbeat: MetadataLoader raises that
+offset only after the replicas have changed their roles.
 """
 
 from types import MappingProxyType
@@ -17,8 +21,9 @@ from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
+from fencepost.checkers.core.rule import KRAFT, MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.policy import causes
 from fencepost.checkers.state.metadata_view import PartitionChange, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -45,18 +50,25 @@ class _News(NamedTuple):
     words: str
 
 
+class _Loaded(NamedTuple):
+    """The event which shows that a broker has the metadata below `end_offset`."""
+
+    event: ev.MetadataApplied | ev.RaftSnapshotLoaded | ev.ControllerRequest
+    end_offset: int
+
+
 class SupersededRoles(BaseChecker):
     """Checks that a replica stops acting in its role once its node has learned that the role is over."""
 
     name = "superseded-roles"
     claim = ClaimKind.EPOCH_FENCING
-    rules = (SUPERSEDED,)
+    rules = tapped_rules = (SUPERSEDED,)
     due = MappingProxyType({SUPERSEDED: ev.LogAppend})
     views = (View.QUORUM,)
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
-        return header.offers(ev.RoleSuperseded.F)
+        return header.mode == KRAFT if header.is_tapped else header.offers(ev.RoleSuperseded.F)
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
@@ -66,7 +78,7 @@ class SupersededRoles(BaseChecker):
         #: The quorum's changes of partitions, in the order of their offsets.
         self._changes: list[PartitionChange] = []
         #: KRaft broker -> the last metadata that its process has loaded; -> how many of the changes that has
-        self._loaded: dict[int, ev.MetadataApplied | ev.RaftSnapshotLoaded] = {}
+        self._loaded: dict[int, _Loaded] = {}
         self._known_changes: dict[int, int] = {}
 
     # --- roles ------------------------------------------------------------------------------------------------------
@@ -98,33 +110,37 @@ class SupersededRoles(BaseChecker):
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
         if event.role == "broker":
-            self._loaded[event.node] = event
-            self._learn(event)
+            self._learn(event.node, _Loaded(event, event.end_offset))
         elif (changes := self.state.metadata.changes) is not None:
             self._changes += changes.partitions
             # A broker can apply a batch before any controller has reported its records.
-            for loaded in self._loaded.values():
-                self._learn(loaded)
+            for broker, loaded in self._loaded.items():
+                self._learn(broker, loaded)
 
     @handles()
     def _on_snapshot(self, event: ev.RaftSnapshotLoaded) -> None:
         # In a combined node, it may have been the controller that loaded it.
         if event.node not in self.header.controllers:
-            self._loaded[event.node] = event
-            self._learn(event)
+            self._learn(event.node, _Loaded(event, event.end_offset))
 
-    def _learn(self, loaded: ev.MetadataApplied | ev.RaftSnapshotLoaded) -> None:
-        known = self._known_changes.get(loaded.node, 0)
+    @handles()
+    def _on_heartbeat(self, event: ev.ControllerRequest) -> None:
+        if event.metadata_offset >= 0:
+            self._learn(event.from_, _Loaded(event, event.metadata_offset + 1))
+
+    def _learn(self, broker: int, loaded: _Loaded) -> None:
+        self._loaded[broker] = loaded
+        known = self._known_changes.get(broker, 0)
         while known < len(self._changes) and self._changes[known].offset < loaded.end_offset:
             change = self._changes[known]
             known += 1
-            replica = loaded.node, key_of(change.partition)
+            replica = broker, key_of(change.partition)
             role = self._roles.get(replica)
             if isinstance(role, _ReplicaRole) and _ends(change, role):
-                self._news.setdefault(replica, _News(loaded, f"the metadata record at offset {change.offset}"))
+                self._news.setdefault(replica, _News(loaded.event, f"the metadata record at offset {change.offset}"))
             elif change.after is not None and isinstance(role, _ReplicaRole) and change.after.topic_id == role.topic_id:
                 self._news.pop(replica, None)  # removed from the replicas and added again, within one epoch
-        self._known_changes[loaded.node] = known
+        self._known_changes[broker] = known
 
     # --- acts -------------------------------------------------------------------------------------------------------
 
@@ -139,6 +155,12 @@ class SupersededRoles(BaseChecker):
         | ev.RaftAppend
         | ev.RaftHighWatermark,
     ) -> None:
+        if self.header.is_tapped:
+            if not (isinstance(event, ev.LogAppend) and event.role == "leader"):
+                return
+            if event.node not in self._loaded:
+                self.skip(SUPERSEDED, causes.NOT_OBSERVED)
+                return
         self.compared(SUPERSEDED)
         news = self._news.get((event.node, event.key))
         if news is None or news.event.time_us == event.time_us:

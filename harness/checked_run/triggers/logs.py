@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_PERIOD, FLUSH_TIME, NO_FLUSH
-from fencepost.harness.checked_run.triggers.history import History, finds, index_of, name_of, only
+from fencepost.harness.checked_run.triggers.history import History, finds, index_of, name_of, only, time_of
 from fencepost.harness.kafka_code.part import Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
@@ -267,3 +267,20 @@ def _members_before_compacted_tails(history: History) -> Iterator[Act]:
             if (lacking := range(last.base_offset + len(last.records), start.end_offset)) and removed >= {*lacking}:
                 end = history.following(last, ev.LogAppend, key=key)
                 yield from history.on_replica("COMPACTED-TAIL", name, member, proposal, end)
+
+
+@finds("MOVED-IN-SNAPSHOT")
+def _replicas_moved_in_snapshots(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        for node in sorted({*before.replicas} - {*after.replicas}):
+            for jump in history.later(update.event.index, ev.RaftLogStart, node=node):
+                last = history.last(jump.index, ev.RaftAppend, ev.MetadataApplied, node=node)
+                if last is not None and _end_offset(last) < _end_offset(update.event) <= jump.log_start_offset:
+                    stop = history.following(last, ev.NodeStopped)
+                    if jump.index < index_of(stop):
+                        yield Act(jump.time_us, "MOVED-IN-SNAPSHOT", update.key, time_of(stop), node=node)
+
+
+def _end_offset(batch: Event) -> int:
+    assert isinstance(batch, ev.RaftAppend | ev.MetadataApplied)
+    return batch.end_offset

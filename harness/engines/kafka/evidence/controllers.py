@@ -100,6 +100,9 @@ class KraftControllers:
         for place, fields in _requests_in(exchange):
             numbers[place] = next(self._counter)
             value = {"request": numbers[place], "api": _APIS[exchange.api], "from": exchange.client, **fields}
+            # A ZooKeeper-mode broker in a migration reports an offset that it has fetched, but applies nothing.
+            if exchange.api == "BrokerHeartbeat" and exchange.client not in self._journal.obeyed_controllers:
+                value["metadata_offset"] = exchange.request["currentMetadataOffset"]
             self._journal.add(ev.ControllerRequest, exchange.server, None, value)
 
     def _take_response(self, exchange: Exchange) -> None:

@@ -131,6 +131,7 @@ class Body(TypedDict, total=False):
     brokerId: int
     brokerEpoch: int
     incarnationId: str
+    currentMetadataOffset: int
     wantFence: bool
     wantShutDown: bool
     controllerEpoch: int

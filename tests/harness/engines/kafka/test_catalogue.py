@@ -148,11 +148,6 @@ def _has_deleted_records(report: Report) -> bool:
     return min(_finally_read(report)) < deletion.low_watermark
 
 
-def _has_lost_write(report: Report) -> bool:
-    writes = (one for one in _events(report) if isinstance(one, ev.Produce) and one.type == "ok")
-    return not {record for one in writes for record in one.records} <= {*_finally_read(report).values()}
-
-
 def _has_partition_without_consumer(report: Report) -> bool:
     (group,) = (one for one in _events(report) if isinstance(one, ev.DescribeGroup) and one.type == "ok")
     return {one for own in group.members.values() for one in own} != {"orders-0", "orders-1"}
@@ -204,7 +199,7 @@ STEPS = {
     "COMPACTED-TAIL": Steps("OnlyInSyncReplicasJoin", ('"compact"', '"delete"'), control_verdict="invalid"),
     # KRaft
     "ERASED-CHECKPOINTS": Steps(_has_deleted_records, (r', "isolate[^"]*"', "")),
-    "MOVED-IN-SNAPSHOT": Steps(_has_lost_write, ('"12s"', '"8s"'), _CLEANED),
+    "MOVED-IN-SNAPSHOT": Steps("NoSupersededRole", ('"12s"', '"8s"'), _CLEANED),
     "REFUSED-JOIN-HIDES-OFFSETS": Steps("CommittedOffsetReadable", ('"2500ms"', '"100ms"')),
     "JOIN-WITHOUT-SESSION": Steps(_has_partition_without_consumer, (r'.*"pause".*', "")),
     "STALE-LEADER-ADDRESS": Steps("NoUnexplainedExit", (r",\n.*FetchSnapshotRequest.*", ""), _CLEANED),
@@ -333,6 +328,7 @@ def test_whole_kafka_shows_a_flaw_only_with_all_its_steps(fencepost: Command, na
         assert report["verdict"] == control_verdict, (report["violations"], report["gaps"])
     if callable(harm):
         assert harm(report) != is_control
+        assert is_control or report["verdict"] != "valid"
     elif is_control:
         assert harm not in {one["rule"] for one in report["violations"]}
     else:
