@@ -8,7 +8,7 @@ on every machine.
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from fencepost.harness.checked_run.trials import attempt
+from fencepost.harness.checked_run.extra_runs import attempt
 from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.results.analysis.history_index import HistoryIndex, fault_nodes
@@ -124,12 +124,12 @@ def without_fault(spec: RunSpec, index: int) -> RunSpec:
 def try_on_whole_kafka(variation: Variation, rule: str) -> Experiment | None:
     """Run and check a changed spec of whole Kafka. Return None if it cannot be run, or is not fully checked."""
     spec = variation.spec if variation.without is None else without_fault(variation.spec, variation.without)
-    trial, result = attempt(spec, lambda run: run.concluded())
-    if result is None or trial.crash or not (trial.rules or trial.is_whole):
+    extra_run, result = attempt(spec, lambda run: run.concluded())
+    if result is None or extra_run.crash or not (extra_run.rules or extra_run.is_whole):
         return None
-    outcome = _outcome(rule, trial.rules)
+    outcome = _outcome(rule, extra_run.rules)
     skipped = 0 if outcome == FAILS else len(variation.spec.schedule) - len(spec.schedule) - 1
-    return Experiment(variation, outcome, trial.rules, skipped, result.events if outcome == PASSES else ())
+    return Experiment(variation, outcome, extra_run.rules, skipped, result.events if outcome == PASSES else ())
 
 
 def _outcome(rule: str, broken: Sequence[str]) -> str:
@@ -152,11 +152,11 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
             raise TimeoutError("the budget has ended")
         return run.concluded()
 
-    trial, result = attempt(variation.spec, perform, stops_at=rule)
+    extra_run, result = attempt(variation.spec, perform, stops_at=rule)
     # It may lack faults and operations, and so have nothing to compare: that is its purpose.
-    if result is None or trial.crash or not (trial.rules or trial.is_whole):
+    if result is None or extra_run.crash or not (extra_run.rules or extra_run.is_whole):
         return None
-    rules, events = trial.rules, result.events
+    rules, events = extra_run.rules, result.events
     happened = {fault.fault for fault in HistoryIndex(result.header, events).faults}
     outcome = _outcome(rule, rules)
     skipped = 0 if outcome == FAILS else len(faults - happened - {variation.without})

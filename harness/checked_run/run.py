@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.checked_run.explanation import explain_by_messages
+from fencepost.harness.checked_run.extra_runs import ExtraRuns
 from fencepost.harness.checked_run.questions.baseline import add_baseline, ask_for_baseline
 from fencepost.harness.checked_run.questions.determinism import ask_about_determinism, check_shared_state
 from fencepost.harness.checked_run.questions.kafka_code import ask_about_kafka_code, note_code_activity
 from fencepost.harness.checked_run.questions.known_flaws import ask_about_doubted_flaws, ask_about_late_end
 from fencepost.harness.checked_run.questions.repairs import ask_about_repairs
-from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.results.runs.result import RunResult
@@ -65,20 +65,20 @@ def examined(
     is_accepted: whether the campaign does not count the run's failure. Whole Kafka then samples it like a pass.
     """
     run.advance()
-    trials = Trials(run.events, watch=watch)
+    extra_runs = ExtraRuns(run.events, watch=watch)
     note_code_activity(run)
     check_shared_state(run)
-    again = ask_about_determinism(run, trials, position, is_accepted)
-    baseline = ask_for_baseline(run, trials)
-    controller_flaws = ask_about_kafka_code(run, trials, again.acts)
+    again = ask_about_determinism(run, extra_runs, position, is_accepted)
+    baseline = ask_for_baseline(run, extra_runs)
+    controller_flaws = ask_about_kafka_code(run, extra_runs, again.acts)
     if run.spec.whole_kafka is None:  # nothing can repair Kafka itself
-        ask_about_repairs(run, trials)
-        ask_about_late_end(run, trials)
-        ask_about_doubted_flaws(run, trials)
+        ask_about_repairs(run, extra_runs)
+        ask_about_late_end(run, extra_runs)
+        ask_about_doubted_flaws(run, extra_runs)
     result = run.concluded()
     result.controller_flaws = controller_flaws
     add_baseline(result, baseline)
-    trials.hand_over(run, result)
+    extra_runs.hand_over(run, result)
     if again.trace_for is not None:
         explain_by_messages(result, again.trace_for)
     return result

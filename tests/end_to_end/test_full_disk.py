@@ -91,9 +91,9 @@ def test_a_comparison_is_reported_if_its_plot_cannot_be_written(
 @pytest.mark.usefixtures("full_disk")
 def test_a_failing_test_reports_its_violation(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(context, "store", tmp_path / "kept")
-    trial = ClusterRun(runs.run(SMALL_SPEC), "test_kafka.py::test_power")
+    cluster_run = ClusterRun(runs.run(SMALL_SPEC), "test_kafka.py::test_power")
     with pytest.raises(ClusterFailure) as caught:
-        trial.assert_valid()
+        cluster_run.assert_valid()
     first, *_, last = str(caught.value).splitlines()
     assert first.startswith("INVALID  LeaderCompleteness")
     assert last == f"  {tmp_path / 'kept'}: {WHY.replace('--store', '--fencepost-store')}"

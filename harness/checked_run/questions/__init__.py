@@ -1,4 +1,4 @@
-"""The questions that extra runs answer, one or two in each module. `trials.py` makes the runs.
+"""The questions that extra runs answer, one or two in each module. `extra_runs.py` makes the runs.
 
 An extra run answers *broke*, *held* or *open* for a rule and an object, and a crash is always open. What decides the
 verdict goes into the header, so `check` agrees with the run.

@@ -1,14 +1,14 @@
 """What happens without the plugins' changes and the patch of Kafka's code? That run is the baseline."""
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.checked_run.trials import Trials
+from fencepost.harness.checked_run.extra_runs import ExtraRuns
 from fencepost.harness.checked_run.variants import baseline_of
 from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.inherited import inherited_subjects
 from fencepost.harness.results.analysis.baseline.measures import measured
+from fencepost.harness.results.runs.extra_run import ExtraRun
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.trial import Trial
 from fencepost.harness.results.violations.reported import subjects_of
 from fencepost.harness.simulation.execution.plugin_use import without_changes
 from fencepost.harness.simulation.plugins.plugin import change_names
@@ -19,11 +19,11 @@ _NOT_REPRODUCED = (
 )
 
 
-def ask_for_baseline(run: EngineRun, trials: Trials) -> Trial | None:
+def ask_for_baseline(run: EngineRun, extra_runs: ExtraRuns) -> ExtraRun | None:
     """Return the baseline, if the run needs and has one. Note the changes that have only altered the history."""
     if run.crash or (usual := baseline_of(run.spec, run.header)) is run.spec:
         return None
-    baseline = trials.of(usual, baseline_of=run)
+    baseline = extra_runs.of(usual, baseline_of=run)
     if baseline.crash:
         run.leave_open(GapKind.NOT_CHECKED, f"the run has no baseline: {baseline.crash}")
         return None
@@ -34,12 +34,12 @@ def ask_for_baseline(run: EngineRun, trials: Trials) -> Trial | None:
         answered = {method.partition(".")[0] for method, number in answers.items() if number}
         # A change without a different answer has made a difference only if the history is another one without it.
         # That includes one that ends early, because another change cannot run without this one.
-        others = {name: trials.of(without_changes(run.spec, [name])) for name in names if name not in answered}
+        others = {name: extra_runs.of(without_changes(run.spec, [name])) for name in names if name not in answered}
         run.header.history_changed_by = [name for name, other in others.items() if other.differs]
     return baseline
 
 
-def add_baseline(result: RunResult, baseline: Trial | None) -> None:
+def add_baseline(result: RunResult, baseline: ExtraRun | None) -> None:
     """Put the baseline's violations into a result, and the figures of both. A patch that never differed is its own."""
     if baseline is not None and any(one.violations for one in result.results):
         result.violations_without_change = baseline.violations

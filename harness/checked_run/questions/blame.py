@@ -4,10 +4,10 @@ A change shifts the timing of all that follows it, so a baseline that passes onc
 further seeds, which keep the faults and the operations, and vary the timing.
 """
 
-from fencepost.harness.checked_run.trials import Trials
+from fencepost.harness.checked_run.extra_runs import ExtraRuns
 from fencepost.harness.checked_run.variants import baseline_of, timings_of, without_any_change, without_override
+from fencepost.harness.results.runs.extra_run import Answer
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.results.violations.explanation import ChangeBlame
 from fencepost.harness.simulation.plugins.plugin import changes_in
 from fencepost.model.kernel.change_activity import source_line
@@ -24,12 +24,12 @@ def blame_changes(result: RunResult, rule: str) -> ChangeBlame | None:
     }
     if not lines and not result.header.different_decisions:
         return None
-    trials, usual = Trials.after(result), baseline_of(spec, result.header)
-    if trials.answer(usual, rule) is Answer.BROKE:
+    extra_runs, usual = ExtraRuns.after(result), baseline_of(spec, result.header)
+    if extra_runs.answer(usual, rule) is Answer.BROKE:
         return ChangeBlame({}, [], timings=1, failed_timings=1)
-    baseline = [trials.answer(one, rule) for one in timings_of(usual)]
+    baseline = [extra_runs.answer(one, rule) for one in timings_of(usual)]
     answers = {
-        method: trials.answer(without_override(spec, method) if len(lines) > 1 else without_any_change(spec), rule)
+        method: extra_runs.answer(without_override(spec, method) if len(lines) > 1 else without_any_change(spec), rule)
         for method in lines
         if result.header.calls_of_changes.get(method)
     }

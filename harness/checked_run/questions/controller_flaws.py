@@ -12,15 +12,15 @@ If only the first two hold, or an extra run shows nothing, the cause is open.
 
 from collections.abc import Collection, Iterable, Sequence
 
-from fencepost.harness.checked_run.trials import Trials
+from fencepost.harness.checked_run.extra_runs import ExtraRuns
 from fencepost.harness.checked_run.variants import in_experiment
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.kafka_code.choice import Experiment
 from fencepost.harness.kafka_code.controller.flaw_tracing import controller_flaws
 from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
 from fencepost.harness.results.analysis.causes import Causes
+from fencepost.harness.results.runs.extra_run import Answer
 from fencepost.harness.results.runs.result import FlawsBySubject
-from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.results.violations.reported import ReportedViolation, Subject, violations_of
 from fencepost.histories.partition_names import topic_of
 from fencepost.model.bugs.catalogue import is_known_for
@@ -33,10 +33,12 @@ class FlawSearch:
     usual: what the baseline breaks; without a patch, what the run breaks.
     """
 
-    def __init__(self, run: CheckedExecution, trials: Trials, acts: Sequence[Act], usual: Collection[Subject]) -> None:
+    def __init__(
+        self, run: CheckedExecution, extra_runs: ExtraRuns, acts: Sequence[Act], usual: Collection[Subject]
+    ) -> None:
         execution, results = run.execution, run.results
         assert execution.code_activity is not None
-        self._spec, self._trials = run.spec, trials
+        self._spec, self._extra_runs = run.spec, extra_runs
         self._activity, self._results, self._usual = execution.code_activity, results, usual
         self._violations: dict[Subject, list[ReportedViolation]] = {}
         for violation in violations_of(results):
@@ -73,7 +75,7 @@ class FlawSearch:
         return found
 
     def _answer(self, experiment: Experiment, subject: Subject) -> Answer:
-        return self._trials.answer(in_experiment(self._spec, experiment), subject)
+        return self._extra_runs.answer(in_experiment(self._spec, experiment), subject)
 
     def _concerns(self, subject: Subject, objects: Iterable[str]) -> bool:
         return any(

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.checked_run.trials import Trials
+from fencepost.harness.checked_run.extra_runs import ExtraRuns
 from fencepost.harness.checked_run.variants import in_experiment
 from fencepost.harness.engines.engine import EngineRun, Repetition
 from fencepost.harness.kafka_code.choice import Experiment
@@ -27,7 +27,9 @@ def check_shared_state(run: EngineRun) -> None:
             run.leave_open(GapKind.UNREALISTIC_CHANGE, why)
 
 
-def ask_about_determinism(run: EngineRun, trials: Trials, position: int, is_accepted: Callable[[], bool]) -> Repetition:
+def ask_about_determinism(
+    run: EngineRun, extra_runs: ExtraRuns, position: int, is_accepted: Callable[[], bool]
+) -> Repetition:
     """Repeat a run that depends on foreign code, and leave it open if the histories differ.
 
     position: the run's number in its campaign, from 0.
@@ -37,14 +39,14 @@ def ask_about_determinism(run: EngineRun, trials: Trials, position: int, is_acce
     spec, code = run.spec, run.spec.kafka_code
     if spec.whole_kafka is not None:
         is_due = spec.seed % _SEEDS_PER_FRESH_JVM == 0 or (run.has_failed and not is_accepted())
-        return _in_fresh_jvm(run, trials) if run.is_finished and is_due else Repetition(())
+        return _in_fresh_jvm(run, extra_runs) if run.is_finished and is_due else Repetition(())
     advice = {" or ".join(plugin.file for plugin in spec.plugins): DETERMINISM_ADVICE} if acts_during_run(spec) else {}
     if code is not None and (spec.has_patch or run.has_failed):
         advice[code.build.words] = _JAVA_ADVICE
         spec = in_experiment(spec, Experiment(traces=run.has_failed))
     if not advice or run.crash or (position % _RUNS_PER_REPETITION and not run.has_failed):
         return Repetition(())
-    missing, again = trials.repeat(spec)
+    missing, again = extra_runs.repeat(spec)
     if missing is not None:
         course = f"failed: {again.crash}" if again.crash else f"differs from {seconds(missing.time_us)} on"
         why = f"{' or '.join(advice)} is not deterministic: a second run {course}; {'; '.join(advice.values())}"
@@ -52,9 +54,9 @@ def ask_about_determinism(run: EngineRun, trials: Trials, position: int, is_acce
     return again
 
 
-def _in_fresh_jvm(run: EngineRun, trials: Trials) -> Repetition:
+def _in_fresh_jvm(run: EngineRun, extra_runs: ExtraRuns) -> Repetition:
     """If the run does not repeat, something that virtual time does not control has decided it, so nothing counts."""
-    missing, again = trials.repeat(run.spec)
+    missing, again = extra_runs.repeat(run.spec)
     if missing is None:
         return again
     course = f"it failed: {again.crash}" if again.crash else f"it differs from event {missing.index} on"

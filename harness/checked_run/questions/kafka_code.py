@@ -4,9 +4,9 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.harness.checked_run.extra_runs import ExtraRuns
 from fencepost.harness.checked_run.questions.controller_flaws import FlawSearch
 from fencepost.harness.checked_run.questions.patch_harm import unless_only_patch_harms
-from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.triggers import flaws_in_parts, flaws_in_run, triggered_flaws
 from fencepost.harness.checked_run.variants import timings_of, without_patch
 from fencepost.harness.engines.engine import EngineRun
@@ -15,8 +15,8 @@ from fencepost.harness.kafka_code.findings import CodeFindings
 from fencepost.harness.kafka_code.jvm import BridgeError
 from fencepost.harness.kafka_code.part import Act
 from fencepost.harness.results.analysis.baseline.inherited import inherited_subjects
+from fencepost.harness.results.runs.extra_run import Answer, ExtraRun
 from fencepost.harness.results.runs.result import FlawsBySubject
-from fencepost.harness.results.runs.trial import Answer, Trial
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.results.violations.reported import Subject, subjects_of, violations_of
 
@@ -32,7 +32,7 @@ def note_code_activity(run: EngineRun) -> None:
                 run.leave_open(GapKind.PLUGIN_FAILED, str(error))
 
 
-def ask_about_kafka_code(run: EngineRun, trials: Trials, acts: Sequence[Act]) -> FlawsBySubject:
+def ask_about_kafka_code(run: EngineRun, extra_runs: ExtraRuns, acts: Sequence[Act]) -> FlawsBySubject:
     """Return the known flaws of Kafka's code behind each violation. Note the rules that a patch breaks and fixes."""
     if (findings := run.findings) is None:
         return {}
@@ -41,12 +41,12 @@ def ask_about_kafka_code(run: EngineRun, trials: Trials, acts: Sequence[Act]) ->
     if isinstance(run, CheckedExecution):
         missed = run.execution.code_activity and run.execution.code_activity.missed_stop
     if run.crash is None:
-        unpatched = trials.of(without_patch(run.spec)) if run.header.different_decisions else None
+        unpatched = extra_runs.of(without_patch(run.spec)) if run.header.different_decisions else None
         usual = own if unpatched is None else unpatched.subjects
         if isinstance(run, CheckedExecution):
-            flaws, both, unclear = _by_repairs(run, trials, acts, unpatched)
+            flaws, both, unclear = _by_repairs(run, extra_runs, acts, unpatched)
         else:
-            flaws, both, unclear = _by_timings(run, trials, findings)
+            flaws, both, unclear = _by_timings(run, extra_runs, findings)
         findings = findings._replace(unclear=_rules(unclear))
         if run.spec.has_patch:
             fixed = [rule for rule in _rules(usual) if rule not in _rules(own)] if run.is_finished else []
@@ -69,29 +69,31 @@ class _Causes(NamedTuple):
     unclear: list[Subject]
 
 
-def _by_repairs(run: CheckedExecution, trials: Trials, acts: Sequence[Act], unpatched: Trial | None) -> _Causes:
+def _by_repairs(
+    run: CheckedExecution, extra_runs: ExtraRuns, acts: Sequence[Act], unpatched: ExtraRun | None
+) -> _Causes:
     """In the model, a known flaw of Kafka's code can be repaired in an extra run."""
     own = subjects_of(run.results)
     flaws: FlawsBySubject = dict.fromkeys(own)
     usual = own if unpatched is None else unpatched.subjects
     if own and not run.header.plugin_gaps:
-        flaws = FlawSearch(run, trials, acts, usual).flaws()
+        flaws = FlawSearch(run, extra_runs, acts, usual).flaws()
         if unpatched is not None:
             harms = {one.rule for one in violations_of(run.results) if is_guarantee(one)}
-            flaws = unless_only_patch_harms(run.spec, trials, flaws, harms)
-        for subject, found in _by_triggers(run, trials).items():
+            flaws = unless_only_patch_harms(run.spec, extra_runs, flaws, harms)
+        for subject, found in _by_triggers(run, extra_runs).items():
             flaws[subject] = flaws[subject] or found
     unclear = [one for one in own if flaws[one] is None or (unpatched and unpatched.answer(one) is Answer.OPEN)]
     return _Causes(flaws, [one for one in own if one in usual or flaws[one]], unclear)
 
 
-def _by_timings(run: EngineRun, trials: Trials, findings: CodeFindings) -> _Causes:
+def _by_timings(run: EngineRun, extra_runs: ExtraRuns, findings: CodeFindings) -> _Causes:
     """On whole Kafka, the patch has broken a rule if the baseline keeps it in each timing."""
     own, usual = subjects_of(run.results), without_patch(run.spec)
-    if (baseline := trials.of(usual)).crash:
+    if (baseline := extra_runs.of(usual)).crash:
         return _Causes(dict.fromkeys(own), [], own)
     inherited = inherited_subjects(run.results, run.events, findings.first_difference, baseline.subjects)
-    answers = {rule: trials.in_any_timing(usual, rule) for rule in _rules({*own} - inherited)}
+    answers = {rule: extra_runs.in_any_timing(usual, rule) for rule in _rules({*own} - inherited)}
     # A known flaw is so rare in one schedule that the baseline's timings often miss it.
     explained = triggered_flaws(flaws_in_run(run.spec), violations_of(run.results), run.header, run.events)
     unexplained = _rules({*own} - explained.keys())
@@ -106,7 +108,7 @@ def _rules(subjects: Iterable[Subject]) -> list[str]:
     return sorted({rule for rule, _ in subjects})
 
 
-def _by_triggers(run: CheckedExecution, trials: Trials) -> FlawsBySubject:
+def _by_triggers(run: CheckedExecution, extra_runs: ExtraRuns) -> FlawsBySubject:
     """Return the flaws behind the violations that follow a trigger, and nothing about the others.
 
     The history must show the flaw's trigger on the same object before the violation, and the unpatched build must break
@@ -121,7 +123,7 @@ def _by_triggers(run: CheckedExecution, trials: Trials) -> FlawsBySubject:
         return dict(triggered)
 
     def is_usual(subject: Subject, flaw: str) -> bool:
-        unpatched = map(trials.of, timings_of(without_patch(run.spec)))
+        unpatched = map(extra_runs.of, timings_of(without_patch(run.spec)))
         return any(flaw in one.triggered.get(subject, ()) for one in unpatched)
 
     def is_listed_in_full(rule: str) -> bool:

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from fencepost.harness.results.analysis.baseline.comparison import Figures
-    from fencepost.harness.results.runs.trial import Trial
+    from fencepost.harness.results.runs.extra_run import ExtraRun
     from fencepost.harness.results.violations.reported import ReportedViolation
     from fencepost.harness.simulation.execution.crash import Crash
     from fencepost.harness.simulation.spec.spec import RunSpec
@@ -115,7 +115,7 @@ class RunResult:
     inherited: set[Subject] = field(default_factory=set)
     logs: dict[str, str] = field(default_factory=dict, repr=False)
     fingerprint: str | None = None
-    _trials: list[Trial] = field(default_factory=list, init=False, compare=False, repr=False)
+    _extra_runs: list[ExtraRun] = field(default_factory=list, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         self.verdict = verdict_word(self.verdict)
@@ -144,9 +144,9 @@ def cluster_of(result: RunResult) -> ClusterUnderTest | ServersUnderTest:
     return result._cluster()
 
 
-def trials_of(result: RunResult) -> list[Trial]:
+def extra_runs_of(result: RunResult) -> list[ExtraRun]:
     """Return the extra runs that were made for a result. Later ones are added to this list."""
-    return result._trials
+    return result._extra_runs
 
 
 def finish[R: "RunResult"](

@@ -9,11 +9,11 @@ from dataclasses import replace
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID
 from fencepost.checkers.suite.settlement import DOUBTED
+from fencepost.harness.checked_run.extra_runs import ExtraRuns
 from fencepost.harness.checked_run.questions.known_flaws import recognised_in
-from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.checked_run.variants import with_flaws, without_any_change, without_flaws, without_patch
+from fencepost.harness.results.runs.extra_run import Answer
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.results.violations.reported import Subject, subjects_of
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.spec.as_released import exact_release
@@ -91,17 +91,17 @@ def _has_no_other_cause(result: RunResult, of_model: set[Subject], accepted: Col
     Attribution does not tell apart two violations on one object, or a cause from a shift in timing.
     of_model: the violations that it has traced, as opposed to those of Kafka's own code.
     """
-    spec, trials = result.spec, Trials.after(result)
+    spec, extra_runs = result.spec, ExtraRuns.after(result)
     released = with_flaws(replace(without_any_change(spec), bugs=()), accepted)
-    if not set(subjects_of(result.results)) <= set(trials.of(released).subjects):
+    if not set(subjects_of(result.results)) <= set(extra_runs.of(released).subjects):
         return False
     patch_differs = of_model and result.header.different_decisions
-    if patch_differs and not of_model <= set(trials.of(without_patch(released)).subjects):
+    if patch_differs and not of_model <= set(extra_runs.of(without_patch(released)).subjects):
         return False
     # The repaired model has the flaws that checkers recognise, so their violations would recur.
     rules = sorted({rule for rule, _ in of_model - recognised_in(result)})
     return all(
-        trials.answer(without_flaws(spec, accepted), rule) is Answer.HELD
-        and trials.in_any_timing(with_flaws(spec, ()), rule) is Answer.HELD
+        extra_runs.answer(without_flaws(spec, accepted), rule) is Answer.HELD
+        and extra_runs.in_any_timing(with_flaws(spec, ()), rule) is Answer.HELD
         for rule in rules
     )

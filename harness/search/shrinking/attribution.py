@@ -20,12 +20,12 @@ from itertools import chain
 from typing import NamedTuple
 
 from fencepost.checkers.core.verdict import INVALID, VALID
+from fencepost.harness.checked_run.extra_runs import ExtraRuns, fewest
 from fencepost.harness.checked_run.questions.known_flaws import recognised_in
-from fencepost.harness.checked_run.trials import Trials, fewest
 from fencepost.harness.checked_run.triggers import flaws_in_run, triggered_flaws
 from fencepost.harness.checked_run.variants import with_flaws, without_flaws
+from fencepost.harness.results.runs.extra_run import Answer, ExtraRun
 from fencepost.harness.results.runs.result import FlawsBySubject, RunResult
-from fencepost.harness.results.runs.trial import Answer, Trial
 from fencepost.harness.results.violations.order import worst_first
 from fencepost.harness.results.violations.reported import Subject, subjects_of, violations_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -47,7 +47,7 @@ _MOST_SHRINKINGS = 3
 _LATE_END_TXN = "KAFKA-17754"
 
 Flaws = tuple[str, ...]
-#: `Trials.answer`, or `Trials.in_any_timing`.
+#: `ExtraRuns.answer`, or `ExtraRuns.in_any_timing`.
 _Ask = Callable[[RunSpec, str | Subject], Answer]
 
 
@@ -99,7 +99,7 @@ class _Tracer:
 
     def __init__(self, result: RunResult, known: FlawsBySubject, earlier: Sequence[Attribution] | None) -> None:
         spec = result.spec
-        self._whole, self._known = _Reruns(spec, Trials.after(result)), known
+        self._whole, self._known = _Reruns(spec, ExtraRuns.after(result)), known
         self._subjects = list(dict.fromkeys(one.subject for one in worst_first(violations_of(result.results))))
         self._found: FlawsBySubject = {}
         # With a bug or a change of the user's, the same rule may well have another cause than in an earlier run.
@@ -124,12 +124,12 @@ class _Tracer:
             self._found[subject] = flaws or self._cause(subject)
         # A reused flaw is only likely. If another violation has needed a run of the repaired model, that knows better.
         if len(reused) < len(self._found):
-            self._found |= {subject: () for subject in reused if subject[0] in self._whole.trial(()).rules}
+            self._found |= {subject: () for subject in reused if subject[0] in self._whole.extra_run(()).rules}
         # Kafka's own code may still have caused what no flaw of the model explains.
         return self._known | {one: flaws for one, flaws in self._found.items() if flaws or one not in self._known}
 
     def _cause(self, subject: Subject) -> Flaws | None:
-        rule, repaired = subject[0], self._whole.trial(())
+        rule, repaired = subject[0], self._whole.extra_run(())
         # A flaw less shifts the timing, and can so move a violation that needs no flaw to another object.
         has_moved = any(other[0] == rule and other not in self._subjects for other in repaired.subjects)
         needs_flaw = repaired.answer(subject) is Answer.HELD and not has_moved
@@ -140,13 +140,13 @@ class _Tracer:
         # The flaws behind the same rule on another object are the cause, unless this violation remains without them.
         reruns = self._whole
         for flaws in filter(None, dict.fromkeys(found for (other, _), found in self._found.items() if other == rule)):
-            reruns = _Reruns(without_flaws(reruns.spec, flaws), reruns.trials)
-            if (answer := reruns.trials.answer(reruns.spec, subject)) is not Answer.BROKE:
+            reruns = _Reruns(without_flaws(reruns.spec, flaws), reruns.extra_runs)
+            if (answer := reruns.extra_runs.answer(reruns.spec, subject)) is not Answer.BROKE:
                 return flaws if answer is Answer.HELD else None
         if flaws := reruns.likely_cause(rule, self._named):
             return flaws
         # Some harms of a flaw need a certain timing, which the other flaws have only happened to bring about.
-        flaws = reruns.first_enough(self._named, rule, reruns.trials.in_any_timing)
+        flaws = reruns.first_enough(self._named, rule, reruns.extra_runs.in_any_timing)
         if flaws and reruns.without_flaws(rule) is Answer.HELD:
             return flaws
         if (key := (rule, reruns.spec.flaws)) not in self._of_shrunk and len(self._of_shrunk) < _MOST_SHRINKINGS:
@@ -164,7 +164,7 @@ def _reused(rule: str, named: Sequence[Flaws], earlier: Sequence[Attribution], a
 def _flaws_behind(reruns: _Reruns, rule: str) -> Flaws | None:
     """Return the fewest flaws that make the shrunk run break the rule; none if it needs none, or too many."""
     # Each flaw less makes the later attempts fewer, and the failure less sensitive to timing.
-    needed = reruns.fewest(rule, reruns.trials.answer)
+    needed = reruns.fewest(rule, reruns.extra_runs.answer)
     # No flaw lists the rules of procedures, and shrinking hardly shortens their runs.
     if reruns.spec.procedure is not None and len(needed) == 1 and reruns.without_flaws(rule) is Answer.HELD:
         return needed
@@ -176,13 +176,13 @@ def _flaws_behind(reruns: _Reruns, rule: str) -> Flaws | None:
         for most_runs in _SHRINKING_RUNS:
             shrinker.most_runs = most_runs
             shrink(shrinker)
-            reruns = _Reruns(shrinker.spec, reruns.trials)
-            flaws = reruns.likely_cause(rule, ask=reruns.trials.in_any_timing)
+            reruns = _Reruns(shrinker.spec, reruns.extra_runs)
+            flaws = reruns.likely_cause(rule, ask=reruns.extra_runs.in_any_timing)
             if flaws and reruns.without_flaws(rule) is Answer.HELD:
                 return flaws
     if (answer := reruns.without_flaws(rule)) is not Answer.HELD:
         return () if answer is Answer.BROKE else None
-    flaws = reruns.fewest(rule, reruns.trials.in_any_timing)
+    flaws = reruns.fewest(rule, reruns.extra_runs.in_any_timing)
     return flaws if len(flaws) <= _MOST_FLAWS else ()
 
 
@@ -190,24 +190,24 @@ class _Reruns(NamedTuple):
     """Repeats a failing run with some of its flaws."""
 
     spec: RunSpec
-    trials: Trials
+    extra_runs: ExtraRuns
 
     @property
     def acted(self) -> list[str]:
         """The flaws whose code has made a difference. One that includes the patch of another comes after that."""
-        return sorted(self.trials.of(self.spec).acted, key=lambda flaw: len(all_entries()[flaw].patches))
+        return sorted(self.extra_runs.of(self.spec).acted, key=lambda flaw: len(all_entries()[flaw].patches))
 
-    def trial(self, flaws: Sequence[str]) -> Trial:
+    def extra_run(self, flaws: Sequence[str]) -> ExtraRun:
         """Return the run with only these flaws."""
-        return self.trials.of(with_flaws(self.spec, flaws))
+        return self.extra_runs.of(with_flaws(self.spec, flaws))
 
     def without_flaws(self, rule: str) -> Answer:
         """Return what becomes of the rule in the repaired model, with all timings."""
-        return self.trials.in_any_timing(with_flaws(self.spec, ()), rule)
+        return self.extra_runs.in_any_timing(with_flaws(self.spec, ()), rule)
 
     def likely_cause(self, about: str | Subject, named: Sequence[Flaws] = (), ask: _Ask | None = None) -> Flaws:
         """Return the first that is enough: one of these causes, or a flaw that is known to break the rule."""
-        rule, ask = about if isinstance(about, str) else about[0], ask or self.trials.answer
+        rule, ask = about if isinstance(about, str) else about[0], ask or self.extra_runs.answer
         suspects = [*named, *((flaw,) for flaw in self.acted if is_known_for(flaw, rule))]
         return self.first_enough(suspects, about, ask)
 
@@ -218,5 +218,5 @@ class _Reruns(NamedTuple):
 
     def fewest(self, rule: str, ask: _Ask) -> Flaws:
         """Return flaws that break the rule, and of which none can be left out."""
-        suspects = self.acted if rule in self.trial(self.acted).rules else self.spec.flaws or ()
+        suspects = self.acted if rule in self.extra_run(self.acted).rules else self.spec.flaws or ()
         return fewest(suspects, lambda flaws: ask(with_flaws(self.spec, flaws), rule) is Answer.BROKE)

@@ -14,14 +14,14 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from fencepost.checkers.suite.checker_set import is_found_on_the_way
-from fencepost.harness.checked_run import trials
+from fencepost.harness.checked_run import extra_runs
 from fencepost.harness.checked_run.variants import without_patch
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
 from fencepost.harness.results.analysis.causes.scope import Closeness
+from fencepost.harness.results.runs.extra_run import Answer
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.workers import Workers
@@ -134,7 +134,7 @@ def _only_with_patch(result: RunResult, of_rule: list[ReportedViolation]) -> lis
     if not result.spec.has_patch:
         return []
     rule, until_us = of_rule[0].rule, None if result.stopped_at is None else result.end_us + _LATER_US
-    baseline, _ = trials.attempt(without_patch(result.spec), lambda run: run.concluded(until_us), stops_at=rule)
+    baseline, _ = extra_runs.attempt(without_patch(result.spec), lambda run: run.concluded(until_us), stops_at=rule)
     if baseline.crash:
         return []
     return [one for one in of_rule if rule not in baseline.rules or baseline.answer(one.subject) is Answer.HELD]

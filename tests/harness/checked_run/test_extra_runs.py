@@ -14,14 +14,14 @@ from source_edits import Edit
 from fencepost import RunResult, RunSpec, run
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.checked_run.explanation import explain
+from fencepost.harness.checked_run.extra_runs import ExtraRuns, fewest
 from fencepost.harness.checked_run.run import examined
-from fencepost.harness.checked_run.trials import Trials, fewest
 from fencepost.harness.engines.model import checked_execution, engine
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.property.cluster.fixture import run_for_test
 from fencepost.harness.results.analysis.flaw_lines import flaw_lines
+from fencepost.harness.results.runs.extra_run import Answer, ExtraRun
 from fencepost.harness.results.runs.run_report import report_of
-from fencepost.harness.results.runs.trial import Answer, Trial
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.results import Campaign, CampaignConfig
@@ -42,7 +42,7 @@ class Assumes(Partition):
  def counts_for_high_watermark(self, replica):
   assert not self.metadata_replaces_isr(self.partition_epoch)
   return True"""
-_BROKEN = Trial(
+_BROKEN = ExtraRun(
     RunSpec(1), "invalid", None, True, [ReportedViolation("A", "", "", 0, key="x")], {"A": 1}, frozenset("AB")
 )
 
@@ -83,7 +83,7 @@ def test_a_rule_has_held_only_in_a_whole_run_that_could_have_shown_it(fields: di
 
 
 def test_a_spec_that_cannot_start_is_open() -> None:
-    assert Trials([]).answer(RunSpec(1, bugs=("NO-SUCH-BUG",)), ENDS) is Answer.OPEN
+    assert ExtraRuns([]).answer(RunSpec(1, bugs=("NO-SUCH-BUG",)), ENDS) is Answer.OPEN
 
 
 @pytest.mark.parametrize(("causes", "found"), [(["c"], "c"), (["be"], "be"), (["a", "g"], "a")])

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
-from extra_runs import extra_runs
+from extra_runs import watch_extra_runs
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, Series
@@ -91,7 +91,7 @@ def test_only_the_flaw_behind_a_failure_accepts_it(names: list[str], expected: b
 def test_accepted_flaws_are_tried_alone_once_and_with_the_same_settings(
     monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
-    reruns = extra_runs(monkeypatch)
+    reruns = watch_extra_runs(monkeypatch)
     assert is_accepted(spec := flawed("REASSIGNMENT-STUCK"), name)
     assert [one.flaws for one in reruns if "REASSIGNMENT-STUCK" in one.flaws] == [("REASSIGNMENT-STUCK",)]
     assert all(one.properties == spec.properties for one in reruns)
@@ -144,7 +144,7 @@ def test_accept_refuses_what_is_no_flaw_of_the_release(fencepost: Command, argum
 def test_an_attribution_is_reused_unless_a_verdict_depends_on_it(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, accepted: tuple[str, ...], traced: list[bool]
 ) -> None:
-    reruns = extra_runs(monkeypatch)
+    reruns = watch_extra_runs(monkeypatch)
     subject = SimulatedSeeds(flawed("REASSIGNMENT-STUCK"))
     campaign = Campaign(CampaignConfig(subject, 0, 4, 1, tmp_path, accepted=accepted))
     for seed in range(4):
@@ -154,7 +154,7 @@ def test_an_attribution_is_reused_unless_a_verdict_depends_on_it(
 
 
 def test_the_model_needs_no_further_run_for_a_flaw_with_a_trigger(monkeypatch: pytest.MonkeyPatch) -> None:
-    result, reruns = run(flawed("REASSIGNMENT-STUCK")), extra_runs(monkeypatch)
+    result, reruns = run(flawed("REASSIGNMENT-STUCK")), watch_extra_runs(monkeypatch)
     name_flaws(result)
     assert (result.flaws_by_rule, reruns) == ({"ReassignmentEnds": ("REASSIGNMENT-STUCK",)}, [])
 

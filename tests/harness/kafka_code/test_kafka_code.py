@@ -18,9 +18,9 @@ from prerequisites import providing
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.plugin_claims import plugin_claims
+from fencepost.harness.checked_run.extra_runs import ExtraRuns
 from fencepost.harness.checked_run.questions.controller_flaws import FlawSearch
 from fencepost.harness.checked_run.run import run
-from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.java.programs import compile_java
@@ -29,7 +29,7 @@ from fencepost.harness.kafka_code.coverage.changes import changes_of
 from fencepost.harness.kafka_code.measurement import Measurement
 from fencepost.harness.kafka_code.part import Act
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
-from fencepost.harness.results.runs.trial import Trial
+from fencepost.harness.results.runs.extra_run import ExtraRun
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.search.shrinking.acceptance import acceptance_of, accepted_flaws
 from fencepost.harness.search.shrinking.attribution import name_flaws
@@ -173,12 +173,12 @@ def test_a_flaw_explains_only_later_violations_of_its_object_that_need_no_patch(
     subject = "ReassignmentEnds", "orders-0"
 
     def flaws(act, other=None):
-        trials = Trials(result.events)
+        extra_runs = ExtraRuns(result.events)
         if other is not None:
-            trials.of = lambda _: other
-        return FlawSearch(stuck, trials, [act], ()).flaws()[subject]
+            extra_runs.of = lambda _: other
+        return FlawSearch(stuck, extra_runs, [act], ()).flaws()[subject]
 
-    passed = Trial(result.spec, "valid", is_whole=True)
+    passed = ExtraRun(result.spec, "valid", is_whole=True)
     assert flaws(act := Act(1, STUCK, "orders-0")) == (STUCK,)
     assert flaws(act._replace(object="orders-1")) == ()
     assert flaws(act._replace(time_us=result.end_us + 1)) == ()

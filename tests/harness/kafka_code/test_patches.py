@@ -8,15 +8,15 @@ import pytest
 from command_line import in_process
 from kafka_patches import build
 
+from fencepost.harness.checked_run.extra_runs import ExtraRuns
 from fencepost.harness.checked_run.questions.patch_harm import unless_only_patch_harms
-from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.kafka_code import jvm
 from fencepost.harness.kafka_code.choice import Build, KafkaCode
 from fencepost.harness.kafka_code.class_files import build_of
 from fencepost.harness.kafka_code.coverage.changes import changes_of
 from fencepost.harness.kafka_code.coverage.hits import Hits
+from fencepost.harness.results.runs.extra_run import Answer
 from fencepost.harness.results.runs.loading import load_run
-from fencepost.harness.results.runs.trial import Answer
 from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.simulation.spec.spec import RunSpec
 
@@ -225,7 +225,7 @@ def test_the_patchs_violation_is_explained_and_not_that_of_a_known_flaw(fencepos
     [("HHHB", "BHHH", ("FLAW",)), ("HHHH", "BHHB", ()), ("HHHH", "BHHH", None), ("HHOH", "BBBB", None)],
 )
 def test_a_flaw_explains_harm_only_if_the_baseline_has_it_in_some_timing(of_baseline, of_patch, flaws):
-    class Timings(Trials):
+    class Timings(ExtraRuns):
         def answer(self, spec, _about):
             letter = (of_patch if spec.kafka_code.experiment.baseline_from_us is None else of_baseline)[spec.seed]
             return next(answer for answer in Answer if answer.name[0] == letter)

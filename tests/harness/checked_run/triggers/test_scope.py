@@ -8,7 +8,7 @@ from partition_history import INFO, PartitionHistory
 from fencepost.harness.checked_run.questions import kafka_code as question
 from fencepost.harness.checked_run.triggers import explained_by
 from fencepost.harness.kafka_code.part import Act
-from fencepost.harness.results.runs.trial import Trial
+from fencepost.harness.results.runs.extra_run import ExtraRun
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.header import Header
@@ -95,5 +95,5 @@ def test_with_a_patch_the_baseline_must_fail_in_the_same_way(monkeypatch, differ
     monkeypatch.setattr(question, "triggered_flaws", lambda *_: {(RULE, "billing"): (FLAW,)})
     header, execution = Header(different_decisions=differences), SimpleNamespace(recorder=SimpleNamespace(events=[]))
     run = SimpleNamespace(spec=RunSpec(1), results=[], header=header, execution=execution)
-    trials = SimpleNamespace(of=lambda spec: Trial(spec, triggered=of_last_timing if spec.seed == 4 else {}))
-    assert question._by_triggers(run, trials) == {(RULE, "billing"): found}
+    extra_runs = SimpleNamespace(of=lambda spec: ExtraRun(spec, triggered=of_last_timing if spec.seed == 4 else {}))
+    assert question._by_triggers(run, extra_runs) == {(RULE, "billing"): found}

@@ -18,11 +18,11 @@ from plugin_runs import (
 
 from fencepost import RunSpec
 from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.harness.checked_run.extra_runs import ExtraRuns
 from fencepost.harness.checked_run.questions.repairs import _reliance
-from fencepost.harness.checked_run.trials import Trials
 from fencepost.harness.cli.commands.campaign.output import headline
 from fencepost.harness.results.analysis.baseline.measures import Measure
-from fencepost.harness.results.runs.trial import Trial
+from fencepost.harness.results.runs.extra_run import ExtraRun
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
@@ -138,13 +138,13 @@ def test_a_repair_is_named_only_if_neither_chance_nor_a_crash_explains_the_viola
 ) -> None:
     """In each timing, the rule breaks (b) or holds (h), or the run breaks it and crashes (c)."""
 
-    class Scripted(Trials):
-        def of(self, spec: RunSpec, is_measured: bool = False) -> Trial:
+    class Scripted(ExtraRuns):
+        def of(self, spec: RunSpec, is_measured: bool = False) -> ExtraRun:
             course = (changed if change_names(spec.plugins) else baseline)[spec.seed - 1]
             if course == "h" or "ISR-EQUAL-EPOCH" not in spec.flaws:
-                return Trial(spec, "valid", is_whole=True)
+                return ExtraRun(spec, "valid", is_whole=True)
             crash = "boom" if course == "c" else None
-            return Trial(spec, "invalid", crash, not crash, [ReportedViolation(rule, "", "", 0)])
+            return ExtraRun(spec, "invalid", crash, not crash, [ReportedViolation(rule, "", "", 0)])
 
     write(LAST)
     why = _reliance(RunSpec(1, plugins=["mine.py"]), Scripted([]))

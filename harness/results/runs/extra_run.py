@@ -19,7 +19,7 @@ class Answer(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Trial:
+class ExtraRun:
     """One extra run.
 
     crash: the exception of the model, a checker or a plugin, if there was one.

@@ -1,4 +1,4 @@
-"""The executor of all extra runs, on either engine. A question gives it a variant of the spec, and gets a `Trial`.
+"""Makes all extra runs, on either engine. A question gives it a variant of the spec, and gets an `ExtraRun`.
 
 Whatever goes wrong in such a run makes its answers open. It never ends the examined run, and never counts as a pass.
 """
@@ -15,8 +15,8 @@ from fencepost.harness.checked_run.variants import as_extra_run, timings_of
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.engine import EngineRun, Repetition
 from fencepost.harness.results.analysis.baseline.measures import measured
-from fencepost.harness.results.runs.result import RunResult, trials_of
-from fencepost.harness.results.runs.trial import Answer, Trial
+from fencepost.harness.results.runs.extra_run import Answer, ExtraRun
+from fencepost.harness.results.runs.result import RunResult, extra_runs_of
 from fencepost.harness.results.violations.reported import Subject, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
@@ -27,24 +27,24 @@ from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import Event
 
 
-class Trials:
+class ExtraRuns:
     """The extra runs that examine the run with these events. made: those so far, to which it adds."""
 
     def __init__(
-        self, events: Sequence[Event], made: list[Trial] | None = None, watch: ProgressListener = NO_PROGRESS
+        self, events: Sequence[Event], made: list[ExtraRun] | None = None, watch: ProgressListener = NO_PROGRESS
     ) -> None:
         self._events, self._made, self._watch = events, [] if made is None else made, watch
 
     @classmethod
     def after(cls, result: RunResult) -> Self:
         """Return the executor for later questions about a result. It knows the runs that the verdict has needed."""
-        return cls(result.events, trials_of(result))
+        return cls(result.events, extra_runs_of(result))
 
     def hand_over(self, run: EngineRun, result: RunResult) -> None:
-        """Leave the trials with the examined run's result. That run is a trial too."""
-        trials_of(result).extend([_trial(run, result), *self._made])
+        """Leave these runs with the result of the examined run, which can answer questions too."""
+        extra_runs_of(result).extend([_summary(run, result), *self._made])
 
-    def of(self, spec: RunSpec, baseline_of: EngineRun | None = None) -> Trial:
+    def of(self, spec: RunSpec, baseline_of: EngineRun | None = None) -> ExtraRun:
         """Run and check a spec to its end, unless that was done.
 
         baseline_of: the run that is compared with it. That applies only to its first use.
@@ -57,17 +57,19 @@ class Trials:
             return run.concluded()
 
         spec = as_extra_run(spec)
-        if (trial := next((one for one in self._made if one.spec == spec), None)) is None:
+        if (extra_run := next((one for one in self._made if one.spec == spec), None)) is None:
             if spec.whole_kafka is not None:
                 self._watch.begin(f"running the baseline with seed {spec.seed}")
-            trial, result = attempt(spec, perform)
+            extra_run, result = attempt(spec, perform)
             if result is not None:
                 measures = (
-                    measured(result.header, result.events, result.claims) if baseline_of and not trial.crash else {}
+                    measured(result.header, result.events, result.claims) if baseline_of and not extra_run.crash else {}
                 )
-                trial = replace(trial, differs=self._first_missing(result.events) is not None, measures=measures)
-            self._made.append(trial)
-        return trial
+                extra_run = replace(
+                    extra_run, differs=self._first_missing(result.events) is not None, measures=measures
+                )
+            self._made.append(extra_run)
+        return extra_run
 
     def answer(self, spec: RunSpec, about: str | Subject) -> Answer:
         """Return what becomes of a rule in a spec: anywhere, or on one object."""
@@ -99,7 +101,7 @@ class Trials:
 
 def attempt(
     spec: RunSpec, perform: Callable[[EngineRun], RunResult], stops_at: str | None = None
-) -> tuple[Trial, RunResult | None]:
+) -> tuple[ExtraRun, RunResult | None]:
     """Make one extra run. Return it with its result, unless it has raised an exception outside the simulation.
 
     Nothing of it is kept. So call this directly only for a run that `perform` cuts short or alters.
@@ -112,8 +114,8 @@ def attempt(
             )
             result = perform(run)
     except Exception as error:  # A change may not even start without one of its methods.
-        return Trial(spec, crash=_words_of(error, spec)), None
-    return replace(_trial(run, result), spec=spec), result
+        return ExtraRun(spec, crash=_words_of(error, spec)), None
+    return replace(_summary(run, result), spec=spec), result
 
 
 def fewest(flaws: Sequence[str], breaks: Callable[[tuple[str, ...]], bool]) -> tuple[str, ...]:
@@ -128,12 +130,12 @@ def fewest(flaws: Sequence[str], breaks: Callable[[tuple[str, ...]], bool]) -> t
     return needed
 
 
-def _trial(run: EngineRun, result: RunResult) -> Trial:
+def _summary(run: EngineRun, result: RunResult) -> ExtraRun:
     """Summarise a run. What other extra runs have put into its header is no crash of its own."""
     gaps = [gap for gap in result.gaps if list(gap) not in run.header.plugin_gaps]
     crashes = (gap.message for gap in gaps if gap.kind.reported in (GapKind.CRASH, GapKind.COMMAND_FAILED))
     violations = violations_of(result.results)
-    return Trial(
+    return ExtraRun(
         as_extra_run(result.spec),
         result.verdict,
         crash=next(iter([*run.header.doubts, *crashes]), None),
