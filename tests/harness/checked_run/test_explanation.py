@@ -79,7 +79,7 @@ def test_the_debugger_names_the_handler_of_each_step(
 ) -> None:
     command = in_process(monkeypatch, capsys)
     command("bugs", "replay", "LATE-REGISTRATION", "--store", tmp_path)
-    monkeypatch.setattr("sys.stdin", io.StringIO("step\n" * 7))
+    monkeypatch.setattr("sys.stdin", io.StringIO("step\n" * 8))
     code, printed, error = command("debug", *tmp_path.glob("kraft-*"))
     steps = re.split(r"^\d\. ", printed, flags=re.MULTILINE)[1:]
     assert "handler" not in next(step for step in steps if "was killed" in step)
