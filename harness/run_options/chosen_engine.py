@@ -109,6 +109,15 @@ def has_failed(schedule: GivenSchedule | None) -> bool:
     return schedule is not None and is_spec(schedule.data) and bool(failure_of(schedule).rules)
 
 
+def refuse_run_of_program(schedule: GivenSchedule) -> None:
+    """Raise InputError if the schedule is a stored run of a program. Without that program, its failure would pass."""
+    from fencepost.harness.results.runs.loading import TESTED_PROGRAM, stored_report
+    from fencepost.harness.results.runs.on_real_brokers import run_directory_of
+
+    if (directory := run_directory_of(schedule)) is not None and stored_report(directory).application is not None:
+        raise InputError(f"{directory}: {TESTED_PROGRAM}")
+
+
 def on_model(stored: RunSpec, schedule: GivenSchedule) -> tuple[RunSpec, list[str]]:
     """Return a stored run of either engine for the model, with a note on what is left out. Raises InputError."""
     if stored.whole_kafka is None:

@@ -9,7 +9,13 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
-from fencepost.harness.run_options.chosen_engine import chosen_kafka, has_failed, on_model, on_whole_kafka
+from fencepost.harness.run_options.chosen_engine import (
+    chosen_kafka,
+    has_failed,
+    on_model,
+    on_whole_kafka,
+    refuse_run_of_program,
+)
 from fencepost.harness.run_options.chosen_model import is_written, with_chosen_code, with_model
 from fencepost.harness.run_options.configuration_files import (
     Configuration,
@@ -189,6 +195,7 @@ def build_spec(
             spec = replace(spec, draws_step_fault=True, draw_from=typed.faults)
     stored = None
     if schedule is not None and is_spec(schedule.data) and "target" not in schedule.data:
+        refuse_run_of_program(schedule)
         stored = spec_from_data({**schedule.data, "faults": spec.faults}, schedule.source)
         if not options.real_kafka:
             stored, differences = on_model(stored, schedule)

@@ -19,3 +19,12 @@ def test_it_is_checked_replayed_and_reported(
     assert (code, [one["rule"] for one in json.loads(out)["violations"]]) == (1, ["NoDuplicateWrite"])
     assert json.loads(command("replay", run, "--json")[1])["refused"] is None
     assert command("report", run)[0] == 0
+
+
+@pytest.mark.parametrize("words", ["run --schedule", "campaign --schedule", "convert --to pytest"])
+def test_it_is_not_run_without_its_program(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], words: str
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    code, _, error = in_process(monkeypatch, capsys)(*words.split(), Path(__file__).with_name("application_1"))
+    assert (code, "this run tested a program" in error) == (254, True)

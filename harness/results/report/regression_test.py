@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any
 
-from fencepost.harness.results.runs.loading import stored_report
+from fencepost.harness.results.runs.loading import TESTED_PROGRAM, stored_report
 from fencepost.harness.results.runs.replay import stored_spec
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.errors import InputError
@@ -55,7 +55,7 @@ _ELSEWHERE = ("bugs", "flaws", "plugins", "sources")
 def spec_for_test(run_directory: Path) -> RunSpec:
     """Read the spec of a stored run. Raises InputError if a test cannot repeat that run."""
     if stored_report(run_directory).application is not None:
-        raise InputError(f"{run_directory}: this run tested a program; use the `retest` command of its result")
+        raise InputError(f"{run_directory}: {TESTED_PROGRAM}")
     spec = stored_spec(run_directory)
     if spec.whole_kafka is not None and spec.whole_kafka.is_local_build:
         raise InputError(f"{run_directory}: this run used a folder with Kafka, and a test can name only a release")
