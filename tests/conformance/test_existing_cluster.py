@@ -91,16 +91,14 @@ def _login(user: str, password: str = PASSWORD, mechanism: str = "PLAIN") -> str
 @contextmanager
 def _started(folder: Path, kafka: SecuredNode, user: str, *arguments: str) -> Iterator[subprocess.Popen[str]]:
     (folder / "client.properties").write_text(_login(user))
+    by_sasl = ["--bootstrap-server", kafka.sasl, "--command-config", "client.properties"]
     command = [
         sys.executable,
         "-m",
         "fencepost",
         "real",
         "kafka",
-        "--bootstrap-server",
-        kafka.sasl,
-        "--command-config",
-        "client.properties",
+        *([] if "--bootstrap-server" in arguments else by_sasl),
         "--clients",
         "3",
         "--rate",

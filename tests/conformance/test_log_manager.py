@@ -16,6 +16,8 @@ from fencepost.model.bugs.log_directories import BUGS
 
 pytestmark = [pytest.mark.conformance, pytest.mark.needs("java", "maven")]
 _FLAWS = tuple(bug.bug_id for bug in BUGS)
+#: The others need a power loss or a replica's fetch, which are not among the steps.
+_WITHIN_STEPS = "INHERITED-LOG-START", "DROPPED-DIRECTORY", "ERASED-CHECKPOINTS"
 _SEEDS, _STEPS = range(1000 if LONG else 100), 80
 #: On a disk, the fsyncs would take most of the time.
 _MEMORY = Path("/dev/shm")
@@ -49,7 +51,7 @@ def test_the_model_as_released_keeps_its_files_as_kafka_does(kafka: dict[int, li
     assert not differences, f"{len(differences)} sequences differ; the shortest:\n{min(differences, key=len)}"
 
 
-@pytest.mark.parametrize("repaired", _FLAWS)
+@pytest.mark.parametrize("repaired", _WITHIN_STEPS)
 def test_kafka_has_each_flaw(kafka: dict[int, list[tuple[str, str]]], repaired: str) -> None:
     others = tuple(flaw for flaw in _FLAWS if flaw != repaired)
     assert any(first_difference(seed, others, kafka[seed]) for seed in _SEEDS)

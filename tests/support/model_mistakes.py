@@ -58,6 +58,16 @@ _DENIED_WRITE = [
         "idempotent": False,
     },
 ]
+_COMMIT = {"client": 0, "f": "commit-offsets", "group": "billing"}
+_FETCH = {"client": 1, "f": "fetch-offsets", "group": "billing", "partitions": [["orders", 0]]}
+_READS_OF_OPEN_COMMIT = [
+    {**_CREATION, "key": "orders"},
+    {**_COMMIT, "at_us": 3_000_000, "offsets": [["orders", 0, 5]]},
+    {**_FETCH, "at_us": 4_000_000, "require_stable": True},
+    {**_COMMIT, "at_us": 5_100_000, "offsets": [["orders", 0, 7]]},
+    {**_FETCH, "at_us": 5_200_000, "require_stable": False},
+    {**_FETCH, "at_us": 5_300_000, "require_stable": True},
+]
 
 
 def _every_second(kind: str, role: str) -> list[dict[str, Any]]:
@@ -187,8 +197,22 @@ MISTAKES = [
     ),
     # --- committed offsets ---
     Mistake(
-        "CommittedOffsetReadable CommittedOffsetLinearizable GroupStateMatchesLog",
+        "CommittedOffsetReadable GroupStateMatchesLog",
         Edit("broker.groups.partition:GroupPartition.take_offset", "", "if value and key in self.latest: return"),
+    ),
+    Mistake(
+        "CommittedOffsetLinearizable",
+        Edit(f"{_OFFSETS}.visible_offsets", "if request.require_stable", "if not request.require_stable"),
+        workload=_READS_OF_OPEN_COMMIT,
+        faults=[
+            {
+                "kind": "pause",
+                "at_us": 5_000_000,
+                "duration_us": 400_000,
+                "target": {"role": "follower", "partition": "__consumer_offsets-0"},
+            }
+        ],
+        properties={"offsets.topic.num.partitions": "1"},
     ),
     Mistake(
         "CommittedOffsetNeverOverwrittenByStaleGeneration CommitGenerationLinearizable",

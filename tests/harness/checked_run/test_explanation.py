@@ -79,13 +79,13 @@ def test_the_debugger_names_the_handler_of_each_step(
 ) -> None:
     command = in_process(monkeypatch, capsys)
     command("bugs", "replay", "LATE-REGISTRATION", "--store", tmp_path)
-    monkeypatch.setattr("sys.stdin", io.StringIO("step\n" * 8))
+    monkeypatch.setattr("sys.stdin", io.StringIO("step\n" * 9))
     code, printed, error = command("debug", *tmp_path.glob("kraft-*"))
     steps = re.split(r"^\d\. ", printed, flags=re.MULTILINE)[1:]
     assert "handler" not in next(step for step in steps if "was killed" in step)
     assert "model/controller/state_machine.py:" in next(step for step in steps if "registered broker 1" in step)
     assert "model/broker/lifecycle.py:" in next(step for step in steps if "sent BrokerHeartbeat" in step)
-    assert (code, "the steps are numbered from 1 to 6" in error) == (254, True)
+    assert (code, "the steps are numbered from 1 to 8" in error) == (254, True)
 
 
 @pytest.mark.parametrize(
