@@ -485,6 +485,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ConsumerGroup.fromClassicGroup in 4.3.0; no JIRA found",
         ("NoFalseRefusal",),
         (UpgradeNeedsProtocol,),
+        also=("NoServerFault",),
         consumer_properties=_NEW,
         releases=Affected(
             first="4.0",
@@ -551,6 +552,7 @@ BUGS: tuple[KnownBug, ...] = (
         "GroupMetadataManager.classicGroupJoinToConsumerGroup in 4.3.0; Jira was not searched",
         (_CONVERGES,),
         (SessionOnlyAfterWrite,),
+        also=("SilentMemberRemoved",),
         consumer_properties=_NEW,
         releases=Affected(
             first="4.0",
@@ -566,7 +568,7 @@ BUGS: tuple[KnownBug, ...] = (
         trigger=Trigger(
             "A classic member is added to a consumer group, and its join fails. It concerns the group until that "
             "member's removal or a load.",
-            (*WRONG_ASSIGNMENT, "SilentMemberRemoved"),
+            WRONG_ASSIGNMENT,
         ),
     ),
     KnownBug(

@@ -85,6 +85,10 @@ BUGS: tuple[KnownBug, ...] = (
         harm="deleted records return after a failed start",
         workaround="start the controllers first, or repeat DeleteRecords",
         stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A broker's process shuts down before it has opened any log. It concerns that broker's replicas whose "
+            "records it had deleted."
+        ),
     ),
     KnownBug(
         "UNSYNCED-TIME-INDEX",

@@ -20,7 +20,8 @@ DeleteRecords, or the timestamps or the sizes of the batches in its files must p
 the change has had 2.4 s without a disturbance to reach the broker. Its high watermark is not known there.
 
 *DeletedRecordsStayDeleted.* Example: a client deletes the first 60 records, the broker restarts, and consumers read
-them again. After a crash that is no violation, because Kafka checkpoints the log start offset only periodically.
+them again. After a crash that is no violation, because Kafka checkpoints the log start offset only periodically. On
+whole Kafka, the final read shows the log start offset of the last leader.
 
 *NoOffsetReused.* Example: retention empties a log that ends at offset 40, and the next record gets offset 0.
 
@@ -47,6 +48,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.topic_lives import requests_in
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import SHARE_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import index_of, topic_of
@@ -91,6 +93,8 @@ RETURNS = Rule(
 
 #: How long a real broker may take from its decision to the removal of a segment, with a slow disk.
 _DELETION_US = 10_000_000
+#: With these faults, a clean shutdown may leave no checkpoint.
+_OF_DISKS = Trait.FAILS_WRITES | Trait.FAILS_LOG_DIRECTORY | Trait.WIPES_DISK
 
 
 class Retention(BaseChecker):
@@ -99,7 +103,7 @@ class Retention(BaseChecker):
     name = "retention"
     claim = ClaimKind.REPLICATED_LOGS
     rules = (ONLY_EXPIRED, DELETED, STAY_DELETED, NO_REUSE, RETURNS)
-    tapped_rules = (ONLY_EXPIRED,)
+    tapped_rules = (ONLY_EXPIRED, STAY_DELETED)
     other_claims = MappingProxyType({RETURNS: ClaimKind.RECOVERY})
     due = MappingProxyType(
         {ONLY_EXPIRED: ev.LogStart, NO_REUSE: ev.LogStart, RETURNS: ev.LogReset, DELETED: ev.DeleteRecords}
@@ -343,8 +347,36 @@ class Retention(BaseChecker):
                 f"{event.log_start_offset}, but it had deleted only the records below offset {start}",
                 event,
             )
-        if start:
+        if start and not self.header.is_tapped:
             self._check_kept_start(event, start)
+
+    @handles(OK)
+    def _on_final_read(self, read: ev.FinalRead) -> None:
+        """Compare what whole Kafka's leader serves with its last deletion, if only clean shutdowns lie between them."""
+        timeline = self.state.timeline
+        leader = timeline.last(read.index, ev.LeaderStart, key=read.key)
+        if not self.header.is_tapped or leader is None or read.log_start_offset is None:
+            return
+        node = leader.node
+        kinds = ev.LogStart, ev.LogReset, ev.LogTruncate, ev.ReplicaStopped
+        deletion = timeline.last(leader.index, *kinds, node=node, key=read.key)
+        if not isinstance(deletion, ev.LogStart) or deletion.topic_id != leader.topic_id:
+            return
+        stops = list(timeline.later(deletion.index, ev.NodeStopped, node=node))
+        asked = next(one for one in timeline.earlier(read.index, ev.FinalRead, key=read.key) if one.type == INVOKE)
+        if not stops or any(one.how != "shutdown" for one in stops) or asked.index < leader.index:
+            return
+        if any(node in fault.nodes and has_trait(fault.f, _OF_DISKS) for fault in timeline.all(ev.Injected)):
+            self.skip(STAY_DELETED, NOT_OBSERVED)
+            return
+        self.compared(STAY_DELETED)
+        if read.log_start_offset < deletion.log_start_offset:
+            message = (
+                f"At {seconds(read.time_us)} replica {node} of {read.key} served a log that starts at "
+                f"{read.log_start_offset}, but it had deleted the records below offset {deletion.log_start_offset} "
+                f"before its clean shutdown at {seconds(stops[0].time_us)}"
+            )
+            self.report(STAY_DELETED, message, read, (deletion.index, stops[0].index), node)
 
     def _check_kept_start(self, event: ev.LogOpened, former_start: int) -> None:
         timeline = self.state.timeline

@@ -9,8 +9,8 @@ from itertools import islice
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.exchanges import Exchanges
-from fencepost.harness.checked_run.triggers.history import History, finds, index_of, only
-from fencepost.harness.kafka_code.part import Act
+from fencepost.harness.checked_run.triggers.history import HANDLING_US, History, finds, index_of, only
+from fencepost.harness.kafka_code.part import WHOLE_CLUSTER, Act
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.model.protocol import errors
@@ -124,6 +124,9 @@ def _early_upgrades(history: History) -> Iterator[Act]:
             is_upgrade = (request.api, request.generation) == _JOIN and _consumer_group(history, request) is None
             if is_upgrade and (event.node, event.key) in rebalancing:
                 yield Act(event.time_us, "UPGRADE-BEFORE-PROTOCOL", event.key, _end_of_failed_upgrade(history, event))
+                for fault in history.all(ev.ServerFault, node=event.node):
+                    if 0 <= event.time_us - fault.at_us <= HANDLING_US:
+                        yield Act(fault.time_us, "UPGRADE-BEFORE-PROTOCOL", WHOLE_CLUSTER, events=only(fault))
 
 
 def _end_of_failed_upgrade(history: History, response: ev.GroupResponse) -> int | None:
@@ -167,7 +170,9 @@ def _loads_after_downgrade(history: History, downgrade: ev.ConsumerGroupChanged)
 def _failed_joins(history: History) -> Iterator[Act]:
     """A classic member is added to a consumer group, and its join fails. That lasts until its removal or a load."""
     for change in history.all(ev.ConsumerGroupChanged):
-        if change.why != "join" or _member(history, change, change.member) is not None:
+        joiner = change.members.get(change.member or "")
+        is_join = change.why == "join" or (change.why == "write" and joiner and joiner["protocol"] == "classic")
+        if not is_join or _member(history, change, change.member) is not None:
             continue
         node, group = change.node, change.key
         join = history.last(change.index, ev.GroupRequest, node=node, key=group)

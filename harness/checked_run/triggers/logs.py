@@ -284,3 +284,12 @@ def _replicas_moved_in_snapshots(history: History) -> Iterator[Act]:
 def _end_offset(batch: Event) -> int:
     assert isinstance(batch, ev.RaftAppend | ev.MetadataApplied)
     return batch.end_offset
+
+
+@finds("ERASED-CHECKPOINTS")
+def _shutdowns_without_logs(history: History) -> Iterator[Act]:
+    for stop in history.all(ev.NodeStopped):
+        last = history.last(stop.index, ev.NodeStarted, ev.LogOpened, node=stop.node)
+        if stop.how == "shutdown" and isinstance(last, ev.NodeStarted):
+            for key in dict.fromkeys(one.key for one in history.earlier(stop.index, ev.LogStart, node=stop.node)):
+                yield Act(stop.time_us, "ERASED-CHECKPOINTS", key, node=stop.node)

@@ -23,6 +23,8 @@ _OF_FAULTS = ("KafkaThread", "KafkaScheduler", "LoggingFaultHandler")
 _UNCAUGHT = "Exception in thread "
 #: A `ShutdownableThread`, such as a replica's fetcher or the log cleaner, catches what ends it, and logs only this.
 _ENDED_THREAD = "Error due to"
+#: A coordinator logs this for an exception that it answers with UNKNOWN_SERVER_ERROR (handleOperationException).
+_OF_COORDINATOR = "hit an unexpected exception"
 
 
 class ErrorLine(NamedTuple):
@@ -49,7 +51,8 @@ def server_faults(log: Sequence[tuple[int, str]]) -> Iterator[tuple[int, list[st
     """Yield the time of each uncaught exception and each reported fault, with its entry and the two lines after it."""
     for at, (time_us, line) in enumerate(log):
         error = _ERROR.fullmatch(line)
-        if line.startswith(_UNCAUGHT) or (error and (error[2] in _OF_FAULTS or error[1].endswith(_ENDED_THREAD))):
+        is_fault = error and (error[2] in _OF_FAULTS or error[1].endswith(_ENDED_THREAD) or _OF_COORDINATOR in error[1])
+        if is_fault or line.startswith(_UNCAUGHT):
             yield time_us, [f"{text.strip():.300}" for later_us, text in log[at : at + 3] if later_us == time_us]
 
 

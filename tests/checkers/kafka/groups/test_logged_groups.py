@@ -6,8 +6,9 @@ from typing import Any
 import pytest
 from partition_history import KEY, TOPIC, TOPIC_ID
 from tolerance_pairs.offsets import HOME, TappedGroup
+from tolerated_history import OFFSETS
 
-from fencepost.histories.event import OBSERVE
+from fencepost.histories.event import FAULT, OBSERVE
 
 FOLLOWS, TRUE = "GroupFollowsRequests", "GroupResponseIsTrue"
 STALE = "CommittedOffsetNeverOverwrittenByStaleGeneration"
@@ -164,4 +165,35 @@ def test_a_downgrade_shows_a_leave(is_downgraded: bool, broken: list[str]) -> No
     if is_downgraded:
         history.stores("downgrade", None, "Dead", m=member(3))
     history.responds(member="m", generation=-1)
+    assert history.broken() == broken
+
+
+@pytest.mark.parametrize(
+    ("silent_s", "last", "broken"),
+    [
+        (51, None, ["SilentMemberRemoved"]),
+        (49, None, []),
+        (51, "heartbeat", []),
+        (51, "removal", []),
+        (51, "change of the ISR", []),
+        (51, "fault", []),
+    ],
+)
+def test_a_silent_member_is_gone_at_the_end(silent_s: int, last: str | None, broken: list[str]) -> None:
+    history = Members()
+    history.commit(history.change((1, 2, 3), topic_id=OFFSETS))
+    history.stores("load", m=member(1))
+    if last != "fault":
+        history.add(FAULT, "heal", value={"quiet_us": 0})
+    history.observe("broker-polled", 1, None, {})
+    history.wait(silent_s)
+    if last == "heartbeat":
+        history.reads("consumer-heartbeat", 1)
+    elif last == "removal":
+        history.stores("load")
+    elif last == "change of the ISR":
+        history.commit(history.change((1, 3, 2), topic_id=OFFSETS))
+    elif last == "fault":
+        history.add(FAULT, "heal", value={"quiet_us": 0})
+    history.add(FAULT, "quiet-end", value={"nodes": {}})
     assert history.broken() == broken

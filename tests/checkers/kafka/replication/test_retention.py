@@ -14,6 +14,7 @@ from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.simulation.spec.features import Feature, features_of
 from fencepost.harness.simulation.spec.spec import RunSpec
 from fencepost.histories.event import FAULT
+from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.broker.log_retention import LogRetention
 from fencepost.model.broker.partition import Partition
 
@@ -181,3 +182,20 @@ def test_a_workload_without_final_reads_must_have_requested_a_deletion_too() -> 
     history = deletes(committed(), why="request")
     history.header.scheduled_operations = 2
     assert rules(history) == [EXPIRED]
+
+
+@pytest.mark.parametrize(
+    ("how", "served_from", "broken"),
+    [("shutdown", 0, ["DeletedRecordsStayDeleted"]), ("shutdown", 3, []), ("kill", 0, [])],
+)
+def test_whole_kafka_serves_no_deleted_record_after_a_clean_shutdown(
+    how: str, served_from: int, broken: list[str]
+) -> None:
+    history = PartitionHistory(target="kafka", observations=list(OBSERVATIONS))
+    history.leads(1, 0, (1, 2, 3))
+    history.everyone_writes(0, "r0", "r1", "r2", "r3")
+    history.about("log-start", 1, {"log_start_offset": 3, "end_offset": 4, "high_watermark": 4}, leader_epoch=0)
+    history.observe("node-stopped", 1, None, {"how": how})
+    history.leads(1, 1, (1, 2, 3))
+    history.asks("final-read", "orders-0", {}, result={"records": [], "log_start_offset": served_from})
+    assert rules(history) == broken

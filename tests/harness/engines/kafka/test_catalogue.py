@@ -7,6 +7,7 @@ read from one run's history and logs, and is model-labelled.
 import json
 import re
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -24,6 +25,7 @@ from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.results.runs.on_real_brokers import release_for
 from fencepost.harness.simulation.obstacles.virtual_obstacles import virtual_obstacles
 from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, bug_reproduction
+from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history
@@ -44,6 +46,7 @@ SHOWN = {
     "ELR-RAISED-MINIMUM": "LeaderCompleteness",
     "ELR-REMOVED-REPLICA": "EventuallyReadable",
     "ELR-STALE-INDEX": "ServerEventuallyReturns",
+    "ERASED-CHECKPOINTS": "DeletedRecordsStayDeleted",
     "FETCH-BEFORE-REGISTRATION": "NoAckedRecordLost",
     "GROUP-ELECTED-TWICE": "CommittedOffsetReadable",
     "INHERITED-LOG-START": "NoAckedRecordLost",
@@ -60,6 +63,7 @@ SHOWN = {
     "REMOVED-LEADER-NEEDED": "EventuallyLeaderElected",
     "REMOVED-VOTER-ANSWERS": "NoUnexplainedExit",
     "REVIVED-SETTING": "NoAckedRecordLost",
+    "UPGRADE-BEFORE-PROTOCOL": "NoServerFault",
 }
 #: A flaw -> a pattern, and the replacement that makes its schedule a control run.
 CONTROLS = {
@@ -88,8 +92,6 @@ WITHOUT_RULE = {
     # Leaders and deadlines
     "FAILED-DIRECTORY-ELECTED": "every write gets KAFKA_STORAGE_ERROR while the other replica is up",
     "ONLY-VOTER-AWAY": "the removed controller leads for 1.9 s without a fetch of the only voter",
-    # Logs
-    "ERASED-CHECKPOINTS": "the final read returns the deleted records",
 }
 #: The same, but its rule applies to whole Kafka at least in part. No run has shown yet that the schedule breaks it.
 UNCONFIRMED = {
@@ -97,7 +99,6 @@ UNCONFIRMED = {
     "REASSIGNMENT-CHANGED": "the partition ends with one replica instead of two",
     "REGEX-MATCHES-NOTHING": "the revoked partition gets no consumer",
     "STATIC-KEEPS-REGEX": "the three revoked partitions get no consumer",
-    "UPGRADE-BEFORE-PROTOCOL": "the new consumer gets UNKNOWN_SERVER_ERROR",
     "UPGRADE-KEEPS-ASSIGNMENT": "the partition of the member that has left gets no consumer",
     "VOTER-CHANGE-MISDIRECTED": "the removal gets NOT_LEADER_OR_FOLLOWER 8 s after the pause has ended",
 }
@@ -136,25 +137,6 @@ Report = dict[str, Any]
 
 def _events(report: Report) -> Sequence[Event]:
     return read_history(Path(report["run_directory"], "history.jsonl")).events
-
-
-def _finally_read(report: Report) -> dict[int, str]:
-    (read,) = (one for one in _events(report) if isinstance(one, ev.FinalRead) and one.type == "ok")
-    return dict(read.records)
-
-
-def _has_deleted_records(report: Report) -> bool:
-    (deletion,) = (one for one in _events(report) if isinstance(one, ev.DeleteRecords) and one.type == "ok")
-    return min(_finally_read(report)) < deletion.low_watermark
-
-
-def _has_partition_without_consumer(report: Report) -> bool:
-    (group,) = (one for one in _events(report) if isinstance(one, ev.DescribeGroup) and one.type == "ok")
-    return {one for own in group.members.values() for one in own} != {"orders-0", "orders-1"}
-
-
-def _has_fatal_subscription(report: Report) -> bool:
-    return any(isinstance(one, ev.Subscribe) and one.error == "UNKNOWN_SERVER_ERROR" for one in _events(report))
 
 
 def _has_busy_observer(report: Report) -> bool:
@@ -198,10 +180,10 @@ STEPS = {
     # Its control too loses records that only the leader had.
     "COMPACTED-TAIL": Steps("OnlyInSyncReplicasJoin", ('"compact"', '"delete"'), control_verdict="invalid"),
     # KRaft
-    "ERASED-CHECKPOINTS": Steps(_has_deleted_records, (r', "isolate[^"]*"', "")),
+    "ERASED-CHECKPOINTS": Steps("DeletedRecordsStayDeleted", (r', "isolate[^"]*"', "")),
     "MOVED-IN-SNAPSHOT": Steps("NoSupersededRole", ('"12s"', '"8s"'), _CLEANED),
     "REFUSED-JOIN-HIDES-OFFSETS": Steps("CommittedOffsetReadable", ('"2500ms"', '"100ms"')),
-    "JOIN-WITHOUT-SESSION": Steps(_has_partition_without_consumer, (r'.*"pause".*', "")),
+    "JOIN-WITHOUT-SESSION": Steps("SilentMemberRemoved", (r'.*"pause".*', "")),
     "STALE-LEADER-ADDRESS": Steps("NoUnexplainedExit", (r",\n.*FetchSnapshotRequest.*", ""), _CLEANED),
     "MOVED-LEADER-UNREACHED": Steps(
         _has_no_controller_for_long,
@@ -209,7 +191,7 @@ STEPS = {
         ("--controllers", "2", "--brokers", "1", "--clients", "1", "--profile", "kafka-timeouts"),
         command=("run", "--real-kafka"),
     ),
-    "UPGRADE-BEFORE-PROTOCOL": Steps(_has_fatal_subscription, ('"2100ms"', '"3000ms"')),
+    "UPGRADE-BEFORE-PROTOCOL": Steps("NoServerFault", ('"2100ms"', '"3000ms"')),
     "OBSERVER-BUSY-LOOP": Steps(_has_busy_observer, ('"remains": true', '"duration": "100ms"')),
     "SHARE-STATE-RETENTION": Steps("ShareRecordDelivered", ('(?={"at": "4500ms")', _UNLIMITED_STATE)),
 }
@@ -228,7 +210,8 @@ def places() -> dict[str, tuple[str, Mode]]:
 
 
 def can_run(name: str) -> bool:
-    return not virtual_obstacles(bug_reproduction(name).run_without_bug)
+    on_kafka = WholeKafka(PLACES[name][0])
+    return not virtual_obstacles(replace(bug_reproduction(name).run_without_bug, whole_kafka=on_kafka))
 
 
 PLACES = places()
@@ -328,7 +311,6 @@ def test_whole_kafka_shows_a_flaw_only_with_all_its_steps(fencepost: Command, na
         assert report["verdict"] == control_verdict, (report["violations"], report["gaps"])
     if callable(harm):
         assert harm(report) != is_control
-        assert is_control or report["verdict"] != "valid"
     elif is_control:
         assert harm not in {one["rule"] for one in report["violations"]}
     else:
