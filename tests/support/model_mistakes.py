@@ -4,6 +4,8 @@ from typing import Any
 
 from source_edits import Edit, returns
 
+from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+
 
 class Mistake:
     """Edits or known bugs that must break each of `rules`, in every mode in which that rule is checked.
@@ -75,6 +77,13 @@ def _every_second(kind: str, role: str) -> list[dict[str, Any]]:
         {"kind": kind, "at_us": second * 1_000_000, "duration_us": 10_000, "target": {"role": role}}
         for second in range(2, 30)
     ]
+
+
+def _after_migration(bug_id: str) -> dict[str, Any]:
+    """Return the steps of a bug's reproduction, so late that no restart of a migration disturbs them."""
+    spec = bug_reproduction(bug_id).run
+    steps = {"workload": spec.workload, "faults": spec.faults}
+    return {name: [{**one, "at_us": one["at_us"] + 15_000_000} for one in listed] for name, listed in steps.items()}
 
 
 MISTAKES = [
@@ -217,15 +226,7 @@ MISTAKES = [
     Mistake(
         "CommittedOffsetNeverOverwrittenByStaleGeneration CommitGenerationLinearizable",
         "OFFSET-COMMIT-FENCING",
-        faults=[
-            {
-                "kind": "hold-message",
-                "at_point": {"point": "sent:OffsetCommitRequest", "from_us": second * 1_000_000},
-                "duration_us": 12_000_000,
-                "target": {"role": "here"},
-            }
-            for second in (2, 12, 14, 16)
-        ],
+        **_after_migration("OFFSET-COMMIT-FENCING"),
     ),
     Mistake(
         "AtMostOnceOwner",

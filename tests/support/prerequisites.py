@@ -30,9 +30,10 @@ def _any_of(*programs: str) -> str | None:
 
 
 def compose_command() -> list[str] | None:
-    """Return the command of Docker Compose, or None if it is not installed."""
+    """Return the command of Docker Compose, or None. Version 1 does not count, because it prints no JSON."""
     for words in (["docker-compose"], ["docker", "compose"]):
-        if shutil.which(words[0]) and not subprocess.run([*words, "version"], capture_output=True).returncode:
+        usage = [*words, "config", "--help"]
+        if shutil.which(words[0]) and b"--format" in subprocess.run(usage, capture_output=True).stdout:
             return words
     return None
 

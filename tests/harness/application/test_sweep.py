@@ -377,7 +377,7 @@ def test_no_result_is_resumed_after_an_edit(fencepost: Command, clock: str, monk
 def test_scenarios_run_at_once_and_are_resumed(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
     command = (
         "exec",
-        *SMALL,
+        *SMALL[: SMALL.index("--jobs")],
         "--schedule",
         "lost-ack,crash-before-commit,crash-after-commit",
         "--seed",
@@ -387,7 +387,7 @@ def test_scenarios_run_at_once_and_are_resumed(fencepost: Command, monkeypatch: 
     )
     with monkeypatch.context() as patch:
         patch.setattr(campaign_output, "progress_callback", lambda *_: interrupt)
-        code, out, _ = fencepost(*command)
+        code, out, _ = fencepost(*command, "--jobs", "1")
     assert (code, "--resume" in out, 'errors="1" skipped="2"' in Path("junit.xml").read_text()) == (2, True, True)
     code, out, _ = fencepost(*command, "--resume", "--jobs", "2", "--until-failure")
     assert (code, "3 of 3 scenarios passed" in out, "resumed 1 scenario" in " ".join(out.split())) == (0, True, True)
