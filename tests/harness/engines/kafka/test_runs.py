@@ -177,7 +177,7 @@ def test_experiments_and_the_debugger_run_it_again(fencepost: Command) -> None:
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
     report, _ = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
     assert [experiment["outcome"] for experiment in report["violations"][0]["experiments"]] == ["fails", "passes"]
-    asked = "messages WriteTxnMarkersRequest audit\nwhat-if without 1\nwhat-if min.insync.replicas=1\n"
+    asked = "messages WriteTxnMarkersRequest orders\nwhat-if without 1\nwhat-if min.insync.replicas=1\n"
     debugger = [sys.executable, "-m", "fencepost", "debug"]
     shown = " ".join(subprocess.run(debugger, input=asked, capture_output=True, text=True, check=True).stdout.split())
     assert "WriteTxnMarkersRequest(markers=[" in shown
@@ -196,7 +196,7 @@ def test_that_failure_shrinks_and_an_earlier_release_lacks_it(fencepost: Command
     assert_replays(fencepost)
     assert fencepost("convert", "--to", "pytest", "-o", "test_stored.py")[0] == 0
     tested = subprocess.run([sys.executable, "-m", "pytest", "test_stored.py"], capture_output=True, text=True)
-    assert (tested.returncode, "TxnAtomicity" in tested.stdout) == (1, True), tested.stdout
+    assert (tested.returncode, "DecisionIsFinal" in tested.stdout) == (1, True), tested.stdout
     assert run(fencepost, *release("4.2.0"), "--schedule", stored)[0]["verdict"] == "valid"
 
 
