@@ -18,7 +18,7 @@ pytest.importorskip("confluent_kafka")
 pytestmark = pytest.mark.soak
 
 Execute = Callable[..., dict[str, Any]]
-CLUSTER = "--brokers 1 --controllers 1 --topic in --topic out --topic dead --allow duplicates"
+CLUSTER = "--controllers 1 --topic in --topic out --topic dead --allow duplicates"
 FED = "--feed in:10/s --pipeline in:out --duration 5s"
 HEAD = """
 import asyncio, json, os, pathlib, sys, threading, time
@@ -32,8 +32,9 @@ def execute(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.Captu
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     fencepost = in_process(monkeypatch, capfd)
 
-    def run(program: str, switch: str, options: str, *more: str) -> dict[str, Any]:
+    def run(program: str, switch: str, options: str, *more: str, brokers: int = 1) -> dict[str, Any]:
         Path("app.py").write_text(HEAD + program)
+        options += f" --brokers {brokers}"
         _, out, err = fencepost(
             "exec", "--json", *f"{CLUSTER} {options}".split(), *more, "--", sys.executable, "app.py", switch
         )
@@ -206,8 +207,8 @@ def test_the_time_limit_ends_a_program_that_spins(execute: Execute) -> None:
 
 
 def test_a_risky_setting_is_tested_first(execute: Execute) -> None:
-    options = f"{FED} --brokers 3 --skip-waits --quick --until-failure"
-    result = execute(DEAD_LETTERS.replace('acks="all"', "acks=1"), "careful", options, "--jobs", "1")
+    options = f"{FED} --skip-waits --quick --until-failure"
+    result = execute(DEAD_LETTERS.replace('acks="all"', "acks=1"), "careful", options, "--jobs", "1", brokers=3)
     ran = [(case["name"], case["state"]) for case in result["cases"] if case["state"] != "not-run"]
     assert ran == [("scenario/unreplicated-tail", "failed")]
 

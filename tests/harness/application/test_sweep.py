@@ -56,7 +56,8 @@ from fencepost.nemesis.core.faults import Fault, Trigger
 pytest.importorskip("aiokafka")
 
 EXAMPLE = ROOT / "examples" / "mistakes"
-SMALL = ("--brokers", "1", "--controllers", "1", "--expect", "each", "--duration", "4s", "--jobs", "1")
+ONE_BROKER = ("--brokers", "1", "--controllers", "1", "--expect", "each")
+SMALL = (*ONE_BROKER, "--duration", "4s", "--jobs", "1")
 
 
 @pytest.fixture
@@ -377,7 +378,9 @@ def test_no_result_is_resumed_after_an_edit(fencepost: Command, clock: str, monk
 def test_scenarios_run_at_once_and_are_resumed(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
     command = (
         "exec",
-        *SMALL[: SMALL.index("--jobs")],
+        *ONE_BROKER,
+        "--duration",
+        "4s",
         "--schedule",
         "lost-ack,crash-before-commit,crash-after-commit",
         "--seed",
@@ -545,7 +548,7 @@ def test_the_commit_for_revoked_partitions_fails_too(fencepost: Command) -> None
         while True:"""
     service = FRAGILE.replace('"orders", ', "rebalance_timeout_ms=120_000, ").replace("while True:", listener)
     Path("service.py").write_text("import aiokafka" + service)
-    options = (*SMALL, "--duration", "11s", "--case", "commit-fails")
+    options = (*ONE_BROKER, "--duration", "11s", "--jobs", "1", "--case", "commit-fails")
     verdicts = [sweep(fencepost, *options, switch=one)["verdict"] for one in ("stuck", "slow", "no")]
     assert verdicts == ["invalid", "valid", "valid"]
 

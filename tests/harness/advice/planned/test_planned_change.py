@@ -53,7 +53,7 @@ def test_a_harmless_change_passes_with_crashes(command):
             marks=SOAK,
             id="four ZooKeepers",
         ),
-        pytest.param([on_zookeeper(1)], [kraft(1, 3000)], 4, "loses data", marks=SOAK, id="KRaft without a migration"),
+        pytest.param([on_zookeeper(1)], [kraft(1, 3000)], 3, "loses data", marks=SOAK, id="KRaft without a migration"),
     ],
 )
 def test_a_harmful_change_fails_at_its_step(command, today, planned, step, harm):
