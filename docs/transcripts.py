@@ -33,7 +33,7 @@ _NUMBER = r"\d+(?:[.,:]\d+)*"
 #: A number, with the next word if that may be a noun whose plural depends on it.
 _QUANTITY = re.compile(rf"({_NUMBER})(?: ([a-z]{{3,}}))?")
 #: The numbers of these commands depend on real time, on a client library's release, or on Hypothesis.
-_VARIES = re.compile(r"(?<![\w./-])(?:exec|client|real|pytest|sh)(?![\w./-])|--time-limit\b")
+_VARIES = re.compile(r"(?<![\w./-])(?:exec|client|real|conform|pytest|sh)(?![\w./-])|--time-limit\b")
 #: The real time that a command has taken.
 _ELAPSED = re.compile(r"\b\d+:\d\d\b")
 #: A line with its indented continuations, and its label.

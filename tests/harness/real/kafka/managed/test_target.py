@@ -162,7 +162,7 @@ def test_a_broker_that_dies_by_itself_is_invalid(
     )
     java.chmod(0o755)
     monkeypatch.setenv("JAVA_HOME", str(tmp_path))
-    (tmp_path / "server.properties").write_text("min.insync.replicas=2\nplugin.key=marked-secret\n")
+    (tmp_path / "server.properties").write_text("default.replication.factor=3\nplugin.key=marked-secret\n")
     kill = {"kind": "kill", "at": "15s", "duration": "1s", "target": "node 3"}
     report = _run_schedule(tmp_path, [kill], "--combined", "--server-properties", "server.properties", duration="17s")
     assert {violation["rule"] for violation in report["violations"]} == _LAUNCHERS[launcher]
@@ -181,7 +181,7 @@ _DEFAULT_TIMES = (
 )
 #: A schedule -> its arguments, the rule that it breaks, and words of the violation.
 _EXAMPLES = {
-    "late-deletion": ((), "AcknowledgedMetadataWrite", "no client is known to have deleted it since"),
+    "late-deletion": ((), "AcknowledgedMetadataWrite", "no later request explains that"),
     "changed-minimum": ((), "EventuallyWriteAcked", _UNWRITTEN),
     "removed-replica": ((), "EventuallyWriteAcked", _UNWRITTEN),
     "returned-replica": (("--controllers", "1", "--rate", "20"), "NoAckedRecordLost", "orders-0"),
