@@ -124,10 +124,14 @@ def _of_deleted_topics(history: History) -> Iterator[_Stale]:
             name, value = setting.fields["name"], setting.fields["value"]
             if value is None:
                 continue
-            end = next((one.event for one in records if one.offset > record.offset and _removes(one, topic)), None)
+            removals = [one for one in records if one.offset > record.offset and _removes(one, topic)]
+            end = removals[0].event if removals else None
             nodes = dict.fromkeys((*history.header.controllers, *history.header.brokers))
             late = (node for node in nodes if node in in_snapshot or _applies_at_once(history, node, setting, record))
-            yield from (_Stale(_DELETED, node, topic, name, value, record.event, end) for node in late)
+            for node in late:
+                # A later removal that it applies in the same delta leaves the setting too.
+                apart = (one.event for one in removals if not _applies_at_once(history, node, setting, one))
+                yield _Stale(_DELETED, node, topic, name, value, record.event, next(apart, None))
             for node in _with_busy_loader(history, setting):
                 yield _Stale(_DELETED, node, topic, name, value, record.event, None)
             for node in _with_unseen_logs(history, record):

@@ -38,3 +38,17 @@ def test_a_broker_shows_the_setting_of_a_topic_that_was_soon_deleted(
     failure = ReportedViolation("SnapshotEquivalence", "", "", end.time_us, node=1)
     header = Header(mode="kraft", target="kafka", observations=["log-append"], brokers=[1], controllers=[101])
     assert bool(triggered_flaws(["DELETED-TOPIC-SETTINGS"], [failure], header, history.recorder.events)) == is_named
+
+
+@pytest.mark.parametrize(("fetches_after", "is_named"), [(None, True), (2, False)])
+def test_only_a_deletion_in_a_later_delta_removes_the_setting(fetches_after: int | None, is_named: bool) -> None:
+    history = WrittenHistory()
+    for place, kind, fields in (*RECORDS, (4, "RemoveTopicRecord", {"topic_id": "new"})):
+        history.now_us += 2_000_000
+        value = {"records": [(10 * place, kind, fields)], "end_offset": 10 * place + 1, "role": "controller"}
+        history.observe("metadata-applied", 101, value, leader_epoch=1)
+        if place in (0, fetches_after):
+            history.observe("raft-append", 1, {"base_offset": 0, "end_offset": 10 * place + 1}, leader_epoch=1)
+    failure = ReportedViolation("SnapshotEquivalence", "", "", history.now_us + 1_000_000, node=1)
+    header = Header(mode="kraft", target="kafka", observations=["log-append"], brokers=[1], controllers=[101])
+    assert bool(triggered_flaws(["DELETED-TOPIC-SETTINGS"], [failure], header, history.recorder.events)) == is_named

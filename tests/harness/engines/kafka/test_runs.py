@@ -14,6 +14,7 @@ from documents import DOCS, assert_as_shown
 from prerequisites import providing
 
 from docs.transcripts import follow
+from fencepost.harness.checked_run.questions import determinism
 from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.engines.kafka.engine import KafkaEngine
@@ -288,8 +289,9 @@ def test_a_broker_whose_snapshot_is_refused_never_starts(fencepost: Command) -> 
     ],
 )
 def test_a_seed_has_one_history_whatever_ran_before_it(
-    fencepost: Command, version: str, options: tuple[str, ...]
+    fencepost: Command, monkeypatch: pytest.MonkeyPatch, version: str, options: tuple[str, ...]
 ) -> None:
+    monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))  # it would double a flaw's cost
     options = (*release(version), *options, "--duration", "20s", "--rate", "30", "--faults", "kill,isolate,pause")
     first, other, again = (run(fencepost, *options, "--seed", seed)[0] for seed in "121")
     assert first["digest"] == again["digest"] != other["digest"]
