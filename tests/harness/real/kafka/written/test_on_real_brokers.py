@@ -47,6 +47,10 @@ def _run(folder: Path, schedule: object, version: str, *arguments: str) -> dict[
     return report
 
 
+def _reasons(report: dict[str, Any]) -> list[str]:
+    return [gap["message"] for gap in report["gaps"]]
+
+
 @pytest.mark.parametrize(
     "bug_id",
     [
@@ -61,14 +65,14 @@ def _run(folder: Path, schedule: object, version: str, *arguments: str) -> dict[
 def test_real_brokers_agree_with_the_catalogue(tmp_path: Path, bug_id: str) -> None:
     # On a busy machine, a quorum of three can have an election that the simulation did not have.
     report = _run(tmp_path, bug_id, _VERSION, *(["--controllers", "1"] if bug_id in _FIVE else []))
-    others = [reason for reason in report["reasons"] if f"which Kafka {_VERSION} lacks" not in reason]
+    others = [reason for reason in _reasons(report) if f"which Kafka {_VERSION} lacks" not in reason]
     if report["verdict"] == "unknown" and others and bug_id not in _FIVE:
         pytest.skip(f"{bug_id} is UNKNOWN: {'; '.join(others)}")
     if all_bugs()[bug_id].releases.includes(_VERSION):
-        assert report["verdict"] == "invalid", report["reasons"]
+        assert report["verdict"] == "invalid", _reasons(report)
     else:
-        assert (report["verdict"], len(report["reasons"])) == ("unknown", 1), report["violations"][:1]
-        assert f"which Kafka {_VERSION} lacks" in report["reasons"][0]
+        assert (report["verdict"], len(_reasons(report))) == ("unknown", 1), report["violations"][:1]
+        assert f"which Kafka {_VERSION} lacks" in _reasons(report)[0]
 
 
 @pytest.mark.exhaustive
@@ -83,6 +87,6 @@ def test_real_brokers_agree_with_the_catalogue(tmp_path: Path, bug_id: str) -> N
 )
 def test_a_file_shows_a_flaw_of_its_release(tmp_path: Path, name: str, version: str, broken: set[str]) -> None:
     report = _run(tmp_path, _SCHEDULES / f"{name}.json", version, "--controllers", "1")
-    assert report["verdict"] == ("invalid" if broken else "valid"), report["reasons"]
+    assert report["verdict"] == ("invalid" if broken else "valid"), _reasons(report)
     assert {violation["rule"] for violation in report["violations"]} == broken
     assert json.loads((tmp_path / report["run_directory"] / "spec.json").read_text())["workload"]
