@@ -26,7 +26,7 @@ from fencepost.checkers.kafka.groups.coordinators import is_entitled
 from fencepost.checkers.kafka.groups.rules import FOLLOWS, TRUE_RESPONSE
 from fencepost.checkers.kafka.groups.sessions import SILENT
 from fencepost.checkers.kafka.offsets.generations import STALE
-from fencepost.checkers.policy.causes import NOT_OBSERVED, POSTPONED
+from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.metadata_view import PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -159,7 +159,7 @@ class LoggedGroups(ExchangeChecker):
                 if member in heard:
                     self.compared(SILENT)
                 elif before is None or member not in before.members or not self._could_write(before, since_us):
-                    self.skip(SILENT, POSTPONED)
+                    self.skip(SILENT, NOT_OBSERVED)
                 else:
                     self.compared(SILENT)
                     did = f"still had the member {member}, which had sent nothing since {seconds(since_us)}"
