@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from partition_history import KEY, TOPIC, TOPIC_ID
+from partition_history import KEY, TOPIC, TOPIC_ID, PartitionHistory
 from tolerated_history import SECOND, Cluster, checked
 from written_history import WrittenHistory
 
@@ -357,3 +357,15 @@ def change_on_forgotten_metadata(is_wrong):
         history.observe("metadata-applied", 1 if is_wrong else 1 + epoch, value, leader_epoch=epoch)
         history.lose_power(2, "__cluster_metadata-0", from_offset=0, wiped=True)
     return checked(history.header, history.recorder.events, "requested-records")
+
+
+@pair(causes.NOT_OBSERVED, "NoSupersededRole")
+def append_of_a_deposed_leader_without_a_heartbeat(is_wrong):
+    """Whole Kafka's broker 1 appends after its role has ended. Outside: its heartbeat has shown that it knows."""
+    history = PartitionHistory(target="kafka", observations=list(OBSERVATIONS))
+    history.leads(1, 0, (1, 2, 3))
+    history.commit(history.change((2, 3), 2))
+    heartbeat = {"request": 1, "api": "heartbeat", "from": 1, "metadata_offset": history.offset - 1 if is_wrong else -1}
+    history.observe("controller-request", 101, None, heartbeat)
+    history.writes(1, 0, "r0", role="leader")
+    return checked(history.header, history.events, "superseded-roles")

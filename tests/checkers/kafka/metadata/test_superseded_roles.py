@@ -41,11 +41,3 @@ def test_it_may_still_send_an_earlier_proposal_and_copy_records_of_its_old_epoch
     history.about("isr-proposed", 1, {"isr": [1, 2], "maximal_isr": [1, 2, 3]}, leader_epoch=0, partition_epoch=0)
     history.appends("follower")
     assert history.broken() == []
-
-
-def test_an_append_is_not_checked_before_a_heartbeat_has_had_an_offset() -> None:
-    history = DeposedLeader()
-    history.reports(-1)
-    history.appends()
-    (result,) = checked(history.header, history.events, "superseded-roles")
-    assert (result.violations, result.checks["NoSupersededRole"].compared) == ([], 0)

@@ -17,11 +17,12 @@ from fencepost.harness.runtime import pool
 from fencepost.harness.search.real_time import one_run
 
 pytestmark = [pytest.mark.conformance, pytest.mark.needs("namespaces")]
-ONE_NODE = ["--combined", "--brokers", "1", "--controllers", "1", "--faults", "pause", "--duration", "10s"]
+ONE_NODE = ["--combined", "--brokers", "1", "--controllers", "1", "--faults", "pause"]
 
 
 def _start(folder: Path, *options: str) -> subprocess.Popen[str]:
-    command = [sys.executable, "-m", "fencepost", "real", "kafka", "--json", "--runs", "2", *ONE_NODE, *options]
+    command = [sys.executable, "-m", "fencepost", "real", "kafka", "--json", "--runs", "2", *ONE_NODE]
+    command += ["--duration", "10s", *options]
     environment = {**os.environ, "TMPDIR": str(folder / "temporary")}
     return subprocess.Popen(command, cwd=folder, env=environment, stdout=subprocess.PIPE, text=True)
 
