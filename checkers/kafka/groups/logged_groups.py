@@ -151,11 +151,13 @@ class LoggedGroups(ExchangeChecker):
     @handles()
     def _check_sessions(self, end: ev.QuietEnd) -> None:
         for (node, name), group in self._groups.items():
+            if not group.snapshots:
+                continue
             requests = self.state.timeline.all(ev.GroupRequest, node=node, key=name)
             since_us = end.time_us - self._longest_session_us(name, requests) - _REMOVAL_US
             heard = {one.member for one in requests if one.time_us >= since_us}
             before = next((one for one in reversed(group.snapshots) if one.time_us < since_us), None)
-            for member in group.snapshots[-1].members if group.snapshots else ():
+            for member in group.snapshots[-1].members:
                 if member in heard:
                     self.compared(SILENT)
                 elif before is None or member not in before.members or not self._could_write(before, since_us):
