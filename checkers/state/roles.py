@@ -160,7 +160,8 @@ def replicas_after(replicas: Replicas, event: ev.Observation, is_down: Callable[
             role = LEADER
         else:
             role = FOLLOWER
-        seen[node] = Replica(role, event, event.leader_epoch, tuple(event.isr) if role == LEADER else ())
+        isr = tuple(event.isr) if role == LEADER else ()
+        seen[node] = replicas.get(node, Replica())._replace(role=role, start=event, epoch=event.leader_epoch, isr=isr)
     return seen
 
 

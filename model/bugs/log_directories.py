@@ -87,7 +87,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.DELIVERY,
         trigger=Trigger(
             "A broker's process shuts down before it has opened any log. It concerns that broker's replicas whose "
-            "records it had deleted."
+            "records it had deleted, each until its next deletion."
         ),
     ),
     KnownBug(

@@ -27,7 +27,6 @@ from fencepost.checkers.kafka.groups.rules import FOLLOWS, TRUE_RESPONSE
 from fencepost.checkers.kafka.groups.sessions import SILENT
 from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.policy.causes import NOT_OBSERVED
-from fencepost.checkers.state.metadata_view import PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -71,8 +70,6 @@ class LoggedGroups(ExchangeChecker):
         self._dropped: dict[tuple[int, str], list[tuple[int, list[_Snapshot]]]] = {}
         #: (coordinator, group, generation) -> the assignments in its SyncGroup requests
         self._proposals: dict[tuple[int, str, int], list[Mapping[str, Sequence[str]]]] = {}
-        #: partition -> the time of its last committed change, and its state
-        self._changes: dict[str, tuple[int, PartitionMetadata | None]] = {}
 
     def is_due(self, event: Event) -> bool:
         """A group that is loaded, created or dropped has no two states to compare."""
@@ -144,11 +141,6 @@ class LoggedGroups(ExchangeChecker):
     # --- sessions -------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_applied(self, event: ev.MetadataApplied) -> None:
-        if (changes := self.state.metadata.changes) is not None:
-            self._changes.update((key_of(one.partition), (event.time_us, one.after)) for one in changes.partitions)
-
-    @handles()
     def _check_sessions(self, end: ev.QuietEnd) -> None:
         for (node, name), group in self._groups.items():
             if not group.snapshots:
@@ -182,9 +174,14 @@ class LoggedGroups(ExchangeChecker):
 
     def _could_write(self, snapshot: _Snapshot, since_us: int) -> bool:
         """Whether its coordinator has since had no fault, the same leader epoch, and all replicas in sync."""
-        faults, home = self.state.faults, self.state.metadata.home(OFFSETS_TOPIC, snapshot.key)
-        changed_us, state = self._changes.get(home, (0, None))
-        if state is None or faults.heal is None or faults.failed or max(faults.heal.time_us, changed_us) > since_us:
+        faults, metadata = self.state.faults, self.state.metadata
+        home = metadata.home(OFFSETS_TOPIC, snapshot.key)
+        name = next((one for one in metadata.partitions if key_of(one) == home), None)
+        if name is None or faults.heal is None or faults.failed:
+            return False
+        index, state = metadata.states[name][-1]
+        change = self.state.timeline.last(index + 1, ev.MetadataApplied)
+        if change is None or max(faults.heal.time_us, change.time_us) > since_us:
             return False
         is_same = (state.leader, state.leader_epoch) == (snapshot.node, snapshot.coordinator_epoch)
         return is_same and {*state.isr} == {*state.replicas}

@@ -366,7 +366,8 @@ class Retention(BaseChecker):
         asked = next(one for one in timeline.earlier(read.index, ev.FinalRead, key=read.key) if one.type == INVOKE)
         if not stops or any(one.how != "shutdown" for one in stops) or asked.index < leader.index:
             return
-        if any(node in fault.nodes and has_trait(fault.f, _OF_DISKS) for fault in timeline.all(ev.Injected)):
+        faults = (one for one in timeline.all(ev.Injected) if node in one.nodes and has_trait(one.f, _OF_DISKS))
+        if any(one.remains or deletion.time_us <= one.time_us + one.duration_us for one in faults):
             self.skip(STAY_DELETED, NOT_OBSERVED)
             return
         self.compared(STAY_DELETED)

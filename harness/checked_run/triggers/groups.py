@@ -125,7 +125,7 @@ def _early_upgrades(history: History) -> Iterator[Act]:
             if is_upgrade and (event.node, event.key) in rebalancing:
                 yield Act(event.time_us, "UPGRADE-BEFORE-PROTOCOL", event.key, _end_of_failed_upgrade(history, event))
                 for fault in history.all(ev.ServerFault, node=event.node):
-                    if 0 <= event.time_us - fault.at_us <= HANDLING_US:
+                    if 0 <= event.time_us - fault.at_us <= HANDLING_US and f"groupId='{event.key}'" in fault.lines[0]:
                         yield Act(fault.time_us, "UPGRADE-BEFORE-PROTOCOL", WHOLE_CLUSTER, events=only(fault))
 
 

@@ -292,4 +292,5 @@ def _shutdowns_without_logs(history: History) -> Iterator[Act]:
         last = history.last(stop.index, ev.NodeStarted, ev.LogOpened, node=stop.node)
         if stop.how == "shutdown" and isinstance(last, ev.NodeStarted):
             for key in dict.fromkeys(one.key for one in history.earlier(stop.index, ev.LogStart, node=stop.node)):
-                yield Act(stop.time_us, "ERASED-CHECKPOINTS", key, node=stop.node)
+                end = history.following(stop, ev.LogStart, key=key)
+                yield Act(stop.time_us, "ERASED-CHECKPOINTS", key, time_of(end), node=stop.node)

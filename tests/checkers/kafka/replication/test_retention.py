@@ -185,15 +185,21 @@ def test_a_workload_without_final_reads_must_have_requested_a_deletion_too() -> 
 
 
 @pytest.mark.parametrize(
-    ("how", "served_from", "broken"),
-    [("shutdown", 0, ["DeletedRecordsStayDeleted"]), ("shutdown", 3, []), ("kill", 0, [])],
+    ("how", "full_disk_us", "served_from", "broken"),
+    [
+        ("shutdown", 999, 0, ["DeletedRecordsStayDeleted"]),
+        ("shutdown", 1_000, 0, []),
+        ("shutdown", 999, 3, []),
+        ("kill", 999, 0, []),
+    ],
 )
 def test_whole_kafka_serves_no_deleted_record_after_a_clean_shutdown(
-    how: str, served_from: int, broken: list[str]
+    how: str, full_disk_us: int, served_from: int, broken: list[str]
 ) -> None:
     history = PartitionHistory(target="kafka", observations=list(OBSERVATIONS))
     history.leads(1, 0, (1, 2, 3))
     history.everyone_writes(0, "r0", "r1", "r2", "r3")
+    history.add(FAULT, "full-disk", node=1, value={"nodes": [1], "duration_us": full_disk_us})  # 1 ms before the next
     history.about("log-start", 1, {"log_start_offset": 3, "end_offset": 4, "high_watermark": 4}, leader_epoch=0)
     history.observe("node-stopped", 1, None, {"how": how})
     history.leads(1, 1, (1, 2, 3))

@@ -223,6 +223,18 @@ def test_a_deposed_coordinator_that_wakes_up_does_not_hide_its_successor(history
     assert history.outages() == []
 
 
+def test_a_poll_of_its_leader_does_not_unload_a_coordinator(history: HistoryBuilder) -> None:
+    offsets = "__consumer_offsets-0"
+    history.recorder.client(0, INVOKE, "subscribe", 0, "billing", {"topics": []})
+    history.leads(1, 1, 0, [1, 2, 3], offsets)
+    history.observes(1, "coordinator-loaded", 1, offsets, {}, coordinator_epoch=0)
+    polled = {"topic_id": "t", "isr": [1, 2, 3], "replicas": [1, 2, 3], "told_by": 2}
+    history.observes(2, "leader-seen", 1, offsets, polled, leader_epoch=0)
+    history.observes(3, "follower-start", 2, offsets, {"leader": 1}, leader_epoch=0)
+    history.observes(9, "follower-start", 3, offsets, {"leader": 1}, leader_epoch=0)
+    assert history.outages() == []
+
+
 def test_a_deposed_leader_serves_reads_but_commits_nothing(history: HistoryBuilder) -> None:
     history.leads(1, 1, 0, [1, 2, 3])
     history.leads(2, 2, 1, [2, 3])
