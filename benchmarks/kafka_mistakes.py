@@ -163,9 +163,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
             is_found = mistake.rule in _broken(_run(folder, *code, "--schedule", "schedule.json", *mistake.options))
             of_seeds = given.seeds and _broken(_run(folder, *code, *_OF_SEEDS, "--runs", str(given.seeds)))
         missed += not is_found
-        print(
-            f"{name:16} schedule: {mistake.rule if is_found else 'missed'}; seeds: {', '.join(of_seeds or ['missed'])}"
-        )
+        line = f"{name:16} schedule: {mistake.rule if is_found else 'missed'}"
+        print(f"{line}; seeds: {', '.join(of_seeds or ['missed'])}" if given.seeds else line)
     return int(missed > 0)
 
 
