@@ -31,11 +31,11 @@ class ProducerHistory(PartitionHistory):
         return offset
 
     def writes_state(
-        self, state: str, why: str, timeout_us: int = TIMEOUT_US, partitions: tuple[str, ...] = ()
+        self, state: str, why: str, timeout_us: int = TIMEOUT_US, partitions: tuple[str, ...] = (), **epochs: int
     ) -> None:
         place = {"partition": HOME, "record_offset": self._append(HOME)}
         written = {"state": state, "why": why, "partitions": list(partitions), "timeout_us": timeout_us, **place}
-        self.observe("txn-state-written", 1, "app", written, coordinator_epoch=1, **PRODUCER)
+        self.observe("txn-state-written", 1, "app", written, coordinator_epoch=1, **PRODUCER, **epochs)
 
     def commits_states(self) -> None:
         value = {"topic_id": "state", "high_watermark": self._offsets[HOME], "role": "leader"}

@@ -109,6 +109,7 @@ class TransactionRequests(ExchangeChecker):
         self._verifies = header.properties.get("transaction.partition.verification.enable") != "false"
         self._offsets_partitions = int(header.properties["offsets.topic.num.partitions"])
         self._highest_epoch = int(header.properties.get("fencepost.producer.epoch.max", _HIGHEST_EPOCH))
+        self._raises_before_append = "4.0.0" in (header.release, header.upgrade_to)
         #: index of an open request -> the states that its coordinator can have had since it arrived; None for no state
         self._seen_by: dict[int, list[LoggedState | None]] = {}
         #: The states by which a response of whole Kafka has succeeded. Nothing else shows that one is in memory.
@@ -153,6 +154,20 @@ class TransactionRequests(ExchangeChecker):
 
     def _is_in_memory(self, state: LoggedState) -> bool:
         return state in self._confirmed if self.header.is_tapped else is_in_memory(self.header, self.state, state)
+
+    def _may_be_raised(self, state: LoggedState) -> bool:
+        """Whether the coordinator may have a higher producer epoch in memory than this state has.
+
+        In protocol version 1, a coordinator keeps the epoch that it raised for an abort whose append has failed.
+        Kafka 4.0.0 does that in version 2 too (KAFKA-19367).
+        """
+        return state.name == ONGOING and (state.event.transaction_version < 2 or self._raises_before_append)
+
+    def _has_producer(self, state: LoggedState, producer_id: int, epoch: int) -> bool:
+        """Whether this producer has the id in this state."""
+        if producer_id != state.producer_id:
+            return False
+        return epoch == state.producer_epoch or (epoch == state.producer_epoch + 1 and self._may_be_raised(state))
 
     @handles()
     def _on_request(self, request: ev.TxnRequest) -> None:
@@ -211,7 +226,7 @@ class TransactionRequests(ExchangeChecker):
             may_fence = request is None or _sender(request).id in (-1, old.producer_id)
             is_aborted = old.name == ONGOING and PREPARED.get(new.name) == ABORT
             return may_fence and is_aborted and new.producer_epoch > old.producer_epoch
-        if not _has_producer(old, *request.producer) or old.name in PREPARED:
+        if not self._has_producer(old, *request.producer) or old.name in PREPARED:
             return False
         if new.why == "add":
             return new.name == ONGOING and new.producer_epoch == _sender(request).epoch
@@ -258,7 +273,7 @@ class TransactionRequests(ExchangeChecker):
     def _check_description(self, described: ev.TxnDescribed) -> None:
         possible = self._possible(described.key, described.node)
         self.compared(TRUE_RESPONSE)
-        if not any(_is_described(one, described) for one in possible):
+        if not any(self._is_described(one, described) for one in possible):
             partitions = f" with {', '.join(described.partitions)}" if described.partitions else ""
             message = (
                 f"At {seconds(described.time_us)} broker {described.node} described {described.key} as "
@@ -266,6 +281,16 @@ class TransactionRequests(ExchangeChecker):
                 f"but its log has {_state(possible[0])}"
             )
             self.report(TRUE_RESPONSE, message, described, [possible[0].event.index] if possible[0] else [])
+
+    def _is_described(self, state: LoggedState | None, described: ev.TxnDescribed) -> bool:
+        """Whether a description shows this state. A coordinator drops each partition that has confirmed its marker."""
+        if state is None:  # An id whose first append has failed is only in memory.
+            return described.state == EMPTY and described.producer_epoch < 0
+        if state.name != described.state:
+            return False
+        shown, logged = {*described.partitions}, {*state.partitions}
+        has_partitions = shown <= logged if state.name in PREPARED else shown == logged
+        return has_partitions and self._has_producer(state, described.producer_id, described.producer_epoch)
 
     def _is_busy_without_work(self, seen: list[LoggedState | None], response: ev.TxnResponse) -> bool:
         """Count a CONCURRENT_TRANSACTIONS response, and return whether the coordinator keeps sending it needlessly.
@@ -291,7 +316,7 @@ class TransactionRequests(ExchangeChecker):
             )
         if request.api in _VERDICTS:
             return _decides(state, request) and (request.version < 2 or _succeeds(response.producer, state.producer))
-        is_open = state.name == ONGOING and _has_producer(state, *request.producer)
+        is_open = state.name == ONGOING and self._has_producer(state, *request.producer)
         return is_open and self._partitions_of(request) <= {*state.partitions}
 
     def _entitles(self, state: LoggedState | None, request: ev.TxnRequest) -> bool:
@@ -300,7 +325,7 @@ class TransactionRequests(ExchangeChecker):
             return request.api == "init"
         if request.api in _VERDICTS and _decides(state, request):
             return True
-        if state.producer != _sender(request) or _may_be_raised(state) or state.name in PREPARED:
+        if state.producer != _sender(request) or self._may_be_raised(state) or state.name in PREPARED:
             return False
         if request.api == "verify":
             return {*request.partitions} <= {*state.partitions}
@@ -329,30 +354,6 @@ def _needs_no_transaction(request: ev.TxnRequest) -> bool:
     In protocol version 2, a producer may abort although it has no open transaction.
     """
     return request.api == "abort" and request.version >= 2
-
-
-def _may_be_raised(state: LoggedState) -> bool:
-    """Whether the coordinator may have a higher producer epoch in memory than this state has.
-
-    In protocol version 1, a coordinator keeps the epoch that it raised for an abort whose append has failed.
-    """
-    return state.name == ONGOING and state.event.transaction_version < 2
-
-
-def _has_producer(state: LoggedState, producer_id: int, epoch: int) -> bool:
-    """Whether this producer has the id in this state."""
-    if producer_id != state.producer_id:
-        return False
-    return epoch == state.producer_epoch or (epoch == state.producer_epoch + 1 and _may_be_raised(state))
-
-
-def _is_described(state: LoggedState | None, described: ev.TxnDescribed) -> bool:
-    """Whether a description shows this state. A coordinator drops each partition that has confirmed its marker."""
-    if state is None:  # An id whose first append has failed is only in memory.
-        return described.state == EMPTY and described.producer_epoch < 0
-    shown, logged = {*described.partitions}, {*state.partitions}
-    is_same = state.name == described.state and _has_producer(state, described.producer_id, described.producer_epoch)
-    return is_same and (shown <= logged if state.name in PREPARED else shown == logged)
 
 
 def _succeeds(new: Sequence[int], old: Sequence[int]) -> bool:

@@ -138,3 +138,18 @@ def test_a_groups_partition_is_added_while_zookeeper_has_only_a_part_of_the_topi
     history.writes_state("Ongoing", "add", partitions=(f"__consumer_offsets-{home if is_home else 0}",))
     violations = result_of(history.header, history.events, TransactionRequests).violations
     assert any(history.events[-1].index in one.events for one in violations) != is_home
+
+
+@pytest.mark.parametrize(
+    ("release", "version", "raised_by", "is_true"),
+    [("4.0.1", 1, 1, True), ("4.0.1", 2, 1, False), ("4.0.0", 2, 1, True), ("4.0.0", 2, 2, False)],
+)
+def test_a_failed_abort_leaves_a_raised_epoch_only_in_version_1_and_in_one_release(
+    release, version, raised_by, is_true
+):
+    properties = {"offsets.topic.num.partitions": "1"}
+    history = ProducerHistory(properties=properties, observations=["txn-request"], release=release)
+    history.writes_state("Ongoing", "add", partitions=("orders-0",), transaction_version=version)
+    value = {"state": "Ongoing", "partitions": ["orders-0"]}
+    history.observe("txn-described", 1, "app", value, coordinator_epoch=1, producer_id=7, producer_epoch=raised_by)
+    assert (TRUE not in broken_rules(history.header, history.events, TransactionRequests)) == is_true
