@@ -114,15 +114,20 @@ def refuse_run_of_program(schedule: GivenSchedule) -> None:
     from fencepost.harness.results.runs.loading import TESTED_PROGRAM, stored_report
     from fencepost.harness.results.runs.on_real_brokers import run_directory_of
 
-    if (directory := run_directory_of(schedule)) is not None and stored_report(directory).application is not None:
-        raise InputError(f"{directory}: {TESTED_PROGRAM}")
+    directory = run_directory_of(schedule)
+    # A spec of version 1 does not say it.
+    if schedule.data.get("has_program") or (directory and stored_report(directory).application is not None):
+        raise InputError(f"{directory or schedule.source}: {TESTED_PROGRAM}")
 
 
 def on_model(stored: RunSpec, schedule: GivenSchedule) -> tuple[RunSpec, list[str]]:
     """Return a stored run of either engine for the model, with a note on what is left out. Raises InputError."""
     if stored.whole_kafka is None:
-        # Once the model has shown the failure, a change that repairs it can pass.
-        return replace(stored, expects_failure=stored.expects_failure and not has_failed(schedule)), []
+        from fencepost.harness.results.runs.on_real_brokers import is_failure_lost
+
+        # Only if this model shows the failure can a change that repairs it pass.
+        expects_failure = is_failure_lost(schedule) if has_failed(schedule) else stored.expects_failure
+        return replace(stored, expects_failure=expects_failure), []
     from fencepost.harness.engines.model.engine import ModelEngine
 
     if stored.whole_kafka.upgrade_to is not None:

@@ -92,6 +92,7 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         whole_kafka=None if whole_kafka is None else WholeKafka.from_data(whole_kafka, where),
         further=FurtherSettings.from_data(reader.take("further_settings", OBJECT, {}), where),
         expects_failure=reader.take("expects_failure", BOOLEAN, False),
+        has_program=reader.take("has_program", BOOLEAN, False),
     )
     reader.finish()
     if procedure is not None and "load_period_us" not in procedure and spec.workload == []:

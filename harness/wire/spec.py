@@ -182,6 +182,7 @@ def wire_spec(
         properties=live_defaults(mode, factor) | given,
         workload=[],
         faults=[stored_form(fault, f"fault {index}") for index, fault in enumerate(faults)],
+        has_program=True,
     )
     spec = WireSpec(run.with_release(kafka_version, "kafka_version"), tuple(topics), own)
     check_wire_spec(spec, "the cluster")

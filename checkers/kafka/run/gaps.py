@@ -45,8 +45,8 @@ class RunGaps(BaseChecker):
                 "the schedule fails in the simulation; the timing of real servers differs, so a run without that "
                 "failure does not show that Kafka lacks it; try more seeds with --runs"
                 if self.header.is_real_kafka
-                else "the schedule fails on real servers; the model has other timing, and may lack the cause, so a "
-                "run without that failure shows nothing about it"
+                else "the schedule has failed on real servers or on another version of the model; this model has other "
+                "timing, and may lack the cause, so a run without that failure shows nothing about it"
             )
 
     def finish(self) -> Result:

@@ -13,7 +13,7 @@ from fencepost.checkers.suite.registry import REAL_KAFKA_RULES, WHOLE_KAFKA_RULE
 from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.kafka_code.choice import is_version
 from fencepost.harness.results.runs.loading import stored_report
-from fencepost.harness.results.runs.replay import stored_spec
+from fencepost.harness.results.runs.replay import SAME, model_of, stored_spec
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.simulation.execution.execution import Execution
@@ -110,6 +110,17 @@ def failure_of(schedule: GivenSchedule) -> Failure:
     if (directory := run_directory_of(schedule)) is not None:
         return Failure(rules, bugs) if (rules := stored_rules(directory)) else Failure()
     return Failure([rule for bug in bugs if bug in all_bugs() for rule in all_bugs()[bug].rules], bugs)
+
+
+def is_failure_lost(schedule: GivenSchedule) -> bool:
+    """Return whether another version of the model has stored a failure that this one does not show. Raises InputError.
+
+    That costs a simulation. It is not tried for a run that needs code which is not stored, such as a plugin.
+    """
+    if (directory := run_directory_of(schedule)) is None or model_of(stored_report(directory)) == SAME:
+        return False
+    spec = stored_spec(directory)
+    return not (spec.plugins or spec.user_rules or spec.kafka_code or _simulation_of(spec)[1])
 
 
 class Simulated(NamedTuple):

@@ -61,7 +61,7 @@ from fencepost.nemesis.generators.themes import LEAST_NODES, PERIOD, Theme, is_s
 from fencepost.nemesis.kinds.store import STORE_KINDS
 from fencepost.nemesis.schedule.reading import parse_fault
 
-#: Version 1 lacks `whole_kafka`, `further_settings` and `expects_failure`. A spec without them is stored as that.
+#: Version 2 adds `whole_kafka`, `further_settings`, `expects_failure` and `has_program`. A spec without them has 1.
 VERSION = 2
 #: The kinds of generated workload.
 PLAIN, TRANSACTIONS, SHARE, TIERED = "plain", "transactions", "share", "tiered"
@@ -117,7 +117,8 @@ class RunSpec:
     keeps_theme: the seed has its theme even without `draws_cluster`, if the cluster allows it. Not stored.
     whole_kafka: unmodified Kafka in virtual time performs the run, in place of the model. Set it with `on_whole_kafka`.
     further: the user's settings beside those that the model has.
-    expects_failure: the schedule has failed on the other engine, so a run without a violation is UNKNOWN.
+    expects_failure: the schedule has failed on another engine or model, so a run without a violation is UNKNOWN.
+    has_program: the clients are a user's program, which the spec does not have.
     """
 
     seed: int
@@ -154,6 +155,7 @@ class RunSpec:
     whole_kafka: WholeKafka | None = None
     further: FurtherSettings = field(default_factory=FurtherSettings)
     expects_failure: bool = False
+    has_program: bool = False
 
     def __post_init__(self) -> None:
         if self.plugins:
@@ -279,6 +281,7 @@ class RunSpec:
             "whole_kafka": self.whole_kafka and self.whole_kafka.to_data(),
             "further_settings": self.further.to_data(),
             "expects_failure": self.expects_failure,
+            "has_program": self.has_program,
         }
         own |= {name: value for name, value in added.items() if value}
         return {
