@@ -16,8 +16,9 @@ from collections.abc import Iterable
 
 from fencepost.harness.application.processes.complaints import DATABASE_PORTS, KAFKA_PORT
 from fencepost.harness.application.processes.listeners import Ip, ip_of, tcp_links_at, unix_links_at
-from fencepost.harness.application.processes.socket_holders import PROC, open_files, with_descendants
+from fencepost.harness.application.processes.socket_holders import open_files
 from fencepost.harness.application.processes.socket_trap import SocketCall
+from fencepost.harness.runtime.process_table import PROC, with_descendants
 
 #: The resolved paths through which the C library logs, and looks up hosts and users.
 _SYSTEM_SOCKET = re.compile(

@@ -14,8 +14,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from fencepost.harness.application.processes.probe.sitecustomize import WRITTEN_FILES
-from fencepost.harness.application.processes.socket_holders import PROC, sockets_of, with_descendants
+from fencepost.harness.application.processes.socket_holders import sockets_of
 from fencepost.harness.application.processes.stack_dumps import listing_files
+from fencepost.harness.runtime.process_table import PROC, with_descendants
 
 _INTERVAL_S = 0.3
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from itertools import islice
 
-from fencepost.harness.application.processes.socket_holders import PROC
+from fencepost.harness.runtime.process_table import PROC
 
 Ip = IPv4Address | IPv6Address
 _LISTENING = "0A"

@@ -17,7 +17,8 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import NamedTuple
 
-PROC = Path("/proc")
+from fencepost.harness.runtime.process_table import PROC, all_processes, members, status_of
+
 _ESTABLISHED = "01"
 
 
@@ -47,16 +48,6 @@ class _End(NamedTuple):
     user: int
     link: str
     peer: str
-
-
-class _Status(NamedTuple):
-    """The first fields of /proc/PID/stat after the name.
-
-    state: such as R (running), S (sleeping) or Z (zombie).
-    """
-
-    state: str
-    parent: int
 
 
 def holder_of(connection: socket.socket, group: int, mark: bytes) -> Holder:
@@ -138,10 +129,10 @@ def is_seen_running(connection: socket.socket) -> bool:
         link = _ends()[connection.getpeername()[1], connection.getsockname()[1]].link
     except OSError, KeyError:
         return False
-    for pid in _processes():
+    for pid in all_processes():
         with contextlib.suppress(OSError):
             if _has_open(pid, link):
-                return _status(PROC / str(pid)).state in ("R", "S") and not _is_frozen(pid)
+                return status_of(PROC / str(pid)).state in ("R", "S") and not _is_frozen(pid)
     return False
 
 
@@ -155,21 +146,6 @@ def _is_frozen(pid: int) -> bool:
     return events.exists() and "frozen 1" in events.read_text()
 
 
-def is_group_alive(group: int) -> bool:
-    """Return whether a process of the group may still have open files."""
-    try:
-        os.killpg(group, 0)
-    except OSError:
-        return False
-    if not PROC.exists():
-        return True
-    for pid in members(group):
-        with contextlib.suppress(OSError):
-            if any(_status(task).state != "Z" for task in (PROC / f"{pid}/task").iterdir()):
-                return True
-    return False
-
-
 def _holder_of_end(end: _End, group: int, mark: bytes) -> Holder:
     """Return whether a socket is open in this process group, in the test, or elsewhere.
 
@@ -177,7 +153,7 @@ def _holder_of_end(end: _End, group: int, mark: bytes) -> Holder:
     """
     if any(_has_open(pid, end.link) for pid in members(group)):
         return Holder.GROUP
-    for pid in (os.getpid(), *_processes()):
+    for pid in (os.getpid(), *all_processes()):
         with contextlib.suppress(OSError):
             if _has_open(pid, end.link):
                 return _holder_of_process(pid, group, mark)
@@ -198,7 +174,7 @@ def _holder_of_process(pid: int, group: int, mark: bytes) -> Holder:
                 return Holder.OUTSIDE
         except PermissionError:
             return Holder.OUTSIDE
-        pid = _status(PROC / str(pid)).parent
+        pid = status_of(PROC / str(pid)).parent
     return Holder.TEST
 
 
@@ -220,44 +196,13 @@ def _rows() -> Iterator[tuple[tuple[int, int], _End]]:
                 yield ports, _End(state == _ESTABLISHED, int(user), f"socket:[{inode}]", remote.partition(":")[0])
 
 
-def _processes() -> list[int]:
-    return [int(path.name) for path in PROC.iterdir() if path.name.isdigit()]
-
-
-def members(group: int) -> list[int]:
-    members = []
-    for pid in _processes():
-        with contextlib.suppress(OSError):
-            if os.getpgid(pid) == group:
-                members.append(pid)
-    return members
-
-
-def with_descendants(pids: Iterable[int]) -> list[int]:
-    """Return these processes and all below them."""
-    children: dict[int, list[int]] = {}
-    for pid in _processes():
-        with contextlib.suppress(OSError):
-            children.setdefault(_status(PROC / str(pid)).parent, []).append(pid)
-    all_pids = list(pids)
-    for pid in all_pids:
-        all_pids += children.pop(pid, ())
-    return all_pids
-
-
-def _status(task: Path) -> _Status:
-    """Return the status of a process or a thread."""
-    state, parent, *_ = (task / "stat").read_text(errors="replace").rpartition(")")[2].split()
-    return _Status(state, int(parent))
-
-
 def _has_open(pid: int, link: str) -> bool:
     return link in _links_of(pid)
 
 
 def _links_of(pid: int) -> Iterator[str]:
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        if _status(PROC / str(pid)).state != "Z":
+        if status_of(PROC / str(pid)).state != "Z":
             for descriptor in (PROC / f"{pid}/fd").iterdir():
                 with contextlib.suppress(FileNotFoundError):
                     yield str(descriptor.readlink())

@@ -8,8 +8,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from fencepost.harness.application.processes.output_tail import OutputTail
-from fencepost.harness.application.processes.socket_holders import PROC, members
 from fencepost.harness.runtime.clock import Clock
+from fencepost.harness.runtime.process_table import PROC, members
 
 #: The module through which Python answers.
 PROBE = Path(__file__).with_name("probe") / "sitecustomize.py"

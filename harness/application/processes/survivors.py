@@ -23,13 +23,8 @@ from weakref import WeakKeyDictionary
 
 from fencepost.harness.application.processes.command import Controls
 from fencepost.harness.application.processes.signalled import Miss, Signalled
-from fencepost.harness.application.processes.socket_holders import (
-    Holder,
-    group_holding,
-    holder_of,
-    is_group_alive,
-    is_seen_running,
-)
+from fencepost.harness.application.processes.socket_holders import Holder, group_holding, holder_of, is_seen_running
+from fencepost.harness.runtime.process_table import is_group_alive
 from fencepost.harness.wire.server import WireServer
 
 #: A client may outlive its group for this long, for example until the death of its parent kills it.

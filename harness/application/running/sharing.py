@@ -11,8 +11,8 @@ from pathlib import Path
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.run_records import LiveClusterRecord
 from fencepost.harness.application.processes.footprint import Footprint, files_written_by
-from fencepost.harness.application.processes.socket_holders import PROC
 from fencepost.harness.application.running.fingerprint import command_texts, why_elsewhere
+from fencepost.harness.runtime.process_table import PROC
 
 #: So many entries of a folder are looked at, the uppermost first.
 _MOST_ENTRIES = 20_000

@@ -18,7 +18,6 @@ from fencepost.harness.application.cluster.live_cluster import DeployedCluster, 
 from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.application.deployment.description import Deployment
 from fencepost.harness.application.deployment.run_records import ClockRecord, LiveClusterRecord
-from fencepost.harness.application.processes.socket_holders import with_descendants
 from fencepost.harness.application.processes.stack_dumps import is_go
 from fencepost.harness.application.results.verdict import ApplicationResult
 from fencepost.harness.application.running.confirmation import confirmed
@@ -26,6 +25,7 @@ from fencepost.harness.application.running.plan import ApplicationPlan, RunCase,
 from fencepost.harness.application.skipping.clock import SkippingClock
 from fencepost.harness.application.skipping.support import library, why_unsupported
 from fencepost.harness.results.runs.application_facts import Durations
+from fencepost.harness.runtime.process_table import with_descendants
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.wire.server import WireServer

@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +19,7 @@ from fencepost.harness.real.hosts.preload import PreloadFaults
 from fencepost.harness.real.hosts.server_host import ServerError, ServerHost
 from fencepost.harness.real.network.loopback import LoopbackEndpoint
 from fencepost.harness.real.network.switch import SwitchPort
+from fencepost.harness.runtime.process_table import is_group_alive
 
 #: How long a server may take to start.
 START_S = 180
@@ -30,6 +31,8 @@ class Host(ServerHost):
     folder: its disk, where the server keeps its files.
     preload: controls a library inside the server that shifts the clock, and delays or fails writes.
     log: the server's output, across all restarts.
+
+    Signals go to the process group, because `java` may be a script that runs the JVM as its child.
     """
 
     def __init__(self, endpoint: SwitchPort | LoopbackEndpoint, work: Path) -> None:
@@ -41,6 +44,8 @@ class Host(ServerHost):
         self.log = work / f"{self.node_id}.log"
         self._endpoint = endpoint
         self._process: subprocess.Popen[bytes] | None = None
+        #: A signal is ending the process group. Such a script ends before its JVM has closed its files.
+        self._is_ending = False
         #: --pdeathsig fires when the *thread* ends that has started a process, and the nemesis's ends before the run.
         self._parent = ThreadPoolExecutor(1)
 
@@ -74,7 +79,12 @@ class Host(ServerHost):
 
     @property
     def is_running(self) -> bool:
-        return self._process is not None and self._process.poll() is None
+        if self._process is None:
+            return False
+        if self._process.poll() is None:
+            return True
+        self._is_ending = self._is_ending and is_group_alive(self._process.pid)
+        return self._is_ending
 
     @property
     def exit_code(self) -> int | None:
@@ -82,9 +92,9 @@ class Host(ServerHost):
 
     def kill(self) -> None:
         self.is_paused = False
-        self._signal(signal.SIGKILL)
-        if self._process is not None:
-            self._process.wait()
+        self._end(signal.SIGKILL)
+        while self.is_running:
+            time.sleep(0.002)
 
     def cut_power(self) -> None:
         """Kill the process and drop its unsynced writes."""
@@ -92,7 +102,7 @@ class Host(ServerHost):
         self.disk.lose_unsynced(self.preload.synced())
 
     def terminate(self) -> None:
-        self._signal(signal.SIGTERM)
+        self._end(signal.SIGTERM)
 
     def pause(self) -> None:
         self._signal(signal.SIGSTOP)
@@ -104,8 +114,13 @@ class Host(ServerHost):
         return was_paused
 
     def _signal(self, number: signal.Signals) -> None:
-        if self._process is not None:
-            self._process.send_signal(number)
+        if self._process is not None and self.is_running:
+            with suppress(ProcessLookupError):
+                os.killpg(self._process.pid, number)
+
+    def _end(self, number: signal.Signals) -> None:
+        self._is_ending = self.is_running
+        self._signal(number)
 
     def listens(self, port: int) -> bool:
         """Return whether the port accepts connections."""

@@ -12,6 +12,7 @@ import pytest
 
 from fencepost.harness.application.cluster.live_cluster import LiveCluster
 from fencepost.harness.application.processes import socket_holders
+from fencepost.harness.runtime import process_table
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the launchers and the lookups are Linux's")
 
@@ -132,12 +133,17 @@ def test_a_later_connection_decides_a_kill_that_found_none(command: list[str], w
     assert words in misses(cluster) if words else not misses(cluster)
 
 
+def hide_proc(monkeypatch: pytest.MonkeyPatch) -> None:
+    for module in (process_table, socket_holders):
+        monkeypatch.setattr(module, "PROC", Path("none"))
+
+
 @soak
 @pytest.mark.parametrize("has_proc", [True, False])
 @pytest.mark.parametrize("kind", ["kill", "pause"])
 def test_a_client_of_the_test_is_no_survivor(kind: str, has_proc: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     if not has_proc:
-        monkeypatch.setattr(socket_holders, "PROC", Path("none"))
+        hide_proc(monkeypatch)
     with running(DIRECT) as cluster:
         host, port = cluster.bootstrap_servers.split(",")[0].split(":")
         with socket.create_connection((host, int(port))) as own:
@@ -153,7 +159,7 @@ def test_a_client_of_the_test_is_no_survivor(kind: str, has_proc: bool, monkeypa
 def test_without_proc_requests_reveal_a_survivor_of_a_pause(
     command: list[str], words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(socket_holders, "PROC", Path("none"))
+    hide_proc(monkeypatch)
     with running([*command, "busy"]) as cluster:
         cluster.inject(fault(cluster, "pause", "1m"))
         time.sleep(2)
