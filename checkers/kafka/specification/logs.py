@@ -25,6 +25,7 @@ from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.client_calls import ClientCall
 from fencepost.checkers.state.disturbances import Span, merged
 from fencepost.checkers.state.group_losses import loss_at
+from fencepost.checkers.state.transaction_losses import FindingBasis, loss_behind
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.partition_names import topic_of
@@ -149,4 +150,20 @@ class KeptLogs(ObjectChecker):
     def cause_of(self, subject: Log, read: Sighting, missed: Write | None) -> Cause:
         if read.f == "skip":
             return loss_at(self.state, subject.key, read.argument)
-        return loss_at(self.state, subject.key, min(read.argument)) if read.f == "latest" else NO_CAUSE
+        if read.f != "latest":
+            return NO_CAUSE
+        return self._lost_epoch(subject.key, read) or loss_at(self.state, subject.key, min(read.argument))
+
+    def _lost_epoch(self, key: str, read: Sighting) -> Cause | None:
+        """Return the loss after which a coordinator gave out an epoch again, if the later record is of that id.
+
+        A leader takes the first batch of such a producer for a duplicate, and answers with an old offset.
+        """
+        end: ListedEnd = read.argument
+        for of, last, write in self._appends:
+            is_later = of == key and last == end.next_written < end.listed and write.asked > read.ended
+            if is_later and isinstance(write.answer, ev.Txn):
+                began = write.asked.index
+                basis = FindingBasis((), {write.answer.key: began}, shown_by=began, since=began)
+                return loss_behind(self.state, basis)
+        return None

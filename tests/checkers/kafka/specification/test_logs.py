@@ -4,10 +4,12 @@ import pytest
 from checked_history import results_of
 from real_history import KEY, ClientHistory
 from tolerance_pairs.records import Log
+from tolerated_history import OFFSETS, STATES
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.specification.explanations import Explanations
 from fencepost.checkers.kafka.specification.logs import KeptLogs
+from fencepost.histories.event import OK
 
 
 @pytest.mark.parametrize(("listed", "is_wrong"), [(0, True), (1, False), (2, True)])
@@ -45,3 +47,21 @@ def test_a_transaction_is_open_since_its_batch_only_once_a_new_leader_lacks_its_
     results_of(history.header, history.events, Watching)
     expected = next(event for event in history.events[first:] if event.f == since)
     assert {span.from_us for span in spans} == {expected.time_us}
+
+
+@pytest.mark.parametrize(
+    ("lost", "is_earlier", "is_wrong"), [(STATES, True, False), (STATES, False, True), (OFFSETS, True, True)]
+)
+def test_a_transaction_gets_an_old_offset_only_after_its_coordinator_has_lost_its_epoch(
+    lost: str, is_earlier: bool, is_wrong: bool
+) -> None:
+    history = Log(transactions=True, scheduled_operations=1, recovery_us={"brokers": 1})
+    history.header["observations"] = ["leader-start", "log-append", "high-watermark", "metadata-applied"]
+    history.asks("list-offsets", KEY, {}, OK, {"offset": 2}, leader_epoch=0)
+    if is_earlier:
+        history.lose(lost, "app=Empty", is_requested=True)
+    history.asks("txn", "app", {"producer": "p"}, OK, {"producer": "p", "end": "commit", "sends": [[KEY, "x", 1]]})
+    if not is_earlier:
+        history.lose(lost, "app=Empty", is_requested=True)
+    (result,) = results_of(history.header, history.events, KeptLogs)
+    assert [one.rule for one in result.violations] == ["LatestOffsetCommitted"] * is_wrong
