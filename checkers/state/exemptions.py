@@ -18,7 +18,7 @@ from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedge
 from fencepost.checkers.state.quorum_log import QUORUM_STATE
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.survivors import Survivors
+from fencepost.checkers.state.survivors import Survivors, unregistered_on_request
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -58,6 +58,12 @@ def failed_node(state: SharedState, node: int) -> Exemptions:
     """A node that a permanent fault affects need not catch up after the heal."""
     if node in state.faults.failed and state.faults.heal:
         yield Exemption(causes.NODE_MISSING, node, state.faults.heal.index, END_OF_RUN)
+
+
+def unregistered_broker(state: SharedState, node: int) -> Exemptions:
+    """A broker that a client has unregistered before it was ready never begins to work."""
+    if (event := unregistered_on_request(state).get(node)) is not None:
+        yield Exemption(causes.UNREGISTERED, node, event.index, END_OF_RUN)
 
 
 def no_majority(state: SharedState) -> Exemptions:

@@ -40,23 +40,31 @@ def first_expected(causes: Iterable[Cause]) -> Cause:
     return next((cause for cause in causes if cause.reason is not None), NO_CAUSE)
 
 
+def unregistered_on_request(state: SharedState) -> dict[int, Event]:
+    """Return each broker that a client has unregistered since it started, with that event.
+
+    A process registers only once.
+    """
+    found = {}
+    for broker, event in state.metadata.unregistered.items():
+        request = state.timeline.last(NOW, ev.UnregisterBroker, key=str(broker))
+        was_requested = request is not None and request.type != FAIL
+        if was_requested and not any(state.timeline.later(event.index, ev.NodeStarted, node=broker)):
+            found[broker] = event
+    return found
+
+
 class Survivors:
     """The nodes that have survived the faults when this object is created, and what they cannot serve.
 
     failed: the failed nodes.
     brokers: the surviving brokers.
-    unregistered: broker -> the event that unregistered it on request. A process registers only once.
+    unregistered: the result of `unregistered_on_request`.
     """
 
     def __init__(self, header: Header, state: SharedState) -> None:
         self._header, self._state = header, state
-        timeline = state.timeline
-        self.unregistered: dict[int, Event] = {}
-        for broker, event in state.metadata.unregistered.items():
-            request = timeline.last(NOW, ev.UnregisterBroker, key=str(broker))
-            was_requested = request is not None and request.type != FAIL
-            if was_requested and not any(timeline.later(event.index, ev.NodeStarted, node=broker)):
-                self.unregistered[broker] = event
+        self.unregistered = unregistered_on_request(state)
         self.failed = state.faults.failed.union(self.unregistered)
         self.brokers = self.among(dict.fromkeys((*header.brokers, *state.metadata.brokers)))
 

@@ -475,7 +475,8 @@ class Retention(BaseChecker):
         found = [
             exemption for node in (log.node, leader.node) for exemption in exemptions.failed_node(self.state, node)
         ]
-        found += exemptions.no_majority(self.state) if has_restarted else ()
+        if has_restarted:
+            found += (*exemptions.no_majority(self.state), *exemptions.unregistered_broker(self.state, log.node))
         found += exemptions.not_yet_due(log.node, followed, due_us - 1)
         if not self.is_exempt(RETURNS, found, end, log.node, leader.node):
             self.report(

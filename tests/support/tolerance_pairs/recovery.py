@@ -134,7 +134,7 @@ def retention_by_a_moved_clock(is_wrong):
     return checked(execution.header, events, OverdueRetention.name)
 
 
-def behind_the_start(outside: list[int], waited_s: int = 3) -> list[Result]:
+def behind_the_start(outside: list[int], waited_s: int = 3, unregistered: int | None = None) -> list[Result]:
     """Broker 3 has restarted, and its log ends before the start of its leader's."""
     properties = {"log.cleanup.policy": "delete", "log.retention.bytes": "-1"}
     history = Cluster(recovery_us=LIMITS_US, properties=properties, timing={"log_retention_us": 1})
@@ -144,6 +144,9 @@ def behind_the_start(outside: list[int], waited_s: int = 3) -> list[Result]:
     facts = {"why": "time", "log_start_offset": 3, "age_us": SECOND, "kept_bytes": 0}
     history.about("log-start", 1, {**facts, "end_offset": 4, "high_watermark": 4}, leader_epoch=0)
     history.observe("node-started", 3)
+    if unregistered is not None:
+        history.add(INVOKE, "unregister-broker", process=9, key=str(unregistered), value={})
+        history.commit(("UnregisterBrokerRecord", {"broker_id": 3}))
     history.add(FAULT, "heal", value={"outside": outside})
     history.add(FAULT, "quiet-end", value={"nodes": {}})
     history.wait(waited_s)
@@ -160,6 +163,12 @@ def failed_follower_behind_the_start(is_wrong):
 def follower_that_cannot_register(is_wrong):
     """Outside: a majority of the voters is left."""
     return behind_the_start([103] if is_wrong else [102, 103])
+
+
+@pair(causes.UNREGISTERED, RETURNS)
+def follower_that_a_client_has_unregistered(is_wrong):
+    """Outside: the request was for another broker."""
+    return behind_the_start([], unregistered=2 if is_wrong else 3)
 
 
 @pair(causes.NOT_YET_DUE, RETURNS)
