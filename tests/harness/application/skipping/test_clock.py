@@ -85,7 +85,9 @@ def build(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     flags = "-shared -fPIC -Wall -Wextra -Werror -fsanitize=address,undefined -fno-sanitize-recover=all"
     sources = (ROOT / "harness/application/skipping/native").glob("*.c")
     path = compiled(tmp_path_factory.mktemp("library") / "clock.so", *flags.split(), *sources)
-    return {"path": path, "LD_PRELOAD": runtime, "ASAN_OPTIONS": "detect_leaks=0"}
+    # The library comes first, because the sanitizer passes timer_settime straight on to libc's version of it.
+    options = "detect_leaks=0:verify_asan_link_order=0"
+    return {"path": path, "LD_PRELOAD": f"{path}:{runtime}", "ASAN_OPTIONS": options}
 
 
 @pytest.mark.parametrize("way", SKIPPED)
