@@ -17,7 +17,8 @@ from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.kafka.run.asked_operations import AskedOperations
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, OPERATIONS
@@ -109,10 +110,21 @@ class ServedClients(BaseChecker):
         must_write = "produce" in self._tried and not self.header.optional_writes
         if not gaps and must_write and self._done.keys().isdisjoint(("produce", "txn")):
             errors = self._errors.get("produce", {})
-            # Without a quorum no write can succeed, so then the faults are to blame, and not the cluster.
-            has_no_quorum = lost_majority(self.state).reason is not None
+            # Without a quorum or a topic no write can succeed, so then the faults are to blame, and not the cluster.
+            is_bad_luck = lost_majority(self.state).reason is not None or self._faults_hit_each_creation()
             self.gap(
                 f"no write succeeded, so no record could be lost ({', '.join(errors) or _NO_RESPONSE})",
-                GapKind.IDLE_WORKLOAD if has_no_quorum else None,
+                GapKind.IDLE_WORKLOAD if is_bad_luck else None,
             )
         self.notes += self._asked.notes()
+
+    def _faults_hit_each_creation(self) -> bool:
+        """Whether each request to create a topic was sent before the heal, and was still unanswered at a fault."""
+        creations, heal = self.state.calls.of(ev.CreateTopic), self.state.faults.heal
+        faults = [fault for fault in self.state.timeline.all(ev.Injected) if fault.error is None]
+        if not (creations and faults and heal):
+            return False
+        return all(
+            one.answer.type == INFO and one.asked.index < heal.index and faults[0].index < one.answer.index
+            for one in creations
+        )

@@ -77,10 +77,34 @@ def test_an_operation_that_was_tried_in_passing_gets_no_note(attempts: int, aske
 
 
 @pytest.mark.parametrize(("failed", "kind"), [([103], GapKind.NOT_CHECKED), ([102, 103], GapKind.IDLE_WORKLOAD)])
-def test_only_a_lost_quorum_explains_that_no_write_succeeded(failed: list[int], kind: GapKind) -> None:
+def test_a_lost_quorum_explains_that_no_write_succeeded(failed: list[int], kind: GapKind) -> None:
     history = PartitionHistory(observations=["raft-voters"])
     history.asks("describe-topics", None, {}, result={})
     history.asks("produce", KEY, {"records": ["a"], "acks": -1}, "fail")
     history.add("fault", "heal", value={"outside": failed})
     result = result_of(history.header, history.events, ServedClients)
     assert [gap.kind for claim in result.claims for gap in claim.gaps] == [kind]
+
+
+@pytest.mark.parametrize(
+    ("steps", "outcome", "is_bad_luck"),
+    [
+        ("pause create heal", "info", True),
+        ("pause create heal", "fail", False),
+        ("create pause heal", "info", False),
+        ("pause heal create", "info", False),
+    ],
+)
+def test_faults_can_keep_every_topic_from_being_created(steps: str, outcome: str, is_bad_luck: bool) -> None:
+    history = PartitionHistory()
+    for step in steps.split():
+        if step == "create":
+            topic = {"partitions": 1, "replication_factor": 3, "configs": {}}
+            history.asks("create-topic", "orders", topic, outcome, topic)
+        else:
+            history.add("fault", step, node=1, value={"nodes": [1], "duration_us": 1_000} if step == "pause" else {})
+    write = {"records": ["a"], "acks": -1, "idempotent": False}
+    history.asks("produce", KEY, write, "fail", write)
+    history.asks("list-offsets", KEY, {}, "ok", {"offset": 0})
+    result = result_of(history.header, history.events, ServedClients)
+    assert [gap.kind == GapKind.IDLE_WORKLOAD for claim in result.claims for gap in claim.gaps] == [is_bad_luck]
