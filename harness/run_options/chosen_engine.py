@@ -109,25 +109,16 @@ def has_failed(schedule: GivenSchedule | None) -> bool:
     return schedule is not None and is_spec(schedule.data) and bool(failure_of(schedule).rules)
 
 
-def refuse_run_of_program(schedule: GivenSchedule) -> None:
-    """Raise InputError if the schedule is a stored run of a program. Without that program, its failure would pass."""
-    from fencepost.harness.results.runs.loading import TESTED_PROGRAM, stored_report
-    from fencepost.harness.results.runs.on_real_brokers import run_directory_of
-
-    directory = run_directory_of(schedule)
-    # A spec of version 1 does not say it.
-    if schedule.data.get("has_program") or (directory and stored_report(directory).application is not None):
-        raise InputError(f"{directory or schedule.source}: {TESTED_PROGRAM}")
-
-
 def on_model(stored: RunSpec, schedule: GivenSchedule) -> tuple[RunSpec, list[str]]:
     """Return a stored run of either engine for the model, with a note on what is left out. Raises InputError."""
     if stored.whole_kafka is None:
-        from fencepost.harness.results.runs.on_real_brokers import is_failure_lost
+        from fencepost.harness.results.runs.on_real_brokers import is_failure_lost, run_directory_of
 
         # Only if this model shows the failure can a change that repairs it pass.
-        expects_failure = is_failure_lost(schedule) if has_failed(schedule) else stored.expects_failure
-        return replace(stored, expects_failure=expects_failure), []
+        if has_failed(schedule):
+            directory = run_directory_of(schedule)
+            stored = replace(stored, expects_failure=directory is not None and is_failure_lost(directory))
+        return stored, []
     from fencepost.harness.engines.model.engine import ModelEngine
 
     if stored.whole_kafka.upgrade_to is not None:

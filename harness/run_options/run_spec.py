@@ -14,7 +14,6 @@ from fencepost.harness.run_options.chosen_engine import (
     has_failed,
     on_model,
     on_whole_kafka,
-    refuse_run_of_program,
 )
 from fencepost.harness.run_options.chosen_model import is_written, with_chosen_code, with_model
 from fencepost.harness.run_options.configuration_files import (
@@ -46,7 +45,7 @@ from fencepost.harness.simulation.spec.fault_times import long_enough
 from fencepost.harness.simulation.spec.further_settings import FurtherSettings
 from fencepost.harness.simulation.spec.procedures.reading import is_procedure
 from fencepost.harness.simulation.spec.release_defaults import with_release_timeouts
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.simulation.spec.spec import TESTED_PROGRAM, RunSpec, config_of
 from fencepost.harness.simulation.spec_reading import spec_from_data
 from fencepost.harness.simulation.spec_validation import check_duration, check_spec
 from fencepost.harness.simulation.workload.own_workload import with_own_operations, with_workload_file
@@ -195,8 +194,9 @@ def build_spec(
             spec = replace(spec, draws_step_fault=True, draw_from=typed.faults)
     stored = None
     if schedule is not None and is_spec(schedule.data) and "target" not in schedule.data:
-        refuse_run_of_program(schedule)
         stored = spec_from_data({**schedule.data, "faults": spec.faults}, schedule.source)
+        if stored.has_program:
+            raise InputError(f"{schedule.source}: {TESTED_PROGRAM}")
         if not options.real_kafka:
             stored, differences = on_model(stored, schedule)
         spec = with_typed_options(stored, spec, options, configuration, schedule.source)

@@ -97,6 +97,9 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
     reader.finish()
     if procedure is not None and "load_period_us" not in procedure and spec.workload == []:
         spec = replace(spec, workload=None)  # Release 0.5.0 did not store the operations of a procedure.
+    if data.get("version") == 1 and spec.workload == [] and spec.profile == "kafka-defaults":
+        # Version 1 does not say that a program was the workload, but only its clusters had this setting.
+        spec = replace(spec, has_program="fencepost.raft.max.fetch.wait.ms" in spec.properties)
     # Expand hand-written short forms, such as "at": "2s".
     spec = in_stored_form(spec, where)
     check_spec(spec, where)

@@ -30,12 +30,14 @@ def test_it_is_not_run_without_its_program(
     assert (code, "this run tested a program" in error) == (254, True)
 
 
+@pytest.mark.parametrize("version", [1, 2])
 def test_a_spec_says_so_without_its_results(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], version: int
 ) -> None:
     from fencepost.harness.wire.spec import wire_spec
 
     monkeypatch.chdir(tmp_path)
-    Path("copy.json").write_text(json.dumps(wire_spec().run.to_data()))
+    old = (Path(__file__).with_name("application_1") / "spec.json").read_text()
+    Path("copy.json").write_text(old if version == 1 else json.dumps(wire_spec().run.to_data()))
     code, _, error = in_process(monkeypatch, capsys)("run", "--schedule", "copy.json")
     assert (code, "copy.json: this run tested a program" in error) == (254, True)

@@ -46,7 +46,8 @@ class RunGaps(BaseChecker):
                 "failure does not show that Kafka lacks it; try more seeds with --runs"
                 if self.header.is_real_kafka
                 else "the schedule has failed on real servers or on another version of the model; this model has other "
-                "timing, and may lack the cause, so a run without that failure shows nothing about it"
+                "timing, and may lack the cause, so a run without that failure shows nothing about it; search for it "
+                "with a campaign, first with this --schedule and without your repair"
             )
 
     def finish(self) -> Result:

@@ -8,9 +8,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any
 
-from fencepost.harness.results.runs.loading import TESTED_PROGRAM, stored_report
+from fencepost.harness.results.runs.loading import stored_report
+from fencepost.harness.results.runs.on_real_brokers import is_failure_lost
 from fencepost.harness.results.runs.replay import stored_spec
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.spec.spec import TESTED_PROGRAM, RunSpec
 from fencepost.histories.errors import InputError
 
 _TEST = '''\
@@ -61,6 +62,11 @@ def spec_for_test(run_directory: Path) -> RunSpec:
         raise InputError(f"{run_directory}: this run used a folder with Kafka, and a test can name only a release")
     if spec.user_rules and not spec.plugins:
         raise InputError(f"{run_directory}: its own rules were not stored; put them into a plugin, and run it again")
+    if is_failure_lost(run_directory):
+        raise InputError(
+            f"{run_directory}: this failure is of another version of the model, so its test might pass; "
+            "find it again with `fencepost campaign --schedule`, and convert that run"
+        )
     return spec
 
 

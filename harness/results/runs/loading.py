@@ -20,11 +20,6 @@ from fencepost.histories.history import History, read_history
 from fencepost.histories.store import HISTORY, RESULTS, read_json, run_file
 from fencepost.histories.text.plurals import count
 
-#: Why a command cannot take such a run.
-TESTED_PROGRAM = (
-    "this run tested a program, which this command does not start; `fencepost replay` shows how to repeat it"
-)
-
 
 class LoadedRun(NamedTuple):
     """A stored run.

@@ -112,15 +112,19 @@ def failure_of(schedule: GivenSchedule) -> Failure:
     return Failure([rule for bug in bugs if bug in all_bugs() for rule in all_bugs()[bug].rules], bugs)
 
 
-def is_failure_lost(schedule: GivenSchedule) -> bool:
-    """Return whether another version of the model has stored a failure that this one does not show. Raises InputError.
+def is_failure_lost(run_directory: Path) -> bool:
+    """Return whether another version of the model has stored a failure that this one is not known to show.
 
-    That costs a simulation. It is not tried for a run that needs code which is not stored, such as a plugin.
+    That costs a simulation. A run that needs code which is not stored, such as a plugin, cannot be simulated.
+    Raises InputError.
     """
-    if (directory := run_directory_of(schedule)) is None or model_of(stored_report(directory)) == SAME:
+    report, spec = stored_report(run_directory), stored_spec(run_directory)
+    if not report.violations or spec.whole_kafka or model_of(report) == SAME:
         return False
-    spec = stored_spec(directory)
-    return not (spec.plugins or spec.user_rules or spec.kafka_code or _simulation_of(spec)[1])
+    if spec.plugins or spec.kafka_code:
+        return True
+    broken = {str(violation.rule) for violation in _simulation_of(spec)[1]}
+    return broken.isdisjoint(violation.rule for violation in report.violations)
 
 
 class Simulated(NamedTuple):

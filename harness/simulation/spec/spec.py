@@ -63,6 +63,11 @@ from fencepost.nemesis.schedule.reading import parse_fault
 
 #: Version 2 adds `whole_kafka`, `further_settings`, `expects_failure` and `has_program`. A spec without them has 1.
 VERSION = 2
+#: Why a command cannot take a spec that `has_program`.
+TESTED_PROGRAM = (
+    "this run tested a program, which this command does not start; give it to `fencepost exec --schedule`, or its "
+    "directory to `fencepost replay`"
+)
 #: The kinds of generated workload.
 PLAIN, TRANSACTIONS, SHARE, TIERED = "plain", "transactions", "share", "tiered"
 WORKLOADS = (PLAIN, TRANSACTIONS, SHARE, TIERED)
