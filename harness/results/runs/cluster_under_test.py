@@ -130,17 +130,27 @@ class ClusterUnderTest:
         return [f"{self.title}, {self.nodes}{shortened}", *racks, *_by_source(self.settings), *self.applied]
 
 
+def _generated_settings(spec: RunSpec) -> list[str]:
+    """Return the settings that the seed has chosen. One of clients says whose it is, if brokers have that name too."""
+    servers = {**spec.properties, **spec.zookeeper_properties}
+    owners = ("", servers), (" for consumers", spec.consumer_properties), (" for producers", spec.producer_properties)
+    return [
+        f"{name}={value}{owner if name in servers else ''}"
+        for owner, settings in owners
+        for name, value in settings.items()
+        if spec.sources.get(name) == GENERATED
+    ]
+
+
 def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     """Describe the cluster of a spec. Raises InputError if its configuration contradicts itself."""
     config = config_of(spec)
     settings = key_settings(
         config, spec.profile, spec.properties, spec.sources, spec.topic_config, given_producer_properties(spec)
     )
-    given = {**spec.properties, **spec.zookeeper_properties, **spec.consumer_properties, **spec.producer_properties}
-    # `sources` says where each setting is from: a file, an option, or the seed's random choice (GENERATED).
-    drawn = [f"{name}={value}" for name, value in given.items() if spec.sources.get(name) == GENERATED]
+    drawn = _generated_settings(spec)
     is_from_files = has_own_files(spec)
-    has_users_settings = len(spec.sources) > len(drawn)
+    has_users_settings = any(source != GENERATED for source in spec.sources.values())
     is_own = is_from_files or has_users_settings or bool(spec.topic_config)
     if spec.draws_cluster:  # a campaign, in which each seed has yet to choose its cluster
         drawn.insert(0, f"{BROKERS_WORDS}, and some timeouts and features")
