@@ -111,7 +111,7 @@ def _check(path: Path, level: str) -> list[str]:
         "rw-register",
         "--option",
         f"consistency_models={level}",
-        "--timeout=1h",
+        "--time-limit=1h",
     ]
 
 

@@ -27,7 +27,6 @@ UV = shutil.which("uv", path=os.pathsep.join([str(Path(sys.executable).parent), 
 #: For each extra that users install, something that needs it and no other.
 NEEDS = {
     "": "fencepost run --duration 1s && fencepost cluster --json",
-    "wire": "fencepost cluster --json",
     "real": "python -c 'import fencepost.harness.real.kafka.managed.target, fencepost.harness.real.zookeeper.target'",
     "dask": "fencepost campaign --dask local --jobs 1 --runs 1 --duration 2s --branches 0",
     "solver": "python -c 'from pysat.solvers import Minisat22; import fencepost.checkers.anomalies.transactions.exact'",
