@@ -20,8 +20,8 @@ QUICK = {
     "docs/protocol/schedules-and-workloads.md": "Write a schedule",
     "docs/results/verdicts.md": "",
 }
-#: This needs a JVM. `make conformance` follows it, in the tests of `fencepost real`.
-REAL = "docs/clusters/real-brokers.md"
+#: These need a JVM. `make conformance` follows them, in the tests of `fencepost real` and of patches.
+REAL = ("docs/clusters/real-brokers.md", "docs/protocol/test-a-patch.md")
 SHOWING = [
     page.relative_to(ROOT).as_posix()
     for page in (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
@@ -29,7 +29,7 @@ SHOWING = [
 ]
 #: CI follows these whole. The tutorial for services takes minutes of real time, and is left to `make soak`.
 IN_CI = [page.relative_to(ROOT).as_posix() for page in GUIDED if page.parent.name != "applications"]
-OTHERS = [page for page in SHOWING if page not in (REAL, *IN_CI) and QUICK.get(page) != ""]
+OTHERS = [page for page in SHOWING if page not in (*REAL, *IN_CI) and QUICK.get(page) != ""]
 #: These wait in real time. `make soak` follows two of them, and `make soak-all` all.
 WAITING = [page for page in OTHERS if page.startswith("docs/applications/") and "tutorial" not in page]
 
