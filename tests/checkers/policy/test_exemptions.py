@@ -37,7 +37,7 @@ MAKERS = {
 UNTIL_THE_RUN_ENDS = {
     *("deleted_topic", "removed_topic", "deletion_mark", "refused_tombstone"),
     *("lost_records", "shortened_log", "abandoned_write"),
-    *("failed_node", "no_majority", "missing_replica", "departed_member"),
+    *("failed_node", "unregistered_broker", "no_majority", "missing_replica", "departed_member"),
     *("tight_timing", "left_to_other_rule", "suspended_rule"),
     *("forked_log", "lost_or_forked", "removed_record", "abandoned_log"),
     *("blocked_migration", "forgotten_metadata", "disordered_epochs", "reported_loss"),
