@@ -113,15 +113,22 @@ class CommittedOffsets(BaseChecker):
         self.compared(READABLE)
         # Compaction keeps only the last commit. If that is then lost, the earlier ones do not come back.
         replacements = [other for other in later if other.was_replicated and commit.entry in fetch.compacted]
+        # A log that has lost a transaction's marker would otherwise seem to wait for it.
+        if commit.transaction is not None and self._counts_as_lost(commit, [commit], fetch):
+            return False
         if not is_stable and self._is_unexposed(commit, replacements, fetch):
             return False
-        if commit.log is not None:
-            entries = [entry for other in (commit, *replacements) for entry in self._entries_of(other)]
-            losses = exemptions.lost_records(self.state, commit.log, entries, fetch.answer, is_by_design=True)
-            if self.is_exempt(READABLE, losses, fetch.answer, commit.log.key):
-                self._balance.lost(commit.ok, (commit.loss.cause.reason if commit.loss else None) or LOST_WITH_LOG)
-                return False
-        return True
+        return not self._counts_as_lost(commit, [commit, *replacements], fetch)
+
+    def _counts_as_lost(self, commit: AcceptedCommit, needed: list[AcceptedCommit], fetch: Fetch) -> bool:
+        """Whether a loss by design took a record or a marker of the needed commits. If so, count `commit` as lost."""
+        if commit.log is None or commit.ok is None:
+            return False
+        entries = [entry for other in needed for entry in self._entries_of(other)]
+        losses = exemptions.lost_records(self.state, commit.log, entries, fetch.answer, is_by_design=True)
+        if is_lost := self.is_exempt(READABLE, losses, fetch.answer, commit.log.key):
+            self._balance.lost(commit.ok, (commit.loss.cause.reason if commit.loss else None) or LOST_WITH_LOG)
+        return is_lost
 
     def _is_unexposed(self, commit: AcceptedCommit, replacements: list[AcceptedCommit], fetch: Fetch) -> bool:
         """Whether the high watermark had not passed a commit, or the oldest of its replacements that the log has."""
