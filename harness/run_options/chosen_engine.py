@@ -115,9 +115,8 @@ def on_model(stored: RunSpec, schedule: GivenSchedule) -> tuple[RunSpec, list[st
         from fencepost.harness.results.runs.on_real_brokers import is_failure_lost, run_directory_of
 
         # Only if this model shows the failure can a change that repairs it pass.
-        if has_failed(schedule):
-            directory = run_directory_of(schedule)
-            stored = replace(stored, expects_failure=directory is not None and is_failure_lost(directory))
+        if has_failed(schedule) and (directory := run_directory_of(schedule)) is not None:
+            stored = replace(stored, expects_failure=is_failure_lost(directory))
         return stored, []
     from fencepost.harness.engines.model.engine import ModelEngine
 

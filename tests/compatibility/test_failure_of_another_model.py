@@ -50,3 +50,10 @@ def test_a_failure_with_a_plugin_must_be_stored_again_before_a_repair_passes(fen
     report["written_by"]["model"] = "another"
     stored.write_text(json.dumps(report))
     assert fencepost(*repaired)[0] == 2
+
+
+def test_a_copied_spec_with_a_bug_still_expects_its_failure(fencepost: Command) -> None:
+    spec = json.loads(Path("run/spec.json").read_text()) | {"bugs": ["KAFKA-1211"]}
+    for expects_failure, code in (False, 0), (True, 2):
+        Path("copy.json").write_text(json.dumps(spec | {"version": 2, "expects_failure": expects_failure}))
+        assert fencepost("run", "--schedule", "copy.json", "--bug", "none", *REPAIR)[0] == code

@@ -119,12 +119,17 @@ class ServedClients(BaseChecker):
         self.notes += self._asked.notes()
 
     def _faults_hit_each_creation(self) -> bool:
-        """Whether each request to create a topic was sent before the heal, and was still unanswered at a fault."""
+        """Whether each request to create a topic got no answer, and was open during a fault."""
         creations, heal = self.state.calls.of(ev.CreateTopic), self.state.faults.heal
         faults = [fault for fault in self.state.timeline.all(ev.Injected) if fault.error is None]
-        if not (creations and faults and heal):
+        if not (creations and heal):
             return False
         return all(
-            one.answer.type == INFO and one.asked.index < heal.index and faults[0].index < one.answer.index
+            one.answer.type == INFO
+            and one.asked.index < heal.index
+            and any(
+                fault.index < one.answer.index and one.asked.time_us <= fault.time_us + fault.duration_us
+                for fault in faults
+            )
             for one in creations
         )

@@ -92,6 +92,7 @@ def test_a_lost_quorum_explains_that_no_write_succeeded(failed: list[int], kind:
         ("pause create heal", "info", True),
         ("pause create heal", "fail", False),
         ("create pause heal", "info", False),
+        ("pause wait create heal", "info", False),
         ("pause heal create", "info", False),
     ],
 )
@@ -101,6 +102,8 @@ def test_faults_can_keep_every_topic_from_being_created(steps: str, outcome: str
         if step == "create":
             topic = {"partitions": 1, "replication_factor": 3, "configs": {}}
             history.asks("create-topic", "orders", topic, outcome, topic)
+        elif step == "wait":
+            history.asks("list-offsets", KEY, {}, "ok", {"offset": 0})
         else:
             history.add("fault", step, node=1, value={"nodes": [1], "duration_us": 1_000} if step == "pause" else {})
     write = {"records": ["a"], "acks": -1, "idempotent": False}
