@@ -14,7 +14,7 @@ from fencepost.model.protocol.group import OffsetCommitRequest, TopicPartition, 
 NO_GENERATION = -1
 
 
-#: The fields of an operation that replace group.protocol; partition.assignment.strategy or group.remote.assignor; and
+#: The assignors that a consumer can name in partition.assignment.strategy.
 RANGE, ROUND_ROBIN, STICKY, COOPERATIVE_STICKY = CLIENT_ASSIGNORS
 
 
