@@ -12,7 +12,7 @@ public final class Resolver {
     /** A host's id follows. */
     static final String PREFIX = "node-";
     /** A name with a place, such as node-101.place-2, exists only while the host is there. */
-    private static final Pattern NAME = Pattern.compile(PREFIX + "([1-9]\\d{0,4})(?:\\.place-(\\d{1,9}))?");
+    private static final Pattern NAME = Pattern.compile(PREFIX + "(0|[1-9]\\d{0,4})(?:\\.place-(\\d{1,9}))?");
     /** The default of networkaddress.cache.ttl. */
     private static final long CACHED_NS = 30_000_000_000L;
 
@@ -45,6 +45,6 @@ public final class Resolver {
     public static String nameOf(InetAddress address) {
         if (address.isLoopbackAddress()) return "localhost";
         int id = Host.idOf(address);
-        return id > 0 && Simulation.host(id).address().equals(address) ? PREFIX + id : address.getHostAddress();
+        return id >= 0 && Simulation.host(id).address().equals(address) ? PREFIX + id : address.getHostAddress();
     }
 }
