@@ -8,8 +8,7 @@ from fencepost.harness.engines.kafka.clock import VirtualClock
 from fencepost.harness.jvm.virtual_jvm import VirtualJvm, name_of
 from fencepost.harness.real.hosts.disk import MountedDisk
 from fencepost.harness.real.hosts.server_host import ServerHost
-from fencepost.harness.real.network.links import Links
-from fencepost.harness.real.network.packet_delay import Link
+from fencepost.harness.real.network.links import Link, Links
 
 
 class VirtualHost(ServerHost):

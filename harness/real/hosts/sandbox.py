@@ -6,10 +6,11 @@ import shutil
 from fencepost.harness.real.hosts.host import Host
 from fencepost.harness.real.hosts.preload import library
 from fencepost.harness.real.network import switch
-from fencepost.harness.real.network.links import LinkControl, SwitchLinkControl
+from fencepost.harness.real.network.links import LinkControl
 from fencepost.harness.real.network.loopback import LoopbackEndpoint
 from fencepost.harness.real.network.proxies import Proxies
 from fencepost.harness.real.network.switch import Network
+from fencepost.harness.real.network.switch_links import SwitchLinkControl
 from fencepost.harness.real.system import namespaces
 
 

@@ -10,13 +10,12 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Protocol
 
-from fencepost.harness.real.network import resets
-from fencepost.harness.real.network.packet_delay import Link, PacketDelayer
-from fencepost.harness.real.network.switch import Network
+#: The node ids of the source and the destination.
+type Link = tuple[int, int]
 
 
 class LinkControl(Protocol):
-    """Sets the state of directed links. `SwitchLinkControl` and `proxies.Proxies` implement it."""
+    """Sets the state of directed links."""
 
     def set_open(self, link: Link, is_open: bool) -> None:
         """Open or cut the link."""
@@ -35,22 +34,6 @@ class LinkControl(Protocol):
 
     def heal(self) -> None:
         """Remove all latencies and holds."""
-
-
-class SwitchLinkControl(PacketDelayer):
-    """The `LinkControl` of a network in namespaces."""
-
-    def __init__(self, network: Network) -> None:
-        self._endpoints = network.endpoints
-        self._open_links: dict[Link, bool] = {}
-        super().__init__(network, lambda link: self._open_links.get(link, True))
-
-    def set_open(self, link: Link, is_open: bool) -> None:
-        self._open_links[link] = is_open
-        self._endpoints[link[0]].send_to(link[1], is_open)
-
-    def reset(self, link: Link) -> None:
-        resets.reset(self._endpoints[link[0]], self._endpoints[link[1]])
 
 
 _LOSS_INTERVAL_S = 0.01

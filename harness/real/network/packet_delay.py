@@ -20,6 +20,7 @@ from contextlib import suppress
 from ipaddress import IPv4Address
 from pathlib import Path
 
+from fencepost.harness.real.network.links import Link
 from fencepost.harness.real.network.switch import Network, address_of, ip, node_of
 
 _DEVICE, _TUN = "late", "/dev/net/tun"
@@ -30,8 +31,6 @@ _MAX_BYTES = 65_536
 _PROTOCOL, _SOURCE, _DESTINATION = 9, slice(12, 16), slice(16, 20)
 #: TCP's protocol number, the place of the flags in its header, and the flag that opens a connection.
 _TCP, _FLAGS, _SYN = 6, 13, 0x02
-#: The node ids of the source and the destination.
-Link = tuple[int, int]
 
 
 class _HeldLink:

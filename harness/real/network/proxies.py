@@ -15,7 +15,7 @@ import threading
 import time
 from dataclasses import dataclass
 
-from fencepost.harness.real.network.packet_delay import Link
+from fencepost.harness.real.network.links import Link
 from fencepost.histories.errors import InputError
 
 #: As in `hosts/preload.c`.
