@@ -12,7 +12,7 @@ PARALLEL_PYTEST = $(BIN)/python -m pytest -n auto --dist loadfile --no-loadscope
 SKIPPED := $(VENV)/skipped-tests.txt
 SLOW_PYTEST = $(PARALLEL_PYTEST) -m slow --with-skipped=$(SKIPPED) --folder-times --durations 10
 # The tests of whole Kafka. Root's privileges and limits would hide what fails for other users.
-WHOLE_KAFKA = tests/harness/engines tests/harness/jvm tests/harness/property/test_whole_kafka.py
+WHOLE_KAFKA = tests/harness/engines/kafka tests/harness/property/test_whole_kafka.py
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 
@@ -91,7 +91,7 @@ soak-examples: $(VENV)/.installed-dev
 	  tests/harness/results/checking/test_columnar.py tests/harness/results/checking/test_compiled_reading.py \
 	  tests/checkers/test_anomaly_models.py tests/checkers/anomalies/test_weak_consistency.py \
 	  tests/checkers/anomalies/transactions/test_exact.py tests/project/test_documents_property.py \
-	  tests/harness/advice/failures/test_guarantees.py tests/harness/advice/cluster/test_facts.py \
+	  tests/harness/tools/advice/failures/test_guarantees.py tests/harness/tools/advice/cluster/test_facts.py \
 	  tests/harness/results/analysis/test_outages_against_clients.py
 	$(BIN)/python tests/support/isolation_axioms.py $$(($(SOAK_EXAMPLES) / 20 + 15))
 
@@ -161,7 +161,8 @@ $(BIN)/python:
 
 # The C extensions are built with the package, and again when their sources change. Without a compiler they are skipped.
 NATIVE := $(wildcard checkers/linearizability/native/*.[ch] checkers/anomalies/transactions/native/*.[ch] \
-  histories/native/*.[ch] harness/real/hosts/*.c harness/application/skipping/native/*.[ch] harness/application/processes/native/*.c)
+  histories/native/*.[ch] harness/tools/real_time/hosts/*.c \
+  harness/tools/applications/skipping/native/*.[ch] harness/tools/applications/processes/native/*.c)
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check
 # The lock is complete. Asked to resolve it, pip 23.2 takes the newest release of what is required with an extra,
 # and then refuses that release for having no hash.

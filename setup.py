@@ -36,10 +36,16 @@ extensions = [
     extension("checkers.anomalies.transactions._kernel", "checkers/anomalies/transactions/native", []),
 ]
 if sys.platform == "linux":
-    extensions.append(extension("harness.real.hosts._preload", "harness/real/hosts", ["dl"]))
-    extensions.append(extension("harness.application.processes._hosts", "harness/application/processes/native", ["dl"]))
+    extensions.append(extension("harness.tools.real_time.hosts._preload", "harness/tools/real_time/hosts", ["dl"]))
     extensions.append(
-        extension("harness.application.skipping._clock", "harness/application/skipping/native", ["dl", "pthread", "rt"])
+        extension("harness.tools.applications.processes._hosts", "harness/tools/applications/processes/native", ["dl"])
+    )
+    extensions.append(
+        extension(
+            "harness.tools.applications.skipping._clock",
+            "harness/tools/applications/skipping/native",
+            ["dl", "pthread", "rt"],
+        )
     )
 
 setup(

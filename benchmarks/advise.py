@@ -13,7 +13,7 @@ import tempfile
 from pathlib import Path
 
 from benchmarks.simulation import cost_of
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 
 TARGET_CPU_S = 30
 _SAFE = "default.replication.factor=3\nmin.insync.replicas=2\n"

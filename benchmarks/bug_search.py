@@ -20,7 +20,7 @@ from typing import Any
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import KnownBug
 

@@ -12,7 +12,7 @@ from fencepost.harness.search.results import UNLIMITED, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.search.sweep.subject import FailoverSweep
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 
 
 def outcomes(spec: RunSpec, branches: int = 0, sought: tuple[str, ...] = ()) -> Iterator[SeedOutcome]:

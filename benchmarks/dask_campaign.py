@@ -28,7 +28,7 @@ from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds, for_parent
 from fencepost.harness.search.worker import Task
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 
 TARGET_RATIO, TARGET_CORES = 0.85, 500
 _SPEC = RunSpec(seed=0, draws_cluster=True)

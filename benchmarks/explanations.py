@@ -17,10 +17,10 @@ from statistics import median
 from benchmarks.mutants.explained import Caught, caught_mutants, explained
 from benchmarks.mutants.patching import LoadedCode, model_modules
 from benchmarks.mutants.reach import SERVERS
-from fencepost.harness.checked_run.explanation import explain
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.judging.explanation import explain
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 
 #: Explaining should never take longer.

@@ -20,8 +20,8 @@ from pathlib import Path
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec.features import Feature, features_of, kinds_of_features
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.features import Feature, features_of, kinds_of_features
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.modes import MODES, Mode
 
 Pair = frozenset[Feature]

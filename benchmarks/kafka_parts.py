@@ -14,10 +14,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.kafka_code.choice import Part
-from fencepost.harness.kafka_code.measurement import Measurement
+from fencepost.harness.java.kafka_code.choice import Part
+from fencepost.harness.java.kafka_code.measurement import Measurement
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 
 _MODEL = "model"
 

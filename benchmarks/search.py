@@ -25,7 +25,7 @@ from benchmarks.campaigns import outcomes, sweep_outcomes
 from benchmarks.property_tests import property_search
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.suite.registry import CHECKERS
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
 
 _PUBLISHED = ("KAFKA-", "KIP-", "ZOOKEEPER-")

@@ -14,8 +14,8 @@ import time
 from collections.abc import Callable, Sequence
 from heapq import heappop, heappush
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec
 
 _PENDING_EVENTS = 1_000
 

@@ -13,12 +13,12 @@ import sys
 import time
 from collections.abc import Sequence
 
-from fencepost.harness.application.deployment.building import describe
-from fencepost.harness.application.running import real_time
-from fencepost.harness.application.running.plan import ApplicationPlan, RunCase
-from fencepost.harness.application.virtual.launch import close_fork_servers
-from fencepost.harness.application.virtual.virtual_time import in_virtual_time
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.tools.applications.deployment.building import describe
+from fencepost.harness.tools.applications.running import real_time
+from fencepost.harness.tools.applications.running.plan import ApplicationPlan, RunCase
+from fencepost.harness.tools.applications.virtual.launch import close_fork_servers
+from fencepost.harness.tools.applications.virtual.virtual_time import in_virtual_time
 
 _PER_SECOND = 4
 _APPLICATION = f"""

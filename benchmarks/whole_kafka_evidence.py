@@ -19,7 +19,7 @@ from pathlib import Path
 from fencepost.harness.engines.kafka.jvms import close_kept_jvm
 from fencepost.harness.engines.kafka.run import KafkaRun
 from fencepost.harness.results.runs.replay import stored_spec
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.vocabulary import FinalOffsets
 
 #: None waits for a point, which only an observed run has.

@@ -3,7 +3,7 @@
     write = Op("produce", topic="orders", partition=0, count=1, acks=-1, idempotent=True)
     write | Op(at_us=2_000_000, client=3)
 
-Users write an operation as a dictionary. `harness.simulation.spec.operations` checks that, and declares the meaning of
+Users write an operation as a dictionary. `harness.spec.operations` checks that, and declares the meaning of
 each field and the kinds that take it.
 """
 

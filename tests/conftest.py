@@ -16,14 +16,14 @@ import signal
 from pathlib import Path
 from typing import Any
 
-import no_local_constants  # noqa: F401
 import pytest
-from examples_budget import IS_SOAK
 from hypothesis import HealthCheck, settings
-from measured_costs import MeasuredCosts
-from prerequisites import MissingPrerequisites
-from sampled_seeds import surplus_seeds
-from slow_tests import SkippedTests, skipped_among, slow_among
+from suite import no_local_constants  # noqa: F401
+from suite.examples_budget import IS_SOAK
+from suite.measured_costs import MeasuredCosts
+from suite.prerequisites import MissingPrerequisites
+from suite.sampled_seeds import surplus_seeds
+from suite.slow_tests import SkippedTests, skipped_among, slow_among
 
 from fencepost.harness.runtime.pool import Pool
 
@@ -42,7 +42,7 @@ _LEFT_OUT = {
     "soak": "takes several seconds; `make soak` runs it",
 }
 #: The tests of these folders spawn their workers, as the commands do.
-_SPAWNING = ("application", "cli", "client", "project", "runtime", "virtual")
+_SPAWNING = ("applications", "cli", "client", "project", "runtime", "virtual")
 
 
 @pytest.fixture(autouse=True, scope="session")
@@ -55,7 +55,7 @@ def _own_state_folder(tmp_path_factory: pytest.TempPathFactory) -> None:
 def _explain_on_request(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """A failing run is replayed and varied only in the tests that look at that: those with the marker `explains`."""
     if request.node.get_closest_marker("explains") is None:
-        monkeypatch.setattr("fencepost.harness.checked_run.explanation.WORK", 0)
+        monkeypatch.setattr("fencepost.harness.judging.explanation.WORK", 0)
 
 
 @pytest.fixture(autouse=True)

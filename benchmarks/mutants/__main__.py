@@ -24,7 +24,7 @@ from benchmarks.mutants.patching import LoadedCode, model_modules
 from benchmarks.mutants.processes import cpu_used_s
 from benchmarks.mutants.reach import SERVERS, measure
 from benchmarks.mutants.search import MutantResult, Outcome, baselines, try_mutants
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 
 _MEANINGS = {
     Outcome.CAUGHT: "a rule was violated",

@@ -18,9 +18,9 @@ from benchmarks.mutants.mutations import Mutant
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import limit_cpu, run_forked
 from benchmarks.mutants.search import Outcome, baselines, try_mutants
-from fencepost.harness.checked_run.explanation import explain
-from fencepost.harness.checked_run.run import examined, run
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
+from fencepost.harness.judging.explanation import explain
+from fencepost.harness.judging.run import examined, run
 from fencepost.harness.results.runs.report import StoredAt
 from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import RunResult
@@ -28,9 +28,9 @@ from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal.output import print_run
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, begin
-from fencepost.harness.simulation.execution.crash import drive
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.crash import drive
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.kernel.scheduler import NODE, TIME_US, Timer
 from fencepost.model.kernel.transport import Item, Transport
 

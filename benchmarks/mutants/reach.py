@@ -19,12 +19,12 @@ from benchmarks.mutants.processes import run_forked
 from benchmarks.mutants.settings import Setting, modelled_settings, varied_settings
 from benchmarks.mutants.timers import TimerSite, TimerTracer, report_timers, timers_in
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
-from fencepost.harness.checked_run.run import examined
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
+from fencepost.harness.judging.run import examined
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 
 _PACKAGES = ("raft", "controller", "metadata", "broker", "zookeeper", "zk_controller", "zk_broker", "migration")
 SERVERS = tuple(f"model/{package}/" for package in _PACKAGES)

@@ -13,10 +13,10 @@ from benchmarks.mutants.mutations import Mutant
 from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import Finished, limit_cpu, run_forked
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
-from fencepost.harness.checked_run.run import examined
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
+from fencepost.harness.judging.run import examined
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import event_line
 

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from dataclasses import fields
 from typing import NamedTuple
 
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.model.broker.groups.settings import ONLY_OF_GROUPS, OVERRIDES

@@ -1,7 +1,7 @@
 """Generates `advise-rows.md`."""
 
 from docs.generate.markdown import page, table
-from fencepost.harness.advice.results.rows import ROWS
+from fencepost.harness.tools.advice.results.rows import ROWS
 
 
 def render() -> str:

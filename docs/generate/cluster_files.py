@@ -2,7 +2,7 @@
 
 from docs.generate.markdown import module_texts, page
 
-_PACKAGE = "fencepost.harness"
+_PACKAGE = "fencepost.harness.options"
 _READERS = "cluster_files"
 _SECTIONS = {
     "Forms and limits": ("reading.forms", "formats.yaml_tree"),

@@ -3,7 +3,7 @@
 from unittest.mock import Mock
 
 from docs.generate.markdown import from_docstring, module_texts, page
-from fencepost.harness.application.cluster.control import routes_of
+from fencepost.harness.tools.applications.cluster.control import routes_of
 
 
 def render() -> str:
@@ -18,5 +18,5 @@ def render() -> str:
         "(../applications/other-languages.md#inject-faults-from-your-test-suite) steers the cluster.",
         *parts,
         "## Errors and limits",
-        module_texts("fencepost.harness.application.cluster", "control_port"),
+        module_texts("fencepost.harness.tools.applications.cluster", "control_port"),
     )

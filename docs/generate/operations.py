@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from docs.generate.markdown import names_in_code, page, table
-from fencepost.harness.simulation.spec.operations.kinds import (
+from fencepost.harness.spec.operations.kinds import (
     COMMON,
     GENERATED,
     KINDS,
@@ -11,7 +11,7 @@ from fencepost.harness.simulation.spec.operations.kinds import (
     OperationField,
     OperationKind,
 )
-from fencepost.harness.simulation.spec.operations.values import STEP_FORMS, step_words
+from fencepost.harness.spec.operations.values import STEP_FORMS, step_words
 
 _INTRODUCTION = """\
 A workload is a list of operations, in a [schedule file](schedules.md), in `cluster.run` or in a `RunSpec`. `f` names

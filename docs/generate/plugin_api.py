@@ -5,7 +5,7 @@ import inspect
 from docs.generate.markdown import from_docstring, names_in_code, page
 from docs.generate.python_api import code, members_of, signature
 from fencepost import plugin
-from fencepost.harness.simulation.plugins.decisions import ARGUMENTS, DECISIONS
+from fencepost.harness.spec.plugins.decisions import ARGUMENTS, DECISIONS
 
 _INTRODUCTION = """A [plugin](plugins.md) imports these names from `fencepost.plugin`, and later versions keep what this
 page lists. The module also has `ClusterState`, `Fault` and `user_rule` of the [Python API](python-api.md).

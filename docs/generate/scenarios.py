@@ -1,7 +1,7 @@
 """Generates `scenarios.md`."""
 
 from docs.generate.markdown import page, table
-from fencepost.harness.application.deployment.scenarios import SCENARIOS
+from fencepost.harness.tools.applications.deployment.scenarios import SCENARIOS
 
 
 def render() -> str:

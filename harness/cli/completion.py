@@ -28,7 +28,7 @@ def fault_kinds(context: click.Context) -> Iterable[str]:
 
 def schedules(context: click.Context) -> Iterable[str]:
     """Return the names of the example schedules."""
-    from fencepost.harness.simulation.schedules.schedule_file import examples
+    from fencepost.harness.spec.schedules.schedule_file import examples
 
     return examples()
 

@@ -14,15 +14,15 @@ from click.core import ParameterSource
 from fencepost.harness.cli import completion
 from fencepost.harness.cli.single_option import SingleOption
 from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, FileOrName, IntRange, Name, OpenChoice, Text
-from fencepost.harness.run_options.given import DEFAULT_CLIENTS, DEFAULT_STORE
+from fencepost.harness.options.given import DEFAULT_CLIENTS, DEFAULT_STORE
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import duration
 
 if TYPE_CHECKING:
-    from fencepost.harness.application.deployment.security import Users
     from fencepost.harness.runtime.pool import MakePool
-    from fencepost.harness.simulation.plugins.plugin import Plugin
+    from fencepost.harness.spec.plugins.plugin import Plugin
+    from fencepost.harness.tools.applications.deployment.security import Users
 
 
 class Option:
@@ -141,7 +141,7 @@ MODEL = (
 def _users(context: click.Context, parameter: click.Parameter, texts: tuple[str, ...]) -> Users | tuple[()]:
     if not texts or context.resilient_parsing:
         return ()
-    from fencepost.harness.application.deployment.security import read_users
+    from fencepost.harness.tools.applications.deployment.security import read_users
 
     return read_users(texts)
 
@@ -294,8 +294,8 @@ def _plugins(context: click.Context, _: click.Parameter, paths: tuple[Path, ...]
     if not paths or context.resilient_parsing:
         return ()
     from fencepost.harness.results.runs.rule_files import rules_of
-    from fencepost.harness.simulation.execution.plugin_use import check_plugins, private_notes
-    from fencepost.harness.simulation.plugins.plugin import load_plugins
+    from fencepost.harness.simulation.plugin_use import check_plugins, private_notes
+    from fencepost.harness.spec.plugins.plugin import load_plugins
 
     plugins = load_plugins(paths, "--plugin")
     rules_of(plugins, "--plugin")  # only to raise InputError
@@ -419,13 +419,13 @@ def typed_command() -> str:
     """Return the current command as the user gave it, without the secrets that its options have."""
     words, context = sys.argv[1:], click.get_current_context(silent=True)
     if context and context.params.get("client_property"):
-        from fencepost.harness.application.client.driver import secrets_in
+        from fencepost.harness.tools.applications.client.driver import secrets_in
 
         for name, _, value in (text.partition("=") for text in context.params["client_property"]):
             if secrets_in({name: value}):
                 words = [word.replace(f"{name}={value}", f"{name}=***") for word in words]
     if context and (url := context.params.get("schema_registry")):
-        from fencepost.harness.application.deployment.addresses import shown_url
+        from fencepost.harness.tools.applications.deployment.addresses import shown_url
 
         words = [word.replace(url, shown_url(url)) for word in words]
     if users := context and context.params.get(USER.name):

@@ -4,8 +4,8 @@ import os
 from collections.abc import Sequence
 from itertools import pairwise
 
-from fencepost.harness.application.processes.output_tail import hiding, inherited_secrets, without_passwords
 from fencepost.harness.runtime.command_secrets import without_command_secrets
+from fencepost.harness.tools.applications.processes.output_tail import hiding, inherited_secrets, without_passwords
 
 #: These options have no secret, although `--topic tokens:3` looks like one. With stars, the command would not run.
 PUBLIC_OPTIONS = ("--topic", "--pipeline", "--token-lifetime")

@@ -2,7 +2,7 @@
 
 from fencepost.harness.engines.engine import Engine
 from fencepost.harness.engines.model.engine import ModelEngine
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 
 
 def engine_of(spec: RunSpec) -> Engine:

@@ -8,8 +8,8 @@ from typing import NamedTuple, Protocol
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.kafka_code.findings import CodeFindings
-from fencepost.harness.kafka_code.part import Act
+from fencepost.harness.java.kafka_code.findings import CodeFindings
+from fencepost.harness.java.kafka_code.part import Act
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.results.analysis.outages.totals import OutageStats
@@ -17,9 +17,9 @@ from fencepost.harness.results.analysis.wire_messages import WireMessage
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.execution.crash import Crash
-from fencepost.harness.simulation.spec.further_settings import Fate
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.crash import Crash
+from fencepost.harness.spec.further_settings import Fate
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.header import Header

@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from dataclasses import dataclass, fields
 
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec.topics import PARTITIONS
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.topics import PARTITIONS
 from fencepost.histories.text.durations import read_duration
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault

@@ -16,7 +16,7 @@ Ready = list[tuple[selectors.SelectorKey, int]]
 
 
 class Clock:
-    """The machine's clock. `harness.application.skipping` has one that jumps."""
+    """The machine's clock. `harness.tools.applications.skipping` has one that jumps."""
 
     @property
     def real_share(self) -> float:

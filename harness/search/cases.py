@@ -17,7 +17,7 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.series import is_by_chance
 from fencepost.harness.runtime.pool import NotYet
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.modes import HistoryMode
 
 

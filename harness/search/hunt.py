@@ -22,7 +22,7 @@ from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.modes import Mode
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.nemesis.generators.selection import ALL

@@ -14,7 +14,7 @@ from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import note_from_data, note_to_data
 from fencepost.checkers.core.verdict import UNKNOWN, Verdict
-from fencepost.harness.kafka_code.findings import CodeFindings
+from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.comparison import Figures
 from fencepost.harness.results.analysis.baseline.measures import Measure
 from fencepost.harness.results.analysis.coverage import Coverage
@@ -28,7 +28,7 @@ from fencepost.harness.search.branching.counts import BranchCounts
 if TYPE_CHECKING:
     from fencepost.harness.results.runs.report import RunReport
     from fencepost.harness.results.runs.result import RunResult
-    from fencepost.harness.simulation.spec.spec import RunSpec
+    from fencepost.harness.spec.run_spec import RunSpec
 
 #: The kind of a gap, and that of the claim which it leaves open.
 ReasonKind = tuple[GapKind, ClaimKind | None]

@@ -20,7 +20,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series
 from fencepost.checkers.core.verdict import Verdict
-from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.java.kafka_code.choice import KafkaCode
 from fencepost.harness.results.analysis.baseline.comparison import NO_MORE_LOSS, BaselineComparison
 from fencepost.harness.results.analysis.baseline.measures import CLAIM_OF_LOSS
 from fencepost.harness.results.analysis.baseline.patch import PatchTotals
@@ -34,8 +34,8 @@ from fencepost.harness.search.broken_rules import Attribution, Breach, BrokenRul
 from fencepost.harness.search.cases import AnnouncedFailure, Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
-from fencepost.harness.simulation.plugins.plugin import Plugin, waived_rules
-from fencepost.harness.simulation.spec.spec import RunSpec, is_own_build, names_own_workload
+from fencepost.harness.spec.plugins.plugin import Plugin, waived_rules
+from fencepost.harness.spec.run_spec import RunSpec, is_own_build, names_own_workload
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.fault_families import is_meant_by
 from fencepost.histories.text.plurals import count

@@ -18,11 +18,12 @@ from functools import partial
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.checked_run.run import examined
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.kafka_code.findings import CodeFindings
+from fencepost.harness.java.kafka_code.findings import CodeFindings
+from fencepost.harness.judging.acceptance import acceptance_of
+from fencepost.harness.judging.run import examined
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_run
@@ -32,9 +33,8 @@ from fencepost.harness.search.branching.cases import branch_cases
 from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
-from fencepost.harness.search.shrinking.acceptance import acceptance_of
 from fencepost.harness.search.shrinking.attribution import name_flaws
-from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.errors import StoreError
 
 #: A branch can displace a fault of its seed, or end before the first write. The seed's own run has tested those.

@@ -12,7 +12,7 @@ from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.cases import Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 
 #: A seed gets this long, and so many times the simulated duration of its run and its branches.
 _SEED_S, _SLOWDOWN = 600, 10

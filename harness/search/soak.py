@@ -23,9 +23,9 @@ from fencepost.harness.search import journal
 from fencepost.harness.search.campaign import CampaignListener, run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
-from fencepost.harness.simulation.plugins.plugin import changed_words
-from fencepost.harness.simulation.spec.as_released import exact_release
-from fencepost.harness.simulation.spec.spec import DEFAULT_DURATION_US
+from fencepost.harness.spec.as_released import exact_release
+from fencepost.harness.spec.plugins.plugin import changed_words
+from fencepost.harness.spec.run_spec import DEFAULT_DURATION_US
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import duration

@@ -12,7 +12,7 @@ from fencepost.harness.results.report.campaign.summary import FORMAT, Overview
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
-from fencepost.harness.simulation.plugins.plugin import change_names
+from fencepost.harness.spec.plugins.plugin import change_names
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import read_json, store_summary
 from fencepost.histories.streamed_json import StreamedArray

@@ -15,9 +15,9 @@ from fencepost.checkers.kafka.procedures.base_checker import ProcedureChecker
 from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.simulation.spec.features import kinds_of_features
-from fencepost.harness.simulation.spec.operations.kinds import KINDS, KRAFT_ONLY
-from fencepost.harness.simulation.workload.procedure_faults import kinds_around_steps
+from fencepost.harness.spec.features import kinds_of_features
+from fencepost.harness.spec.generators.procedure_faults import kinds_around_steps
+from fencepost.harness.spec.operations.kinds import KINDS, KRAFT_ONLY
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import ALL, not_excluded, selected_kinds
 

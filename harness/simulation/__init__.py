@@ -1,1 +1,4 @@
-"""Build a simulated cluster, its workload and its faults from a spec, and run it."""
+"""Builds the model's cluster from a spec, and runs it. Start with `execution.py`.
+
+The model's engine, the debugger and the wire protocol each drive such an execution.
+"""

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from fencepost.harness.simulation.execution.recovered import has_recovered
+from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.histories.partition_names import topic_of
 from fencepost.model.broker.partition import Partition
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster

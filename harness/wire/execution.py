@@ -18,10 +18,10 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Self
 
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import config_of, forced_in_header, with_required_quorum
-from fencepost.harness.simulation.spec.timing import phases
-from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import config_of, forced_in_header, with_required_quorum
+from fencepost.harness.spec.timing import phases
+from fencepost.harness.spec.validation import check_spec
 from fencepost.harness.wire.broker.api import MalformedFrame, request_frames
 from fencepost.harness.wire.broker.census import Census
 from fencepost.harness.wire.broker.failures import wrong_field

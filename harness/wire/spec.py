@@ -11,9 +11,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
 from typing import Any
 
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.validation import check_spec
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.payloads.schemas import PayloadSchema
 from fencepost.histories.errors import InputError

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from fencepost.harness.simulation.workload.clients import new_topic
+from fencepost.harness.spec.generators.clients import new_topic
 from fencepost.harness.wire.broker.api import MalformedFrame
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.histories.errors import InputError

@@ -21,7 +21,7 @@ class Stake(StrEnum):
 
 
 class Trigger(NamedTuple):
-    """What a history shows when a flaw acts. `harness/checked_run/triggers` finds it, on either engine.
+    """What a history shows when a flaw acts. `harness/judging/triggers` finds it, on either engine.
 
     statement: what happens, and to which objects until when.
     consequences: further rules that can break there, once one of the entry's `rules` or `also` has.

@@ -1,6 +1,6 @@
 """Validates the settings of a topic or a group as one release of Kafka does (LogConfig, GroupConfig).
 
-tests/support/wire_exchanges/settings.py has what real brokers answer.
+tests/support/on_the_wire/wire_exchanges/settings.py has what real brokers answer.
 """
 
 import re

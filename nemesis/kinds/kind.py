@@ -16,7 +16,7 @@ That is all if the methods of `Cluster` and the existing fields are enough. Othe
 - A new field needs an entry in `core.fields.FIELDS` and an attribute of `core.faults.Fault`. If the field is required,
   return it from `random_fields`.
 - A new action needs a method in `core.cluster.Cluster` and in `model.cluster.simulated_cluster`. Also implement it in
-  `harness.real.run.cluster`, or give the kind the trait SIMULATION_ONLY. The tests' `FakeCluster` may need it too.
+  `harness.engines.servers.cluster`, or give the kind the trait SIMULATION_ONLY. `FakeCluster` may need it too.
 
 A new kind joins the default schedules, which changes the faults of existing seeds. `only_if_named = True` avoids that.
 """

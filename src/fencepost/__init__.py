@@ -27,14 +27,14 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from fencepost.checkers.core.verdict import Verdict
+    from fencepost.harness.judging.run import run
     from fencepost.harness.results.debugger.stored_run import StoredRun, open_run
     from fencepost.harness.results.history_check import HistoryResult, check_history
     from fencepost.harness.results.runs.result import RunResult
-    from fencepost.harness.checked_run.run import run
     from fencepost.harness.results.runs.run_report import store_run
-    from fencepost.harness.simulation.execution.cluster_state import ClusterState, PartitionState
-    from fencepost.harness.simulation.spec.spec import RunSpec
-    from fencepost.harness.simulation.spec_reading import spec_from_data
+    from fencepost.harness.simulation.cluster_state import ClusterState, PartitionState
+    from fencepost.harness.spec.reading import spec_from_data
+    from fencepost.harness.spec.run_spec import RunSpec
     from fencepost.histories.errors import FencepostError
     from fencepost.histories.event import Event
     from fencepost.histories.history import History, read_history
@@ -71,19 +71,19 @@ _HOMES = {
     "Verdict": "checkers.core.verdict",
     "Check": "histories.user_rule",
     "user_rule": "histories.user_rule",
-    "ClusterState": "harness.simulation.execution.cluster_state",
+    "ClusterState": "harness.simulation.cluster_state",
     "Event": "histories.event",
     "FencepostError": "histories.errors",
     "History": "histories.history",
-    "PartitionState": "harness.simulation.execution.cluster_state",
+    "PartitionState": "harness.simulation.cluster_state",
     "RunResult": "harness.results.runs.result",
-    "RunSpec": "harness.simulation.spec.spec",
+    "RunSpec": "harness.spec.run_spec",
     "Shape": "model.configuration.shape",
     "StoredRun": "harness.results.debugger.stored_run",
     "open_run": "harness.results.debugger.stored_run",
     "read_history": "histories.history",
-    "run": "harness.checked_run.run",
-    "spec_from_data": "harness.simulation.spec_reading",
+    "run": "harness.judging.run",
+    "spec_from_data": "harness.spec.reading",
     "store_run": "harness.results.runs.run_report",
     "HistoryResult": "harness.results.history_check",
     "check_history": "harness.results.history_check",

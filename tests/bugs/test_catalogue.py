@@ -5,7 +5,7 @@ import re
 from collections import Counter
 from importlib import import_module
 
-from locations import ROOT
+from suite.locations import ROOT
 
 from fencepost.model import bugs
 from fencepost.model.bugs.catalogue import AREAS, all_entries

@@ -4,15 +4,15 @@ from dataclasses import replace
 from itertools import pairwise
 
 import pytest
-from group_broker import A_WHILE_US, CONFIG, ORDERS, GroupBroker, group_broker
-from live_cluster import MS, SECOND, LiveCluster
-from transactional_cluster import STATE_PARTITION, TransactionalCluster
+from model_parts.group_broker import A_WHILE_US, CONFIG, ORDERS, GroupBroker, group_broker
+from model_parts.live_cluster import MS, SECOND, LiveCluster
+from model_parts.transactional_cluster import STATE_PARTITION, TransactionalCluster
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.checked_run.variants import without_flaws
+from fencepost.harness.judging.run import run
+from fencepost.harness.judging.variants import without_flaws
 from fencepost.harness.search.shrinking.attribution import name_flaws
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.simulation.spec.as_released import as_released
+from fencepost.harness.spec.as_released import as_released
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.histories.group_partitions import SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.broker.coordinator_loads import Unloading
 from fencepost.model.broker.groups.records import OffsetKey, OffsetValue

@@ -10,13 +10,13 @@ from functools import cache
 from typing import NamedTuple
 
 import pytest
-from copy_mistakes.copies import COPIES, Mistake
-from copy_mistakes.entries import CHANGES, DROP, correct_run
-from copy_mistakes.scenarios import SCENARIOS, fault
+from mistakes.copy_mistakes.copies import COPIES, Mistake
+from mistakes.copy_mistakes.entries import CHANGES, DROP, correct_run
+from mistakes.copy_mistakes.scenarios import SCENARIOS, fault
 
-from fencepost.harness.checked_run.run import examined, run
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import examined, run
+from fencepost.harness.spec.run_spec import RunSpec
 
 
 class Cell(NamedTuple):

@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, reproduction_from_data
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.schedules.bug_reproductions import FOLDER, reproduction_from_data
 from fencepost.histories.store import read_json
 from fencepost.histories.text.durations import read_duration
 

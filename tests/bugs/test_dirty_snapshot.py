@@ -3,10 +3,10 @@
 from dataclasses import replace
 
 import pytest
-from zookeeper_ensemble import SECOND, Ensemble
+from model_parts.zookeeper_ensemble import SECOND, Ensemble
 
 from fencepost import run
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 
 _FLAW = "ZOOKEEPER-DIRTY-SNAPSHOT"

@@ -8,10 +8,10 @@ from functools import cache, partial
 from typing import Any, NamedTuple
 
 import pytest
-from false_answers import FORGETS, REQUESTS, Liar
+from mistakes.false_answers import FORGETS, REQUESTS, Liar
 
-from fencepost.harness.checked_run.run import examined, run
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
+from fencepost.harness.judging.run import examined, run
 from fencepost.histories.workload import Op
 from fencepost.model.client.administrator import Administrator
 from fencepost.model.client.classification import READS

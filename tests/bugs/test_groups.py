@@ -1,7 +1,7 @@
 """A minimal script for each known bug of the group coordinator. It misbehaves only with the bug."""
 
 import pytest
-from group_broker import A_WHILE_US, ORDERS, GroupBroker, group_broker, loaded_broker
+from model_parts.group_broker import A_WHILE_US, ORDERS, GroupBroker, group_broker, loaded_broker
 
 from fencepost.model.broker.coordinator_loads import Unloading
 from fencepost.model.broker.groups.records import OffsetKey, OffsetValue

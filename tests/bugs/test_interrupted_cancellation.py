@@ -3,7 +3,7 @@
 import pytest
 
 from fencepost import RunSpec, Shape
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 
 
 def broken_rules(write: int, bugs: tuple[str, ...], protocol: str = "3.9") -> set[str]:

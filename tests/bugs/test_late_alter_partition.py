@@ -3,7 +3,7 @@
 import pytest
 
 from fencepost import RunSpec, run
-from fencepost.harness.simulation.schedules.schedule_file import examples, read_schedule
+from fencepost.harness.spec.schedules.schedule_file import examples, read_schedule
 from fencepost.histories.store import read_json
 from fencepost.model.configuration.properties_file import read_properties_file
 from fencepost.model.configuration.shape import Shape

@@ -3,11 +3,11 @@
 from typing import Any
 
 import pytest
-from live_cluster import HAND_ID, MS, SECOND
-from live_zk_cluster import LiveZkCluster
-from steady_workload import example_spec
+from model_parts.live_cluster import HAND_ID, MS, SECOND
+from model_parts.live_zk_cluster import LiveZkCluster
+from small_runs.steady_workload import example_spec
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.model.protocol.zk_controller import (
     EPOCH_DURING_DELETE,
     StopReplicaRequest,

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from live_cluster import LiveCluster
+from model_parts.live_cluster import LiveCluster
 
 from fencepost.model.bugs.replication import TakesResponsesOfOldEpochs
 from fencepost.model.protocol import errors

@@ -1,7 +1,7 @@
 """LATE-FORWARDED-REQUEST: a request on a stalled connection arrives after its sender has closed that."""
 
 import pytest
-from live_cluster import HAND_ID, MS, SECOND, LiveCluster
+from model_parts.live_cluster import HAND_ID, MS, SECOND, LiveCluster
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest, EnvelopeRequest

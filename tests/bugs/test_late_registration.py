@@ -5,9 +5,9 @@ The test uses the schedule from the docs, in which TCP retransmission delays the
 
 from functools import cache
 
-from steady_workload import example_spec
+from small_runs.steady_workload import example_spec
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.histories.event import Event
 from fencepost.model.bugs.catalogue import all_bugs

@@ -1,8 +1,8 @@
 """ZK-MISSED-DELETION: a topic is deleted while a broker without a replica of it has no ZooKeeper session."""
 
 import pytest
-from live_cluster import SECOND
-from live_zk_cluster import LiveZkCluster
+from model_parts.live_cluster import SECOND
+from model_parts.live_zk_cluster import LiveZkCluster
 
 from fencepost.model.protocol.data import MetadataRequest
 

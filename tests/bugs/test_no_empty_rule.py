@@ -6,15 +6,15 @@ from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
-from model_mistakes import MISTAKES, Mistake
+from mistakes.model_mistakes import MISTAKES, Mistake
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.suite.registry import CHECKERS
-from fencepost.harness.checked_run.run import examined, run
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import examined, run
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_entries
 
 INVARIANTS = (

@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from plugin_runs import ELECTS, NEUTRAL, with_plugin
-from source_edits import Edit, returns
+from mistakes.source_edits import Edit, returns
+from small_runs.plugin_runs import ELECTS, NEUTRAL, with_plugin
 
 from fencepost import RunResult, RunSpec, Shape, run
 from fencepost.checkers.core.claims import ClaimKind

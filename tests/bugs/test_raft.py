@@ -1,7 +1,7 @@
 """A script for each known bug of the Raft quorum. It misbehaves only with the bug."""
 
 import pytest
-from raft_cluster import MS, SECOND, RaftCluster, rules_broken
+from model_parts.raft_cluster import MS, SECOND, RaftCluster, rules_broken
 
 from fencepost.model.bugs.raft import BUGS
 

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.raft_flaws import ONLY_VOTER_UNSYNCED
 from fencepost.model.protocol.raft import Voter, VotersRecord
 from fencepost.model.raft.metadata_log import make_batch

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.search.shrinking.attribution import name_flaws
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.simulation.spec.as_released import as_released
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.as_released import as_released
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.histories.errors import InputError
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.broker.transactions.state import TxnValue

@@ -4,15 +4,15 @@ import json
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
-from declared_fields import differences
-from locations import ROOT
-from stated_invariants import unreported_counterexamples
-from violation_subjects import concerns
+from oracles.declared_fields import differences
+from oracles.stated_invariants import unreported_counterexamples
+from oracles.violation_subjects import concerns
+from suite.command_line import Command, in_process
+from suite.locations import ROOT
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, bug_reproduction
+from fencepost.harness.spec.schedules.bug_reproductions import FOLDER, bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import guards_of
 

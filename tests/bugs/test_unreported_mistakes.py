@@ -3,15 +3,15 @@
 from dataclasses import replace
 
 import pytest
-from copy_mistakes.scenarios import fault
-from false_answers import FROM_US, REQUESTS
-from plugin_runs import NEUTRAL, with_plugin
-from source_edits import Edit, returns
+from mistakes.copy_mistakes.scenarios import fault
+from mistakes.false_answers import FROM_US, REQUESTS
+from mistakes.source_edits import Edit, returns
+from small_runs.plugin_runs import NEUTRAL, with_plugin
 
-from fencepost.harness.checked_run.run import examined, run
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.workload.clients import new_topic, one_write
+from fencepost.harness.judging.run import examined, run
+from fencepost.harness.spec.generators.clients import new_topic, one_write
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.workload import Op
 
 pytestmark = pytest.mark.slow

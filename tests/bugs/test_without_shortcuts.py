@@ -4,11 +4,11 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from soak_cases import soak_after
+from suite.soak_cases import soak_after
 
 from fencepost import RunResult, RunSpec, run
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 
 KINDS: dict[str, dict[str, Any]] = {

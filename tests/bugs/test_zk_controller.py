@@ -1,7 +1,7 @@
 """A trigger for each known bug of the ZooKeeper-mode controller. It does harm only with the bug."""
 
 import pytest
-from zk_brokers import ZkWorld
+from model_parts.zk_brokers import ZkWorld
 
 from fencepost.model.bugs.zk_controller import BUGS
 from fencepost.model.protocol import zookeeper as zk

@@ -4,11 +4,11 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from steady_workload import with_steady_workload
+from small_runs.steady_workload import with_steady_workload
 
-from fencepost.harness.checked_run.run import run
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
 
 Faults = list[dict[str, Any]]

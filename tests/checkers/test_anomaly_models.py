@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from client_history import ClientHistory
-from command_line import Command, in_process
-from examples_budget import examples
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from locations import ROOT
+from suite.command_line import Command, in_process
+from suite.examples_budget import examples
+from suite.locations import ROOT
+from written.client_history import ClientHistory
 
 from docs.generate import anomalies as anomalies_page
 from fencepost.checkers.anomalies.report import Anomaly, report

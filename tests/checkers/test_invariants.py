@@ -6,14 +6,14 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from documents import DOCS
-from stated_invariants import unreported_counterexamples
+from oracles.stated_invariants import unreported_counterexamples
+from suite.documents import DOCS
 
 from fencepost import RunSpec, run
 from fencepost.checkers.core.claims import INVARIANTS, Claim, ClaimKind, ClaimOutcome, Count, Status
 from fencepost.checkers.invariants import STATEMENTS, main
 from fencepost.harness.search.soak import read_ledger
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 
 BUGS = {
     "single-controller": "KAFKA-1096",

@@ -3,13 +3,13 @@
 from typing import Any, NamedTuple
 
 import pytest
-from source_edits import Edit
-from stated_invariants import unreported_counterexamples
+from mistakes.source_edits import Edit
+from oracles.stated_invariants import unreported_counterexamples
 
 from fencepost.checkers.invariants import STATEMENTS
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.schedules.bug_reproductions import scenario_from_data
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.bug_reproductions import scenario_from_data
 
 Data = dict[str, Any]
 PARTITION = {"topic": "orders", "partition": 0}

@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
 
 pytest.importorskip("kio")
 

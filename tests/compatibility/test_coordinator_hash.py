@@ -2,9 +2,9 @@
 
 import pytest
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.header import Header
 
 SPEC = RunSpec(

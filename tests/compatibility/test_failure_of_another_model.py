@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
 REPAIR = ("--topic-config", "flush.messages=1")
 RULE = '''

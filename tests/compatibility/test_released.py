@@ -10,10 +10,10 @@ import shutil
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
 from inventory import MODULES, documented, inventory, missing, recorded
-from locations import FORMAT_1, ROOT
-from skipped_waits import needs_skipping
+from programs.skipped_waits import needs_skipping
+from suite.command_line import Command, in_process
+from suite.locations import FORMAT_1, ROOT
 
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import stored_spec

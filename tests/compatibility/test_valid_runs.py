@@ -11,7 +11,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
 
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.results.runs.replay import stored_spec

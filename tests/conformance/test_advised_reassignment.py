@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 
 import pytest
-from command_line import in_process
 from kafka import KafkaAdminClient
 from kafka.protocol.metadata import MetadataRequest
 from real_side.node import free_ports, java, node
+from suite.command_line import in_process
 
-from fencepost.harness.cluster_files.reports.live import read_running_cluster
-from fencepost.harness.real.kafka.connection.connector import send
+from fencepost.harness.engines.servers.connection.connector import send
+from fencepost.harness.options.cluster_files.reports.live import read_running_cluster
 
 _VERSION = "4.4.0"
 _BROKERS = (1, 2, 3)

@@ -14,7 +14,7 @@ from hypothesis import given
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
 from comparisons.pending_commits import WAITS, ModelCoordinator, RealCoordinator, commit_answers
-from controller_node import CONFIG
+from model_parts.controller_node import CONFIG
 from model_side.broker import ModelBroker
 from model_side.releases import patches_of
 from real_side.broker import RealBroker, real_broker

@@ -18,7 +18,7 @@ from testbeds.real_zk import RealZkTestbed
 from testbeds.zk import MODELLED
 from testbeds.zk_nodes import VERSION, zk_nodes
 
-from fencepost.harness.real.kafka.connection.wire import Connection
+from fencepost.harness.engines.servers.connection.wire import Connection
 
 CONTROLLER, LEADER = 1, 2
 

@@ -17,8 +17,8 @@ from steps.controller import Reassign
 from testbeds.kraft_nodes import kraft_nodes
 from testbeds.real_kraft import RealKRaftTestbed
 
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.model.configuration.shape import Shape
 
 #: A topic -> the replicas of its reassignments, in order. None cancels.

@@ -18,8 +18,8 @@ from steps.transactional_log import Identity, Read, Send
 from testbeds.kraft_nodes import KRaftNodes, kraft_nodes
 from testbeds.real_kraft import RealKRaftTestbed, create_topic_request
 
-from fencepost.harness.real.kafka.connection.wire import Connection
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.connection.wire import Connection
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.model.configuration.shape import Shape
 
 _PROPERTIES = {

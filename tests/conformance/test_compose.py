@@ -8,11 +8,11 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from prerequisites import compose_command, require
+from suite.prerequisites import compose_command, require
 
-from fencepost.harness.formats.compose.interpolation import UNSET
-from fencepost.harness.formats.compose.project import default_files, read_project, sources_of
-from fencepost.harness.formats.yaml_tree import at
+from fencepost.harness.options.formats.compose.interpolation import UNSET
+from fencepost.harness.options.formats.compose.project import default_files, read_project, sources_of
+from fencepost.harness.options.formats.yaml_tree import at
 
 pytestmark = pytest.mark.conformance
 

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 from kafka_configs import RELEASES, answers, definitions
-from prerequisites import report_missing
+from suite.prerequisites import report_missing
 
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import RELEASE_OF_MODE, SCOPES, known_names, server_fields

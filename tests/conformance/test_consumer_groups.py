@@ -9,7 +9,7 @@ from hypothesis import given
 
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
-from controller_node import CONFIG
+from model_parts.controller_node import CONFIG
 from model_side.consumer_groups import ModelConsumerGroups
 from real_side.consumer_groups import RealConsumerGroups, real_consumer_groups
 from real_side.node import VERSIONS

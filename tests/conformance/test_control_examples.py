@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from locations import ROOT
-from prerequisites import require_program
+from suite.locations import ROOT
+from suite.prerequisites import require_program
 
 pytestmark = pytest.mark.conformance
 

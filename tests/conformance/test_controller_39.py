@@ -8,7 +8,7 @@ from hypothesis import given
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
 from comparisons.controller import PATIENT, difference
-from controller_node import ControllerWorld
+from model_parts.controller_node import ControllerWorld
 from model_side.controller import ModelController
 from model_side.release_39 import PATCHES, VERSION
 from real_side.controller import RealController, real_controller

@@ -6,22 +6,22 @@ from collections import Counter
 from dataclasses import replace
 
 import pytest
-from command_line import spec_of
 from comparisons.decisions import RELEASES, compared, execution_with, new_comparison, seed_of
 from hypothesis import HealthCheck, settings
 from hypothesis.stateful import run_state_machine_as_test
-from locations import ROOT
 from sequences.decisions import KNOWN_FAULTS, DecisionSequence
 from sequences.settings import LONG, few_or_all
+from suite.command_line import spec_of
+from suite.locations import ROOT
 
-from fencepost.harness.kafka_code import jvm
-from fencepost.harness.kafka_code.controller.comparison import Listed
-from fencepost.harness.kafka_code.controller.decisions import KINDS, KafkaDecisions
-from fencepost.harness.kafka_code.measurement import MeasuredJvm
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.simulation.schedules.schedule_file import examples, own_mode
-from fencepost.harness.simulation.spec.as_released import as_released
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.java.kafka_code import jvm
+from fencepost.harness.java.kafka_code.controller.comparison import Listed
+from fencepost.harness.java.kafka_code.controller.decisions import KINDS, KafkaDecisions
+from fencepost.harness.java.kafka_code.measurement import MeasuredJvm
+from fencepost.harness.spec.as_released import as_released
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.spec.schedules.schedule_file import examples, own_mode
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import read_json
 from fencepost.model.bugs.catalogue import all_bugs

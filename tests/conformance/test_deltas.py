@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
-from exhaustive import first_or_all
+from suite.exhaustive import first_or_all
 
 from fencepost.harness.java.distributions import java_command, kafka_artifacts
 from fencepost.model.bugs.catalogue import composer_with

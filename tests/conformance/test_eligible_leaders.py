@@ -14,8 +14,8 @@ from steps.controller import CreateTopic, DeleteTopic, Reassign, SetConfig
 from testbeds.kraft_nodes import KRaftNodes, kraft_nodes
 from testbeds.real_kraft import RealKRaftTestbed
 
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.model.configuration.releases import ELR_FEATURE
 from fencepost.model.configuration.shape import Shape
 

@@ -19,7 +19,7 @@ from sequences.settings import jars_or_skip
 from steps.controller import CreateTopic, Reassign
 from testbeds.zk_nodes import start_lone_broker
 
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
 
 #: The longest session that the ensemble grants.
 _SESSION_S = 10

@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 import pytest
-from prerequisites import providing
+from suite.prerequisites import providing
 
 from fencepost import run
 from fencepost.checkers.core.claims import INVARIANTS, Status
 from fencepost.harness.engines.kafka.jvms import close_kept_jvm
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.run_options.given import SimulationOptions
-from fencepost.harness.run_options.run_spec import build_spec
+from fencepost.harness.options.given import SimulationOptions
+from fencepost.harness.options.run_spec import build_spec
 
 pytestmark = [pytest.mark.conformance, pytest.mark.needs("java")]
 KRAFT = SimulationOptions(mode="kraft", kafka_version="4.4.0", as_released=True, duration=8_000_000)

@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from documents import DOCS, assert_as_shown
 from kafka import KafkaAdminClient, TopicPartition
 from kafka.admin import (
     ACL,
@@ -27,13 +26,14 @@ from kafka.admin import (
 )
 from real_side.secured_node import KEY_PASSWORD, MODULE, PASSWORD, VERSION, SecuredNode, secured_node
 from sequences.settings import jars_or_skip
+from suite.documents import DOCS, assert_as_shown
 
 from docs.transcripts import follow
-from fencepost.harness.real.kafka.clients.admin import AdminOperations
-from fencepost.harness.real.kafka.connection.bootstrap import LoginRefused, connect
-from fencepost.harness.real.kafka.connection.connector import Connector
-from fencepost.harness.real.kafka.connection.failures import RequestFailed
-from fencepost.harness.real.kafka.connection.security import security_arguments
+from fencepost.harness.engines.servers.connection.bootstrap import LoginRefused, connect
+from fencepost.harness.engines.servers.connection.connector import Connector
+from fencepost.harness.engines.servers.connection.failures import RequestFailed
+from fencepost.harness.engines.servers.connection.security import security_arguments
+from fencepost.harness.tools.real_time.kafka.clients.admin import AdminOperations
 from fencepost.histories.errors import InputError
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.modelled import ClientConfig

@@ -8,7 +8,7 @@ from hypothesis import given
 
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
-from controller_node import CONFIG
+from model_parts.controller_node import CONFIG
 from model_side import release_39
 from model_side.groups import ModelGroups
 from model_side.releases import patches_of

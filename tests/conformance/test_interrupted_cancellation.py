@@ -19,7 +19,7 @@ from testbeds.real_zk import RealZkTestbed
 from testbeds.zk import ENSEMBLE, MODELLED
 from testbeds.zk_nodes import VERSION, zk_nodes
 
-from fencepost.harness.real.kafka.connection.wire import Connection
+from fencepost.harness.engines.servers.connection.wire import Connection
 
 CONTROLLER, LEADER, FOLLOWER, DROPPED = 1, 2, 3, 4
 TOPICS = ("control", "orders")

@@ -13,14 +13,14 @@ import pymongo
 import pymysql
 import pytest
 import redis
-from prerequisites import providing
+from suite.prerequisites import providing
 
-from fencepost.harness.application.cluster.live_cluster import LiveCluster
-from fencepost.harness.application.deployment.known_servers import SERVERS, Wanted
-from fencepost.harness.application.effects.databases import names_of
-from fencepost.harness.application.effects.items import MOST_BYTES
-from fencepost.harness.application.effects.places import Demands
-from fencepost.harness.application.effects.reading import DATABASE, GENERATED, TABLE, WRITTEN_TABLE, read_dump
+from fencepost.harness.tools.applications.cluster.live_cluster import LiveCluster
+from fencepost.harness.tools.applications.deployment.known_servers import SERVERS, Wanted
+from fencepost.harness.tools.applications.effects.databases import names_of
+from fencepost.harness.tools.applications.effects.items import MOST_BYTES
+from fencepost.harness.tools.applications.effects.places import Demands
+from fencepost.harness.tools.applications.effects.reading import DATABASE, GENERATED, TABLE, WRITTEN_TABLE, read_dump
 
 pytestmark = pytest.mark.conformance
 

@@ -15,7 +15,7 @@ from steps.controller import CreateTopic, DeleteTopic
 from testbeds.kraft_nodes import KRaftNodes, kraft_nodes
 from testbeds.real_kraft import RealKRaftTestbed
 
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.model.configuration.shape import Shape
 
 pytestmark = [pytest.mark.conformance, pytest.mark.exhaustive]

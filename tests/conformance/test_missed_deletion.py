@@ -15,7 +15,7 @@ from steps.controller import DeleteTopic
 from testbeds.real_zk import RealZkTestbed
 from testbeds.zk_nodes import VERSION, zk_nodes
 
-from fencepost.harness.real.kafka.connection.wire import Connection
+from fencepost.harness.engines.servers.connection.wire import Connection
 
 
 def delete(bed: RealZkTestbed, controller: int, topic: str) -> None:

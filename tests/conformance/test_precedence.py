@@ -17,7 +17,7 @@ from kafka.record.memory_records import MemoryRecordsBuilder
 from real_side.node import format_storage, free_ports, java, write_properties
 from real_side.processes import Processes
 
-from fencepost.harness.real.kafka.connection.connector import send
+from fencepost.harness.engines.servers.connection.connector import send
 from fencepost.model.configuration.cluster.precedence import (
     MIN_ISR,
     OFFSETS_REPLICATION,

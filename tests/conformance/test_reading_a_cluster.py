@@ -8,13 +8,13 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from command_line import spec_of
 from kafka import KafkaAdminClient
 from kafka.net.connection import KafkaConnection
 from kafka.protocol.metadata import MetadataRequest
 from real_side.node import free_ports, java, node
+from suite.command_line import spec_of
 
-from fencepost.harness.real.kafka.connection.connector import send
+from fencepost.harness.engines.servers.connection.connector import send
 from fencepost.histories.errors import InputError
 
 _VERSION = "4.4.0"

@@ -16,8 +16,8 @@ from real_side.procedure import RealProcedure
 from real_side.processes import Processes
 from sequences.settings import jars_or_skip
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.vocabulary import ClusterHealth
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.procedures.settings import CLUSTER_ID, MIGRATION, SERVERS, VOTERS

@@ -20,8 +20,8 @@ from real_side.procedure import RealProcedure
 from real_side.processes import Processes
 from sequences.settings import jars_or_skip
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.vocabulary import ClusterHealth, ProcedureEnded
 from fencepost.model.configuration.features import METADATA_VERSION
 from fencepost.model.configuration.releases import ELR_FEATURE

@@ -12,8 +12,8 @@ from sequences.settings import jars_or_skip
 from testbeds.kraft_nodes import kraft_nodes
 from testbeds.real_kraft import RealKRaftTestbed
 
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.harness.java.distributions import java_command
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.configuration.shape import Shape
 
 _PROPERTIES = {

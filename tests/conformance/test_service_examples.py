@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from locations import ROOT
+from suite.locations import ROOT
 
 pytestmark = [pytest.mark.conformance, pytest.mark.needs("java", "maven")]
 

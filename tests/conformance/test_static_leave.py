@@ -10,18 +10,18 @@ import pytest
 
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
-from exhaustive import first_or_all
 from real_side.administrator import Administrator
 from real_side.consumer_groups import PROPERTIES, RealConsumerGroups
 from real_side.node import VERSIONS
 from sequences.settings import jars_or_skip
 from steps.consumer_group import ASSIGNED, STATIC_LEAVE, TOPICS, ConsumerBeat, Script, join
 from steps.controller import CreateTopic
+from suite.exhaustive import first_or_all
 from testbeds.kraft_nodes import kraft_nodes
 from testbeds.real_kraft import RealKRaftTestbed
 
-from fencepost.harness.real.kafka.connection.wire import Connection
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.connection.wire import Connection
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.protocol.consumer_group import CONSUMER, DescribeGroupRequest
 

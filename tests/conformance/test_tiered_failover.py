@@ -3,14 +3,14 @@
 import time
 
 import pytest
+from on_the_wire.tiered_failover import PROPERTIES, check_failover, start_after_failover
+from on_the_wire.wire_messages import request_frame, response_data
 from real_side.node import VERSIONS, format_storage, free_ports, write_properties
 from real_side.processes import Processes
-from tiered_failover import PROPERTIES, check_failover, start_after_failover
-from wire_messages import request_frame, response_data
 
+from fencepost.harness.engines.servers.connection.wire import Connection
 from fencepost.harness.java.distributions import java_command, kafka_class_path, with_local_store
-from fencepost.harness.real.kafka.connection.wire import Connection
-from fencepost.harness.real.kafka.managed.local_store import store_settings
+from fencepost.harness.tools.real_time.kafka.managed.local_store import store_settings
 
 pytestmark = pytest.mark.conformance
 VERSION = VERSIONS[-1]

@@ -5,12 +5,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import in_process
-from prerequisites import providing
+from suite.command_line import in_process
+from suite.prerequisites import providing
 
 from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.engines.servers.pace import Pace
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.pace import Pace
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK
 from fencepost.histories.history import read_history

@@ -9,13 +9,13 @@ import pytest
 
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
-from exhaustive import first_or_all
 from real_side.processes import Processes
 from real_side.voters import RealVoters
 from sequences.settings import jars_or_skip
 from steps.voters import CHANGES, FETCH_TIMEOUT_S, FIRST, SECOND, Change, VotersStatus
+from suite.exhaustive import first_or_all
 
-from fencepost.harness.simulation.spec.timing import latencies
+from fencepost.harness.spec.timing import latencies
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.kraft_cluster import KRaftCluster

@@ -14,12 +14,22 @@ import pytest
 
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
+from on_the_wire.wire_exchanges import (
+    EXCHANGES,
+    KEEP,
+    PROPERTIES,
+    STORED,
+    VERSION,
+    logins,
+    settings,
+    share_groups,
+    stored_lines,
+)
+from on_the_wire.wire_exchanges.peer import Peer
+from on_the_wire.wire_peer import SimulatedPeer
 from real_side.node import free_ports, java, node, write_properties
 from real_side.processes import Processes
 from sequences.settings import LONG, jars_or_skip
-from wire_exchanges import EXCHANGES, KEEP, PROPERTIES, STORED, VERSION, logins, settings, share_groups, stored_lines
-from wire_exchanges.peer import Peer
-from wire_peer import SimulatedPeer
 
 pytestmark = pytest.mark.conformance
 

@@ -9,14 +9,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from prerequisites import require
+from suite.prerequisites import require
 
 pytest.importorskip("kio", reason="kio is not installed, so there is no wire protocol")
 
+from on_the_wire.wire_cluster import assert_valid
+from on_the_wire.wire_exchanges import VERSION
 from real_side.node import java
 from sequences.settings import jars_or_skip
-from wire_cluster import assert_valid
-from wire_exchanges import VERSION
 
 from fencepost.harness.java.distributions import java_command
 from fencepost.harness.wire.server import WireServer

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, Phase, example, given, settings
 from hypothesis import strategies as st
-from prerequisites import report_missing
 from real_side.zookeeper import real_ensemble, why_not
+from suite.prerequisites import report_missing
 
 from fencepost.model.protocol.zookeeper import (
     ALL,

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
-from command_line import in_process
-from plugged_pytest import run_pytest
+from suite.command_line import in_process
+from suite.plugged_pytest import run_pytest
 
 CHANGE = """
 from fencepost.plugin import Partition

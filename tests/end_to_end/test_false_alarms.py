@@ -5,7 +5,7 @@ import json
 from pathlib import Path
 
 import pytest
-from checked_history import broken_rules
+from written.checked_history import broken_rules
 
 from fencepost import run, spec_from_data
 from fencepost.checkers.kafka.offsets.committed_offsets import CommittedOffsets

@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from command_line import in_process
-from source_edits import Edit, returns
+from mistakes.source_edits import Edit, returns
+from suite.command_line import in_process
 
 EXPIRY = "broker.groups.offset_expiry:OffsetExpiry._has_expired"
 FORGETS_OFFSETS = Edit(

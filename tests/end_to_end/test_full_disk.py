@@ -6,11 +6,10 @@ import os
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
-from power_loss import SMALL_SPEC
+from small_runs.power_loss import SMALL_SPEC
+from suite.command_line import Command, in_process
 
-from fencepost.harness.advice.compare import plot
-from fencepost.harness.checked_run import run as runs
+from fencepost.harness.judging import run as runs
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRun
 from fencepost.harness.property.context import context
 from fencepost.harness.results.runs.run_report import store_run
@@ -19,6 +18,7 @@ from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
+from fencepost.harness.tools.advice.compare import plot
 from fencepost.histories import store
 from fencepost.histories.errors import StoreError
 from fencepost.model.bugs.catalogue import find_bug

@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 import pytest
-from orders_runs import ORDERS, at, create, fault, orders_spec, writes
+from small_runs.orders_runs import ORDERS, at, create, fault, orders_spec, writes
 
 from fencepost import run
 from fencepost.harness.results.violations.reported import violations_of
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.histories import vocabulary as ev
 from fencepost.model.broker.partition import Partition
 

@@ -4,8 +4,8 @@ import json
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
-from plugged_pytest import failures
+from suite.command_line import Command, in_process
+from suite.plugged_pytest import failures
 
 PROPERTY_TESTS = """
 import pytest

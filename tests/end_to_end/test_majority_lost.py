@@ -5,11 +5,11 @@ import re
 from dataclasses import replace
 
 import pytest
-from locations import ROOT
+from suite.locations import ROOT
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.schedules.schedule_file import asked, read_schedule
 
 PAGE = (ROOT / "docs" / "clusters" / "migrate.md").read_text(encoding="utf-8")
 SCHEDULE = re.findall(r"```json\n(.*?)```", PAGE.partition("## If a majority is lost")[2], re.DOTALL)[0]

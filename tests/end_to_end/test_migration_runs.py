@@ -4,13 +4,13 @@ import json
 from typing import Any
 
 import pytest
-from soak_cases import soak_after
-from steady_workload import with_steady_workload
+from small_runs.steady_workload import with_steady_workload
+from suite.soak_cases import soak_after
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.migration import zookeeper_metadata
 

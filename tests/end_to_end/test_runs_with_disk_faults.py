@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import FAULT
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import kinds_of

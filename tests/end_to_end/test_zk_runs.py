@@ -8,13 +8,13 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from steady_workload import example_spec, with_steady_workload
+from small_runs.steady_workload import example_spec, with_steady_workload
 
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.judging.run import run
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.shape import Shape
 
 

@@ -6,8 +6,8 @@ from dataclasses import FrozenInstanceError, replace
 import pytest
 
 from fencepost import RunSpec
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.operations.kinds import KINDS
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.operations.kinds import KINDS
 from fencepost.histories.workload import Op
 
 STEPS = [["send", "a", 0], ["send", "a", 0, 2], ["send-too-large", "a", 1], ["flush"], ["pause", 5], ["poll"]]

@@ -17,8 +17,8 @@ from benchmarks.mutants.reach import SETTINGS, label, listed_reasons, measure
 from benchmarks.mutants.search import Outcome, baselines, try_mutants
 from benchmarks.mutants.settings import FILE, modelled_settings, varied_settings
 from benchmarks.mutants.timers import timers_in
-from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.generated_cluster import with_generated_cluster
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.broker import partition_log
 
 SOURCE = """\
@@ -175,9 +175,7 @@ def test_default_seeds_vary_each_setting_of_the_servers_files_or_it_has_a_reason
     varied = set().union(*(varied_settings(with_generated_cluster(spec)) for spec in specs))
     constant = {str(setting) for setting in modelled_settings() if setting.level == FILE and setting not in varied}
     listed = {name for table, name in listed_reasons() if table == SETTINGS and name.startswith(FILE)}
-    assert constant == listed, (
-        "give it values in harness/simulation/spec/setting_ranges.py, or a reason in unreachable.toml"
-    )
+    assert constant == listed, "give it values in harness/spec/setting_ranges.py, or a reason in unreachable.toml"
 
 
 def test_a_call_without_a_delay_is_no_timer() -> None:

@@ -4,9 +4,9 @@ import pytest
 
 from benchmarks.mutants.pairs import Pair, PairTracer, missing_pairs
 from benchmarks.mutants.work import Work
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.workload.clients import new_topic, one_write
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.generators.clients import new_topic, one_write
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.workload import Op
 
 WRITE = Work("partition leader", "pending write")

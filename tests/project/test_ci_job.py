@@ -14,8 +14,8 @@ from xml.etree import ElementTree
 
 import pytest
 import yaml
-from documents import DOCS
-from locations import ROOT
+from suite.documents import DOCS
+from suite.locations import ROOT
 
 from docs.transcripts import follow
 

@@ -4,7 +4,7 @@ import re
 import shlex
 
 import pytest
-from locations import ROOT
+from suite.locations import ROOT
 
 from docs.generate.flaws import PAGE, commands, confirmed, descriptions
 from fencepost.model.bugs.catalogue import all_entries
@@ -14,7 +14,7 @@ _PAGE = PAGE.read_text().replace("\\\n", "")
 _CONFIRMED = _PAGE.partition("\n## Reproduced on real brokers\n")[2].partition("\n## ")[0]
 #: A flaw's heading -> its text, and the ids of a row -> its command.
 _FLAWS = dict(section.split("\n", 1) for section in _CONFIRMED.split("\n### ")[1:]) | commands(_PAGE)
-_REAL_RUNS = ROOT / "tests" / "harness" / "real" / "kafka" / "managed" / "test_target.py"
+_REAL_RUNS = ROOT / "tests/harness/tools/real_time/kafka/managed/test_target.py"
 _OF_CATALOGUE = _REAL_RUNS.parents[1] / "written" / "test_on_real_brokers.py"
 #: The flaws that real servers have shown, and for which the page has no command -> the reason.
 WITHOUT_COMMAND = {

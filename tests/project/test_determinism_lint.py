@@ -2,7 +2,7 @@
 
 import determinism_lint
 import pytest
-from locations import ROOT
+from suite.locations import ROOT
 
 
 @pytest.mark.parametrize(

@@ -5,9 +5,9 @@ import json
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
-from documents import examples, words
-from locations import ROOT
+from suite.command_line import Command, in_process
+from suite.documents import examples, words
+from suite.locations import ROOT
 
 
 @pytest.fixture

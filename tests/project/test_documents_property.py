@@ -6,9 +6,9 @@ import shutil
 from pathlib import Path
 
 import pytest
-from documents import DOCS, python_files, words
-from locations import ROOT
-from plugged_pytest import draw_less, run_pytest
+from suite.documents import DOCS, python_files, words
+from suite.locations import ROOT
+from suite.plugged_pytest import draw_less, run_pytest
 
 #: Shrinking takes hundreds of runs: `make soak` does it.
 SHRINKS = "FENCEPOST_SOAK_EXAMPLES" in os.environ

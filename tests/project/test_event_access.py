@@ -4,16 +4,16 @@ import ast
 from collections.abc import Iterator
 
 import pytest
-from locations import ROOT
+from suite.locations import ROOT
 
 FOLDERS = ("checkers", "harness", "nemesis")
 #: Their `value` is not that of an event of a run.
 EXEMPT = (
     "checkers/anomalies/",  # foreign histories, whose values are the user's
     "checkers/linearizability/",
-    "harness/cluster_files/",  # the nodes of YAML and HCL files
-    "harness/advice/fixes/patch/",
-    "harness/application/virtual/objects/",  # the objects of a user's test
+    "harness/options/cluster_files/",  # the nodes of YAML and HCL files
+    "harness/tools/advice/fixes/patch/",
+    "harness/tools/applications/virtual/objects/",  # the objects of a user's test
     "harness/wire/operations.py",  # the operations that it is about to record
 )
 

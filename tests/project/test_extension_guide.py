@@ -4,11 +4,11 @@ import pickle
 import re
 
 import pytest
-from checked_history import broken_rules
-from locations import ROOT
-from written_history import WrittenHistory
+from suite.locations import ROOT
+from written.checked_history import broken_rules
+from written.written_history import WrittenHistory
 
-from fencepost.harness.application.sweep import input_cases
+from fencepost.harness.tools.applications.sweep import input_cases
 from fencepost.harness.wire.codec.batches import ClientRecord
 
 PAGE = (ROOT / "docs" / "development" / "extend.md").read_text(encoding="utf-8")

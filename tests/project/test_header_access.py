@@ -4,10 +4,10 @@ import re
 from dataclasses import fields
 from typing import get_args
 
-from locations import ROOT
+from suite.locations import ROOT
 
 from fencepost.checkers.kafka.application.header import ApplicationHeader
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec, config_of
 from fencepost.histories.header import Header, TimingName
 from fencepost.model.configuration.known import modelled_fields, old_consumer_fields, zookeeper_fields
 

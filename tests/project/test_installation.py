@@ -14,11 +14,11 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from compiler import installed_with_compiler
-from documents import python_files
-from examples_budget import spread
-from locations import ROOT
-from plugged_pytest import draw_less
+from suite.compiler import installed_with_compiler
+from suite.documents import python_files
+from suite.examples_budget import spread
+from suite.locations import ROOT
+from suite.plugged_pytest import draw_less
 
 pytestmark = pytest.mark.soak
 
@@ -27,7 +27,8 @@ UV = shutil.which("uv", path=os.pathsep.join([str(Path(sys.executable).parent), 
 #: For each extra that users install, something that needs it and no other.
 NEEDS = {
     "": "fencepost run --duration 1s && fencepost cluster --json",
-    "real": "python -c 'import fencepost.harness.real.kafka.managed.target, fencepost.harness.real.zookeeper.target'",
+    "real": "python -c 'import fencepost.harness.tools.real_time.kafka.managed.target, "
+    "fencepost.harness.tools.real_time.zookeeper.target'",
     "dask": "fencepost campaign --dask local --jobs 1 --runs 1 --duration 2s --branches 0",
     "solver": "python -c 'from pysat.solvers import Minisat22; import fencepost.checkers.anomalies.transactions.exact'",
     "protobuf": "python -c 'from fencepost.harness.wire.payloads.protobuf import Format, PayloadSchema, encode; "

@@ -2,7 +2,7 @@
 
 import isolation_lint
 import pytest
-from locations import ROOT
+from suite.locations import ROOT
 
 
 @pytest.mark.parametrize(

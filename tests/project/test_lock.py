@@ -9,7 +9,7 @@ import zipfile
 from pathlib import Path
 
 import pytest
-from locations import ROOT
+from suite.locations import ROOT
 
 pytestmark = pytest.mark.skipif(shutil.which("make") is None, reason="it needs make")
 

@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 
 import pytest
 from inventory import file_keys
-from locations import ROOT
+from suite.locations import ROOT
 
 from docs import build_site
 from docs.generate.markdown import from_docstring

@@ -4,7 +4,7 @@ import doctest
 from typing import Any
 
 import pytest
-from locations import ROOT
+from suite.locations import ROOT
 
 from fencepost.checkers.linearizability import Inconsistent, Operation, linearizable
 from fencepost.checkers.linearizability.models import SequentialModel

@@ -13,7 +13,7 @@ from typing import Literal, get_origin
 import pytest
 import yaml
 from click.testing import CliRunner
-from locations import ROOT
+from suite.locations import ROOT
 
 import fencepost
 from docs.generate import __main__ as reference
@@ -68,7 +68,7 @@ def test_the_changelog_begins_with_this_version_or_the_next():
 
 
 def test_what_tries_a_running_cluster_can_be_imported_without_linux():
-    code = "import sys; sys.modules['fcntl'] = None; import fencepost.harness.real.kafka.existing.cluster"
+    code = "import sys; sys.modules['fcntl'] = None; import fencepost.harness.tools.real_time.kafka.existing.cluster"
     subprocess.run([sys.executable, "-c", code], check=True)
 
 

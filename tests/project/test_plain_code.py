@@ -4,7 +4,7 @@ import ast
 import re
 
 import pytest
-from locations import ROOT
+from suite.locations import ROOT
 
 MOST_POSITIONAL = 7
 

@@ -8,18 +8,18 @@ from pathlib import Path
 
 import pytest
 import yaml
-from locations import ROOT
-from prerequisites import FETCHED, PREREQUISITES, VARIABLE
+from suite.locations import ROOT
+from suite.prerequisites import FETCHED, PREREQUISITES, VARIABLE
 
 CONFTEST = """
-import prerequisites
+from suite import prerequisites
 prerequisites.PREREQUISITES.update(redis=lambda: "no such program", go=lambda: None)
 def pytest_configure(config):
     config.pluginmanager.register(prerequisites.MissingPrerequisites())
 """
 TESTS = """
 import pytest
-from prerequisites import require
+from suite.prerequisites import require
 @pytest.fixture(scope="module")
 def server(): raise RuntimeError("the marker must come first")
 @pytest.mark.needs("redis")
@@ -52,7 +52,7 @@ def test_a_missing_prerequisite_fails_its_tests_if_it_is_required(tmp_path: Path
 
 def test_a_bare_machine_has_no_prerequisite_and_no_fetched_jars() -> None:
     program = """
-from prerequisites import PREREQUISITES
+from suite.prerequisites import PREREQUISITES
 from fencepost.harness.java.cache import cache
 print(*(name for name, why_missing in PREREQUISITES.items() if not why_missing()), *cache().glob("*"), end="none")
 """

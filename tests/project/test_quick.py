@@ -3,8 +3,8 @@
 import subprocess
 import sys
 
-from locations import ROOT
-from slow_tests import quick_tests
+from suite.locations import ROOT
+from suite.slow_tests import quick_tests
 
 
 def test_each_line_selects_a_test() -> None:

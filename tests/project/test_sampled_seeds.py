@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 import pytest
-from sampled_seeds import surplus_seeds
+from suite.sampled_seeds import surplus_seeds
 
 
 def case(**parameters: object) -> SimpleNamespace:

@@ -4,7 +4,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from slow_tests import QUICK_LIST, SLOW_LIST, extend_slow_list, listed_as_slow, slow_among
+from suite.slow_tests import QUICK_LIST, SLOW_LIST, extend_slow_list, listed_as_slow, slow_among
 
 
 @pytest.fixture

@@ -5,10 +5,10 @@ import shlex
 from pathlib import Path
 
 import pytest
-from command_line import in_process
-from documents import assert_as_shown
-from examples_budget import spread
-from locations import ROOT
+from suite.command_line import in_process
+from suite.documents import assert_as_shown
+from suite.examples_budget import spread
+from suite.locations import ROOT
 
 from docs.transcripts import GUIDED, NOT_RUN, follow
 

@@ -5,8 +5,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from compiler import installed_with_compiler
-from locations import ROOT
+from suite.compiler import installed_with_compiler
+from suite.locations import ROOT
 
 pytestmark = installed_with_compiler
 

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from fencepost.harness.advice.compare.benchmark import MODES
+from fencepost.harness.tools.advice.compare.benchmark import MODES
 from fencepost.histories.text.durations import measured_duration
 
 #: (measurement, figure, its words in the table)

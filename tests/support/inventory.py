@@ -26,21 +26,21 @@ from typing import Any, Literal, get_origin
 from unittest import mock
 
 import click
-from locations import ROOT
-from power_loss import POWER_LOSS, SMALL_SPEC
+from small_runs.power_loss import POWER_LOSS, SMALL_SPEC
+from suite.locations import ROOT
 
 from fencepost import plugin
-from fencepost.harness.application.deployment import config_file, dependencies, feed_tables, topic_schemas
 from fencepost.harness.cli import entry
 from fencepost.harness.property import pytest_plugin
 from fencepost.harness.property.cluster import deployments, marker
 from fencepost.harness.property.cluster.coroutine_fixture import CoroutineCluster
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.plugin import fixtures, settings
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.plugins.decisions import ARGUMENTS, DECISIONS
-from fencepost.harness.simulation.schedules.schedule_file import asked
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.plugins.decisions import ARGUMENTS, DECISIONS
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.schedule_file import asked
+from fencepost.harness.tools.applications.deployment import config_file, dependencies, feed_tables, topic_schemas
 
 RELEASED = ROOT / "tests" / "compatibility" / "released.json"
 #: Modules whose `__all__` is public, or what the documents import from them.

@@ -17,7 +17,7 @@ from itertools import combinations, permutations
 from random import Random
 from typing import Any, NamedTuple
 
-from client_history import ClientHistory
+from written.client_history import ClientHistory
 
 from fencepost.histories.pairing import Call
 

@@ -1,6 +1,6 @@
 """Runs a command as an ordinary user would, even if root starts it.
 
-    python tests/support/ordinary_user.py python -m pytest tests/harness/jvm
+    python tests/support/ordinary_user.py python -m pytest tests/harness/engines/kafka/jvm
 
 It may open 1,024 files, and TMPDIR has a space, a comma and an umlaut. Root keeps its id, so that it can still read its
 Python and its cache, but loses all its privileges: the permissions of a file bind it as they bind any owner.

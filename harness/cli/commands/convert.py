@@ -17,7 +17,7 @@ from fencepost.harness.cli.options import (
     memory_error_as_input_error,
 )
 from fencepost.harness.cli.values import PATH, TIME, Choice, FileOrName, IntRange, Text
-from fencepost.harness.run_options.given import Options, reads
+from fencepost.harness.options.given import Options, reads
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.runtime.text.plain import remark, say
 from fencepost.histories.errors import InputError
@@ -143,8 +143,8 @@ def _write_run(history: Path, options: ConvertOptions) -> int:
 
 
 def _write_test(history: Path, options: ConvertOptions) -> None:
+    from fencepost.harness.options.stored_run import with_missing_reads
     from fencepost.harness.results.report.regression_test import spec_for_test, write_regression_test
-    from fencepost.harness.run_options.stored_run import with_missing_reads
 
     spec, notes = with_missing_reads(spec_for_test(history), str(history))
     remark(*notes)

@@ -9,7 +9,7 @@ import click
 
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.values import Choice
-from fencepost.harness.run_options.given import Options, reads
+from fencepost.harness.options.given import Options, reads
 from fencepost.histories.errors import EXIT_VALID
 from fencepost.histories.modes import MODES, Mode
 from fencepost.nemesis.core.cluster import supports_mode
@@ -143,7 +143,7 @@ def _points() -> list[dict[str, Any]]:
 
 
 def _scenarios() -> list[dict[str, Any]]:
-    from fencepost.harness.application.deployment.scenarios import SCENARIOS
+    from fencepost.harness.tools.applications.deployment.scenarios import SCENARIOS
 
     of_applications = [
         {"name": name, "heading": "for an application", "modes": ["kraft", "zk"], "meaning": scenario.description}
@@ -153,7 +153,7 @@ def _scenarios() -> list[dict[str, Any]]:
 
 
 def _of_cluster() -> list[dict[str, Any]]:
-    from fencepost.harness.simulation.schedules.schedule_file import examples
+    from fencepost.harness.spec.schedules.schedule_file import examples
     from fencepost.histories.store import read_json
 
     found = {name: read_json(path) for name, path in examples().items()}

@@ -1,7 +1,7 @@
 """Whole, unmodified Kafka in one JVM, deterministically and in virtual time: the engine of `--real-kafka`.
 
-The runtime is `fencepost.harness.jvm`. Python stays in charge: it injects the faults and hands out the operations, and
-between those moments it lets the JVM's time pass. The nemesis's side of a cluster is shared with `real`.
+The runtime is `jvm`. Python stays in charge: it injects the faults and hands out the operations, and between those
+moments it lets the JVM's time pass. The nemesis's side of a cluster is in `engines.servers`.
 
 - `engine` says what it can do, and `run` performs one spec. `setup` has that spec's settings as Kafka takes them.
 - `generated_settings` and `generation` complete a spec from its seed. `following` fits it to a simulated failure.

@@ -10,10 +10,10 @@ from fencepost.harness.engines.kafka.jvms import with_programs
 from fencepost.harness.java.class_paths import release_of
 from fencepost.harness.java.distributions import kafka_class_path
 from fencepost.harness.java.jdk import find_jdk
-from fencepost.harness.kafka_code.class_files import class_path_of
+from fencepost.harness.java.kafka_code.class_files import class_path_of
 from fencepost.harness.results.runs.fingerprint import SOURCES, fingerprint
 from fencepost.harness.results.runs.program_files import digest_of
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 
 
@@ -48,6 +48,6 @@ _with_programs = cache(with_programs)
 @cache
 def hash_of_code(class_path: str, is_local_build: bool) -> str:
     """Return a hash of Fencepost's code, of the JDK's name and of the user's own build of Kafka."""
-    own = fingerprint(Path(fencepost.__file__).parent, (*SOURCES, "harness/engines", "harness/jvm", "harness/real"))
+    own = fingerprint(Path(fencepost.__file__).parent, (*SOURCES, "harness/engines"))
     kafka = digest_of([class_path]) if is_local_build else ""
     return sha256(f"{own} {find_jdk().description} {kafka}".encode()).hexdigest()[:16]

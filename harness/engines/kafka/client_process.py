@@ -8,8 +8,8 @@ from fencepost.harness.engines.kafka.hosts import VirtualHost
 from fencepost.harness.engines.kafka.lanes import Lane
 from fencepost.harness.engines.kafka.principals import CLIENTS_PORT, principals_of
 from fencepost.harness.engines.kafka.programs import ProgramCluster
-from fencepost.harness.real.kafka.servers import CONTROLLER_PORT
-from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.engines.servers.kafka_servers import CONTROLLER_PORT
+from fencepost.harness.engines.servers.recorder import RunRecorder
 
 #: The exit code after an operation that asks for a crash.
 CRASHED = 99

@@ -14,12 +14,12 @@ from fencepost.harness.engines.kafka.lanes import Lane
 from fencepost.harness.engines.kafka.outages import Outages
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.engines.kafka.share_groups import ShareEnding
-from fencepost.harness.real.kafka.clients.final_reads import is_final_read, may_read_back, reads_of_written
-from fencepost.harness.simulation.execution.further_reads import outdated_reads
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec.timing import recovery_us
-from fencepost.harness.simulation.spec.whole_kafka import Creation
-from fencepost.harness.simulation.workload.clients import brought_forward, without_load
+from fencepost.harness.engines.servers.clients.final_reads import is_final_read, may_read_back, reads_of_written
+from fencepost.harness.simulation.further_reads import outdated_reads
+from fencepost.harness.spec.generators.clients import brought_forward, without_load
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.timing import recovery_us
+from fencepost.harness.spec.whole_kafka import Creation
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of

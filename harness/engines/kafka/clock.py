@@ -5,8 +5,8 @@ import itertools
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.harness.jvm.virtual_jvm import Message, VirtualJvm
-from fencepost.harness.real.run.clock import RunClock
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import Message, VirtualJvm
+from fencepost.harness.engines.servers.clock import RunClock
 
 #: The JVM runs for at most this long at a time. Fencepost's answer to a message is therefore up to this late.
 _TURN_US = 50_000

@@ -13,18 +13,18 @@ from fencepost.harness.engines.kafka.evidence.coordinator_records import Coordin
 from fencepost.harness.engines.kafka.evidence.zookeeper_sessions import Session
 from fencepost.harness.engines.kafka.exceptions import server_faults
 from fencepost.harness.engines.kafka.hangs import Examination, likeliest_cause, stacks_by_node
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import Syncing, VirtualJvm
 from fencepost.harness.engines.kafka.members import MemberCluster
 from fencepost.harness.engines.kafka.observer import CONTROLLER_READER_HOST, OBSERVER_HOST, VirtualObserver
 from fencepost.harness.engines.kafka.points import Hook, Points, SentMessage
 from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.engines.servers import kafka_servers as servers
+from fencepost.harness.engines.servers import zookeeper_servers as zookeeper
+from fencepost.harness.engines.servers.observation.cluster import goal_holds
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.server_host import ServerError
 from fencepost.harness.java.class_paths import jar_of
-from fencepost.harness.jvm.virtual_jvm import Syncing, VirtualJvm
-from fencepost.harness.real.hosts.server_host import ServerError
-from fencepost.harness.real.kafka import servers
-from fencepost.harness.real.kafka.observation.cluster import goal_holds
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
-from fencepost.harness.real.zookeeper import servers as zookeeper
-from fencepost.harness.simulation.obstacles.virtual_obstacles import unsupported_in
+from fencepost.harness.spec.obstacles.virtual_obstacles import unsupported_in
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.header import OPERATORS_PROCESS
 from fencepost.histories.vocabulary import ServerFault, UnregisterBroker

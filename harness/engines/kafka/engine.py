@@ -8,12 +8,12 @@ from fencepost.harness.engines.kafka.generation import completed
 from fencepost.harness.engines.kafka.run import KafkaRun
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.obstacles.virtual_obstacles import (
+from fencepost.harness.spec.further_settings import Fate
+from fencepost.harness.spec.obstacles.virtual_obstacles import (
     virtual_obstacles,
     without_obstacles,
 )
-from fencepost.harness.simulation.spec.further_settings import Fate
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 
 
 class KafkaEngine:

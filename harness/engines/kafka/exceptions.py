@@ -4,8 +4,8 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from fencepost.harness.kafka_code.coverage.changes import ChangedCode
-from fencepost.harness.kafka_code.coverage.hits import Place
+from fencepost.harness.java.kafka_code.coverage.changes import ChangedCode
+from fencepost.harness.java.kafka_code.coverage.hits import Place
 
 #: The JDK's exceptions for mistakes in a program. Faults cause others: those of I/O, of threads, and Kafka's own.
 _MISTAKE = re.compile(r"(?:Caused by: |Exception in thread \".*\" )?((java\.(?:lang|util)|scala)\.[A-Z]\w+)(: .*)?")

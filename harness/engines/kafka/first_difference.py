@@ -4,8 +4,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from fencepost.harness.jvm.trace import Difference, Output
-from fencepost.harness.kafka_code.findings import DifferentDecision
+from fencepost.harness.engines.kafka.jvm.trace import Difference, Output
+from fencepost.harness.java.kafka_code.findings import DifferentDecision
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.analysis.wire_messages import WireMessage

@@ -20,8 +20,8 @@ from fencepost.harness.results.runs.on_real_brokers import Simulated
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec.whole_kafka import Creation, Followed, FollowedStep, WholeKafka
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.whole_kafka import Creation, Followed, FollowedStep, WholeKafka
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC

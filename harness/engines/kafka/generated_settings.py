@@ -7,14 +7,14 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES
-from fencepost.harness.real.kafka.pace import Pace
-from fencepost.harness.real.kafka.servers import known
-from fencepost.harness.simulation.obstacles.virtual_obstacles import settings_of_model, within_range, without_settings
-from fencepost.harness.simulation.spec.further_settings import FurtherSettings
-from fencepost.harness.simulation.spec.generated_cluster import GENERATED, with_generated_cluster
-from fencepost.harness.simulation.spec.setting_ranges import CONSUMER_RANGES, Ranges, random_settings
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of, default_duration_us, theme_in
+from fencepost.harness.engines.servers.connection.consumer_settings import FETCH_BYTES
+from fencepost.harness.engines.servers.kafka_servers import known
+from fencepost.harness.engines.servers.pace import Pace
+from fencepost.harness.spec.further_settings import FurtherSettings
+from fencepost.harness.spec.generated_cluster import GENERATED, with_generated_cluster
+from fencepost.harness.spec.obstacles.virtual_obstacles import settings_of_model, within_range, without_settings
+from fencepost.harness.spec.run_spec import RunSpec, config_of, default_duration_us, theme_in
+from fencepost.harness.spec.setting_ranges import CONSUMER_RANGES, Ranges, random_settings
 from fencepost.model.configuration.effective import KAFKA_TIMEOUTS, SHORTENED_BY
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.kernel.randomness import Stream

@@ -7,16 +7,16 @@ from operator import attrgetter
 from fencepost.harness.engines.kafka.generated_settings import with_cluster_of_seed, with_default_settings
 from fencepost.harness.engines.kafka.principals import IS_OPEN, denial, principals_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.real.kafka.clients.workload import group_descriptions, sized_write
-from fencepost.harness.real.kafka.node_settings import AUTHORIZER
-from fencepost.harness.simulation.obstacles.virtual_obstacles import refuse_obstacles
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of, with_required_quorum
-from fencepost.harness.simulation.spec.timing import Phases, phases
-from fencepost.harness.simulation.spec.topics import TOPICS
-from fencepost.harness.simulation.spec_validation import in_stored_form
-from fencepost.harness.simulation.workload.generation import complete, suited_to_settings
-from fencepost.harness.simulation.workload.invalid_requests import NO_BROKER
-from fencepost.harness.simulation.workload.own_workload import with_own_operations
+from fencepost.harness.engines.servers.clients.workload import group_descriptions, sized_write
+from fencepost.harness.engines.servers.node_settings import AUTHORIZER
+from fencepost.harness.spec.generators.generation import complete, suited_to_settings
+from fencepost.harness.spec.generators.invalid_requests import NO_BROKER
+from fencepost.harness.spec.generators.own_workload import with_own_operations
+from fencepost.harness.spec.obstacles.virtual_obstacles import refuse_obstacles
+from fencepost.harness.spec.run_spec import RunSpec, config_of, with_required_quorum
+from fencepost.harness.spec.timing import Phases, phases
+from fencepost.harness.spec.topics import TOPICS
+from fencepost.harness.spec.validation import in_stored_form
 from fencepost.histories.workload import Op
 from fencepost.model.kernel.randomness import Stream
 

@@ -7,9 +7,9 @@ and one through its Raft client, each ZooKeeper server must serve, and no thread
 import re
 from collections.abc import Collection, Iterable
 
+from fencepost.harness.engines.kafka.jvm.threads import Activity, JavaThread
 from fencepost.harness.engines.kafka.observer import CONTROLLER_PROBES, VirtualObserver
 from fencepost.harness.engines.kafka.programs import ProgramCluster
-from fencepost.harness.jvm.threads import Activity, JavaThread
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.text.durations import seconds
 from fencepost.nemesis.kinds.kind import servers

@@ -5,10 +5,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from fencepost.harness.engines.kafka.clock import VirtualClock
-from fencepost.harness.jvm.virtual_jvm import VirtualJvm, name_of
-from fencepost.harness.real.hosts.disk import MountedDisk
-from fencepost.harness.real.hosts.server_host import ServerHost
-from fencepost.harness.real.network.links import Link, Links
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import VirtualJvm, name_of
+from fencepost.harness.engines.servers.disk import MountedDisk
+from fencepost.harness.engines.servers.links import Link, Links
+from fencepost.harness.engines.servers.server_host import ServerHost
 
 
 class VirtualHost(ServerHost):

@@ -10,12 +10,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
+from fencepost.harness.engines.kafka.jvm.build import built_runtime
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import WITH_C2, StaticParts, VirtualJvm
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.java.class_paths import entries_of, is_before, release_of
 from fencepost.harness.java.programs import debugger_option
-from fencepost.harness.jvm.build import built_runtime
-from fencepost.harness.jvm.virtual_jvm import WITH_C2, StaticParts, VirtualJvm
-from fencepost.harness.simulation.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, Inspection
+from fencepost.harness.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, Inspection
 
 _SOURCES = Path(__file__).with_name("java")
 #: The release's own bindings of SLF4J, which `java/logging` replaces.

@@ -13,10 +13,10 @@ from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.engines.kafka.clock import VirtualClock
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.real.kafka.clients.recording import completion_of, invocation_of, is_decided, is_hopeless
-from fencepost.harness.real.kafka.connection.consumer_settings import ISOLATION
-from fencepost.harness.real.run.recorder import RunRecorder
-from fencepost.harness.simulation.spec.operations.kinds import OF_SHARE_GROUPS
+from fencepost.harness.engines.servers.clients.recording import completion_of, invocation_of, is_decided, is_hopeless
+from fencepost.harness.engines.servers.connection.consumer_settings import ISOLATION
+from fencepost.harness.engines.servers.recorder import RunRecorder
+from fencepost.harness.spec.operations.kinds import OF_SHARE_GROUPS
 from fencepost.histories.event import INFO, INVOKE, OK
 from fencepost.histories.vocabulary import Txn
 from fencepost.histories.workload import Op

@@ -4,8 +4,8 @@ import shutil
 import uuid
 from pathlib import Path
 
-from fencepost.harness.real.hosts.server_host import ServerHost
-from fencepost.harness.real.kafka import servers
+from fencepost.harness.engines.servers import kafka_servers as servers
+from fencepost.harness.engines.servers.server_host import ServerHost
 from fencepost.histories.partition_names import in_base64
 
 _METADATA_LOG = "__cluster_metadata-0"

@@ -3,15 +3,15 @@
 from collections.abc import Sequence
 from pathlib import Path
 
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import VirtualJvm, name_of
 from fencepost.harness.engines.kafka.log_directories import LogDirectories
 from fencepost.harness.engines.kafka.observer import VirtualObserver
 from fencepost.harness.engines.kafka.principals import principals_of, with_principals
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.engines.servers import kafka_servers as servers
+from fencepost.harness.engines.servers.zookeeper_servers import CLIENT_PORT
 from fencepost.harness.java.properties import write_properties
-from fencepost.harness.jvm.virtual_jvm import VirtualJvm, name_of
-from fencepost.harness.real.kafka import servers
-from fencepost.harness.real.zookeeper.servers import CLIENT_PORT
 from fencepost.histories.partition_names import in_base64
 from fencepost.histories.vocabulary import RaftVoters
 

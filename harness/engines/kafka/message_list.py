@@ -1,7 +1,7 @@
 """Asks the tap for all messages of Kafka's protocol. See `java/evidence/MessageList.java`."""
 
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
-from fencepost.harness.real.run.redaction import redacted
+from fencepost.harness.engines.servers.redaction import redacted
 from fencepost.harness.results.analysis.wire_messages import WireMessage
 
 _ORDER = "message-list"

@@ -8,9 +8,9 @@ from fencepost.checkers.state.metadata_view import identity
 from fencepost.harness.engines.kafka.evidence.messages import NO_TOPIC_ID
 from fencepost.harness.engines.kafka.evidence.zookeeper_sessions import Session
 from fencepost.harness.engines.kafka.programs import ProgramCluster
-from fencepost.harness.real.kafka.observation.metadata import ObservedMetadata, PartitionReport
-from fencepost.harness.real.kafka.servers import BROKER_PORT, CONTROLLER_PORT
-from fencepost.harness.real.zookeeper.servers import CLIENT_PORT, ServerStates, status_in
+from fencepost.harness.engines.servers.kafka_servers import BROKER_PORT, CONTROLLER_PORT
+from fencepost.harness.engines.servers.observation.metadata import ObservedMetadata, PartitionReport
+from fencepost.harness.engines.servers.zookeeper_servers import CLIENT_PORT, ServerStates, status_in
 from fencepost.histories.partition_names import is_stand_in_id, topic_of
 from fencepost.model.zk_controller import znodes
 from fencepost.nemesis.kinds.kind import servers as servers_of

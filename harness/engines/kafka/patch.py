@@ -18,18 +18,18 @@ from fencepost.harness.engines.kafka.exceptions import (
     new_exceptions,
 )
 from fencepost.harness.engines.kafka.first_difference import Side, different_decision
+from fencepost.harness.engines.kafka.jvm.trace import first_difference
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import VirtualJvm
 from fencepost.harness.engines.kafka.jvms import Agent
 from fencepost.harness.engines.kafka.unapplied_rules import unapplied_rules
-from fencepost.harness.jvm.trace import first_difference
-from fencepost.harness.jvm.virtual_jvm import VirtualJvm
-from fencepost.harness.kafka_code.choice import KafkaCode
-from fencepost.harness.kafka_code.class_files import was_rebuilt
-from fencepost.harness.kafka_code.coverage.changes import changes_of
-from fencepost.harness.kafka_code.coverage.hits import Accounts, Hits
-from fencepost.harness.kafka_code.coverage.tools import agent_option, tools_class_path
-from fencepost.harness.kafka_code.findings import CodeFindings, JavaException
-from fencepost.harness.kafka_code.measurement import coverage_header, measured_classes
-from fencepost.harness.kafka_code.parts import reported_packages
+from fencepost.harness.java.kafka_code.choice import KafkaCode
+from fencepost.harness.java.kafka_code.class_files import was_rebuilt
+from fencepost.harness.java.kafka_code.coverage.changes import changes_of
+from fencepost.harness.java.kafka_code.coverage.hits import Accounts, Hits
+from fencepost.harness.java.kafka_code.coverage.tools import agent_option, tools_class_path
+from fencepost.harness.java.kafka_code.findings import CodeFindings, JavaException
+from fencepost.harness.java.kafka_code.measurement import coverage_header, measured_classes
+from fencepost.harness.java.kafka_code.parts import reported_packages
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 

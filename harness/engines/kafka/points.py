@@ -10,11 +10,11 @@ from enum import IntEnum
 from functools import partial
 from typing import Any, NamedTuple
 
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import Syncing
 from fencepost.harness.engines.kafka.observer import OBSERVER_HOST
 from fencepost.harness.engines.kafka.programs import ProgramCluster
-from fencepost.harness.jvm.virtual_jvm import Syncing
-from fencepost.harness.real.kafka.servers import CONTROLLER_PORT
-from fencepost.harness.simulation.obstacles.virtual_points import (
+from fencepost.harness.engines.servers.kafka_servers import CONTROLLER_PORT
+from fencepost.harness.spec.obstacles.virtual_points import (
     AFTER_STATE,
     COUNTERPARTS,
     FOLLOWER_FETCH,

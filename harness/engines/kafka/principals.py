@@ -6,8 +6,8 @@ administration and the final reads use the first one, where everybody is a super
 
 from collections.abc import Mapping
 
-from fencepost.harness.real.kafka.node_settings import AUTHORIZER, given_settings
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.engines.servers.node_settings import AUTHORIZER, given_settings
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.workload import Op
 
 CLIENTS_PORT = 9094

@@ -9,11 +9,19 @@ from typing import Any, Protocol
 from fencepost.harness.engines.kafka.clock import VirtualClock
 from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
 from fencepost.harness.engines.kafka.hosts import VirtualHost, VirtualLinks
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import (
+    FileChange,
+    FileChanged,
+    Message,
+    Said,
+    Syncing,
+    VirtualJvm,
+    name_of,
+)
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged, Message, Said, Syncing, VirtualJvm, name_of
-from fencepost.harness.real.kafka.observation.cluster import ObservedCluster
-from fencepost.harness.real.kafka.servers import BROKER_PORT
-from fencepost.harness.real.run.recorder import RunRecorder
+from fencepost.harness.engines.servers.kafka_servers import BROKER_PORT
+from fencepost.harness.engines.servers.observation.cluster import ObservedCluster
+from fencepost.harness.engines.servers.recorder import RunRecorder
 from fencepost.histories import vocabulary as ev
 from fencepost.model.kernel.disk import BROKEN
 

@@ -15,6 +15,7 @@ from fencepost.harness.engines.kafka.clients import VirtualClients
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
 from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
 from fencepost.harness.engines.kafka.first_difference import Side
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import FileSystem
 from fencepost.harness.engines.kafka.jvms import NO_AGENT, borrowed_jvm, heap_mb_for, options_for
 from fencepost.harness.engines.kafka.message_list import begin_message_list, listed_messages
 from fencepost.harness.engines.kafka.migration.cluster import MigratingCluster
@@ -22,12 +23,11 @@ from fencepost.harness.engines.kafka.patch import MeasuredBuild
 from fencepost.harness.engines.kafka.principals import principals_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.engines.kafka.upgrade import UpgradingCluster
-from fencepost.harness.jvm.virtual_jvm import FileSystem
-from fencepost.harness.kafka_code.findings import CodeFindings
-from fencepost.harness.real.kafka.clients.choice import ClientChoice
-from fencepost.harness.real.kafka.connection.consumer_settings import SUPPORTED
-from fencepost.harness.real.kafka.servers import known
-from fencepost.harness.real.run.execution import execute, logs_of, recorded_history, start_servers
+from fencepost.harness.engines.servers.clients.choice import ClientChoice
+from fencepost.harness.engines.servers.connection.consumer_settings import SUPPORTED
+from fencepost.harness.engines.servers.execution import execute, logs_of, recorded_history, start_servers
+from fencepost.harness.engines.servers.kafka_servers import known
+from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.wire_messages import WireMessage
@@ -35,9 +35,9 @@ from fencepost.harness.results.runs.result import RunResult, check_events, finis
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.signals import deferred
-from fencepost.harness.simulation.execution.plugin_use import check_plugins, plugins_in_header
-from fencepost.harness.simulation.spec.operations.reading import workload_in_header
-from fencepost.harness.simulation.spec.spec import SHARE, RunSpec, uses_share_groups, uses_transactions
+from fencepost.harness.simulation.plugin_use import check_plugins, plugins_in_header
+from fencepost.harness.spec.operations.reading import workload_in_header
+from fencepost.harness.spec.run_spec import SHARE, RunSpec, uses_share_groups, uses_transactions
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY

@@ -5,16 +5,16 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from fencepost.harness.engines.kafka.share_groups import PERSISTER_US, share_settings
-from fencepost.harness.real.kafka.connection.consumer_settings import FETCH_BYTES
-from fencepost.harness.real.kafka.node_settings import FEW_THREADS, NEEDED, given_settings, replaced_in
-from fencepost.harness.real.kafka.pace import TIME_UNITS, Pace
-from fencepost.harness.real.kafka.servers import known
-from fencepost.harness.simulation.obstacles.virtual_obstacles import OF_STORAGE
-from fencepost.harness.simulation.spec.further_settings import Reason
-from fencepost.harness.simulation.spec.generated_cluster import GENERATED, given_producer_properties
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files, uses_share_groups
-from fencepost.harness.simulation.spec.timing import recovery_period_us, steps_us
-from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
+from fencepost.harness.engines.servers.connection.consumer_settings import FETCH_BYTES
+from fencepost.harness.engines.servers.kafka_servers import known
+from fencepost.harness.engines.servers.node_settings import FEW_THREADS, NEEDED, given_settings, replaced_in
+from fencepost.harness.engines.servers.pace import TIME_UNITS, Pace
+from fencepost.harness.spec.further_settings import Reason
+from fencepost.harness.spec.generated_cluster import GENERATED, given_producer_properties
+from fencepost.harness.spec.obstacles.virtual_obstacles import OF_STORAGE
+from fencepost.harness.spec.run_spec import RunSpec, config_of, has_own_files, uses_share_groups
+from fencepost.harness.spec.timing import recovery_period_us, steps_us
+from fencepost.harness.spec.whole_kafka import WholeKafka
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
 from fencepost.model.configuration.known import client_fields, server_fields
 from fencepost.model.configuration.modelled import ClientConfig

@@ -10,10 +10,10 @@ from collections.abc import Callable, Container, Mapping, Sequence
 from fencepost.checkers.state.event_index import EventIndex
 from fencepost.harness.engines.kafka.classes import class_path_of_upgrade
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import VirtualJvm
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.jvm.virtual_jvm import VirtualJvm
-from fencepost.harness.real.kafka.managed.upgrade_steps import Steps, UpgradeSteps
-from fencepost.harness.simulation.spec.spec import modelled_release
+from fencepost.harness.engines.servers.upgrade_steps import Steps, UpgradeSteps
+from fencepost.harness.spec.run_spec import modelled_release
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import OPERATORS_PROCESS

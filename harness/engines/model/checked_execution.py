@@ -9,12 +9,12 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.engines.engine import EngineRun, downtime_of
-from fencepost.harness.kafka_code.findings import CodeFindings
+from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.results.runs.result import RunResult, check_events, finish, gap_of_crash
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.execution.crash import drive
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.crash import drive
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import Event
 from fencepost.model.bugs.catalogue import all_entries
 

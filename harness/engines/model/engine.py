@@ -4,14 +4,14 @@ from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.execution.crash import drive
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.further_settings import Fate, Reason
-from fencepost.harness.simulation.spec.operations.kinds import OF_JAVA
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
-from fencepost.harness.simulation.spec.timing import phases
-from fencepost.harness.simulation.workload.final_reads import with_final_reads
-from fencepost.harness.simulation.workload.queues import in_queues
+from fencepost.harness.simulation.crash import drive
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.further_settings import Fate, Reason
+from fencepost.harness.spec.generators.final_reads import with_final_reads
+from fencepost.harness.spec.generators.queues import in_queues
+from fencepost.harness.spec.operations.kinds import OF_JAVA
+from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.timing import phases
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.known import server_fields
 

@@ -25,20 +25,6 @@ from typing import Any, Self
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.application.cluster.topic_access import Record, why_unknown
-from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
-from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.deployment.planned_faults import planned_faults
-from fencepost.harness.application.deployment.run_records import LiveClusterRecord, Verification
-from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running import real_time
-from fencepost.harness.application.running.plan import ApplicationPlan, RunCase, Time
-from fencepost.harness.application.virtual.cluster import SteppedCluster
-from fencepost.harness.application.virtual.coroutines import Application, Ending, Program, launch_coroutine
-from fencepost.harness.application.virtual.difference import difference
-from fencepost.harness.application.virtual.patches import find_patches, lifted
-from fencepost.harness.application.virtual.preparation import prepare
-from fencepost.harness.application.virtual.supervisor import Launcher
 from fencepost.harness.property.cluster.deployments import deployment_of
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_application
 from fencepost.harness.property.cluster.shared_objects import SharedObjects
@@ -49,6 +35,20 @@ from fencepost.harness.property.libraries import require_known_libraries
 from fencepost.harness.property.strategies.applications import application_faults
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.tools.applications.cluster.topic_access import Record, why_unknown
+from fencepost.harness.tools.applications.deployment.cluster_plan import LiveClusterPlan
+from fencepost.harness.tools.applications.deployment.description import Deployment
+from fencepost.harness.tools.applications.deployment.planned_faults import planned_faults
+from fencepost.harness.tools.applications.deployment.run_records import LiveClusterRecord, Verification
+from fencepost.harness.tools.applications.results.verdict import ApplicationResult
+from fencepost.harness.tools.applications.running import real_time
+from fencepost.harness.tools.applications.running.plan import ApplicationPlan, RunCase, Time
+from fencepost.harness.tools.applications.virtual.cluster import SteppedCluster
+from fencepost.harness.tools.applications.virtual.coroutines import Application, Ending, Program, launch_coroutine
+from fencepost.harness.tools.applications.virtual.difference import difference
+from fencepost.harness.tools.applications.virtual.patches import find_patches, lifted
+from fencepost.harness.tools.applications.virtual.preparation import prepare
+from fencepost.harness.tools.applications.virtual.supervisor import Launcher
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.flags import Interface, spelled_for
 from fencepost.nemesis.core.faults import Fault

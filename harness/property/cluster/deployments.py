@@ -14,14 +14,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.application.cluster.live_cluster import LiveCluster
-from fencepost.harness.application.deployment.building import describe
-from fencepost.harness.application.deployment.cluster_plan import Outputs
-from fencepost.harness.application.deployment.config_file import ConfigFile, read_config
-from fencepost.harness.application.deployment.description import Deployment
-from fencepost.harness.application.deployment.given import filled_from
 from fencepost.harness.property.context import context
 from fencepost.harness.property.examples import warn_of
+from fencepost.harness.tools.applications.cluster.live_cluster import LiveCluster
+from fencepost.harness.tools.applications.deployment.building import describe
+from fencepost.harness.tools.applications.deployment.cluster_plan import Outputs
+from fencepost.harness.tools.applications.deployment.config_file import ConfigFile, read_config
+from fencepost.harness.tools.applications.deployment.description import Deployment
+from fencepost.harness.tools.applications.deployment.given import filled_from
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import nearest
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from hypothesis import currently_in_test_context
 
-from fencepost.harness.checked_run.explanation import explain
+from fencepost.harness.judging.explanation import explain
 from fencepost.harness.property.context import context
 from fencepost.harness.results.report.writing import CheckedRun, write_report
 from fencepost.harness.results.runs.result import RunResult
@@ -22,7 +22,7 @@ from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.histories.errors import FencepostError
 
 if TYPE_CHECKING:
-    from fencepost.harness.application.results.verdict import ApplicationResult
+    from fencepost.harness.tools.applications.results.verdict import ApplicationResult
 
 #: Longer directory names are truncated. Names that then collide get a number.
 _LONGEST = 120

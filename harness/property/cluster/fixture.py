@@ -27,8 +27,8 @@ from fencepost.checkers.core.plugin_claims import PATCH_WORDS, change_words, plu
 from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, is_by_chance
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
-from fencepost.harness.checked_run.run import run
 from fencepost.harness.engines.choice import engine_of
+from fencepost.harness.judging.run import run
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults
 from fencepost.harness.property.cluster.marker import OPTIONS
@@ -51,11 +51,11 @@ from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
 from fencepost.harness.runtime.text.fault_words import schedule_lines
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.simulation.execution.plugin_use import attribute_notes
-from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
-from fencepost.harness.simulation.plugins.plugin import change_names, changed_words
-from fencepost.harness.simulation.spec.as_released import model_of
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.plugin_use import attribute_notes
+from fencepost.harness.spec.as_released import model_of
+from fencepost.harness.spec.plugins.interrupts import ignoring_breakpoints
+from fencepost.harness.spec.plugins.plugin import change_names, changed_words
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import event_line

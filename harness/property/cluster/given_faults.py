@@ -11,9 +11,10 @@ from typing import Any
 
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.strategies.faults import GeneratedTarget
-from fencepost.harness.simulation.execution.plugin_use import check_plugins
-from fencepost.harness.simulation.plugins.faults import as_written, expanded
-from fencepost.harness.simulation.schedules.schedule_file import (
+from fencepost.harness.simulation.plugin_use import check_plugins
+from fencepost.harness.spec.plugins.faults import as_written, expanded
+from fencepost.harness.spec.run_spec import RunSpec, plugin_info
+from fencepost.harness.spec.schedules.schedule_file import (
     GivenSchedule,
     check_field_names,
     is_spec,
@@ -21,8 +22,7 @@ from fencepost.harness.simulation.schedules.schedule_file import (
     own_fields,
     schedule_of,
 )
-from fencepost.harness.simulation.spec.spec import RunSpec, plugin_info
-from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.flags import Interface, spelled_for
 from fencepost.model.kernel.randomness import Stream

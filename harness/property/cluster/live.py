@@ -8,16 +8,16 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from typing import Any, Self
 
-from fencepost.harness.application.cluster import live_cluster
-from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
-from fencepost.harness.application.processes.output_tail import STDOUT
-from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import run_directory
-from fencepost.harness.application.running.real_time import set_up
 from fencepost.harness.property.cluster.deployments import deployment_of
 from fencepost.harness.property.context import OpenedCluster, context
 from fencepost.harness.property.examples import note_run, warn_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.tools.applications.cluster import live_cluster
+from fencepost.harness.tools.applications.deployment.cluster_plan import LiveClusterPlan
+from fencepost.harness.tools.applications.processes.output_tail import STDOUT
+from fencepost.harness.tools.applications.results.verdict import ApplicationResult
+from fencepost.harness.tools.applications.running.plan import run_directory
+from fencepost.harness.tools.applications.running.real_time import set_up
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.flags import Interface, spelled_for
 

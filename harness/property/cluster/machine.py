@@ -33,7 +33,7 @@ from hypothesis.errors import HypothesisException
 from hypothesis.stateful import RuleBasedStateMachine, rule
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.checked_run.run import injects_no_fault
+from fencepost.harness.judging.run import injects_no_fault
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRun, run_for_test
 from fencepost.harness.property.cluster.machine_settings import settings_of
 from fencepost.harness.property.cluster.marker import FROM_FILES, OPTIONS, specs_of
@@ -53,8 +53,8 @@ from fencepost.harness.property.examples import expect, note_tested, warn_of
 from fencepost.harness.property.strategies.clusters import needs_quorum, spec_for
 from fencepost.harness.property.strategies.faults import fault_at, mild_faults
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
-from fencepost.harness.simulation.spec.operations.kinds import KINDS
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.operations.kinds import KINDS
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.histories.user_rule import UserRule

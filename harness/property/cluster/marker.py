@@ -8,21 +8,21 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.java.class_paths import is_before
-from fencepost.harness.kafka_code.choice import is_version
+from fencepost.harness.java.kafka_code.choice import is_version
 from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import DURATION, QUORUMS, SHAPE
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.overrides import as_tuple
 from fencepost.harness.results.runs.on_real_brokers import OLDEST_RELEASE
 from fencepost.harness.results.runs.rule_files import rules_of
-from fencepost.harness.simulation.execution.plugin_use import private_notes
-from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins
-from fencepost.harness.simulation.spec.as_released import as_released
-from fencepost.harness.simulation.spec.kafka_code_checks import with_usable_parts
-from fencepost.harness.simulation.spec.shape_checks import check_shape
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
-from fencepost.harness.simulation.spec_validation import check_spec
-from fencepost.harness.simulation.workload.own_workload import with_own_operations
+from fencepost.harness.simulation.plugin_use import private_notes
+from fencepost.harness.spec.as_released import as_released
+from fencepost.harness.spec.generators.own_workload import with_own_operations
+from fencepost.harness.spec.kafka_code_checks import with_usable_parts
+from fencepost.harness.spec.plugins.plugin import Plugin, load_plugins
+from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.shape_checks import check_shape
+from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import read_duration
@@ -118,8 +118,8 @@ def _for_whole_kafka(given: _Arguments, named: Collection[str], where: str) -> _
 
 def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None, where: str) -> RunSpec:
     """Return the spec that `fencepost run` builds from the named arguments. A seed of None is its default."""
-    from fencepost.harness.run_options.given import DEFAULT_SEED, SimulationOptions
-    from fencepost.harness.run_options.run_spec import build_spec
+    from fencepost.harness.options.given import DEFAULT_SEED, SimulationOptions
+    from fencepost.harness.options.run_spec import build_spec
 
     schedules = () if given.schedule is None else (given.schedule,)
     for file in (*as_tuple(given.cluster_file), *schedules):

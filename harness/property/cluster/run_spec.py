@@ -15,11 +15,10 @@ from fencepost.harness.property.examples import defer, note_tested, warn
 from fencepost.harness.property.strategies.campaign_runs import CampaignRun, campaign_run
 from fencepost.harness.property.strategies.clusters import GeneratedFaults, spec_for
 from fencepost.harness.property.strategies.operations import framed
-from fencepost.harness.simulation.execution.plugin_use import is_unused, unused_parts
-from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
-from fencepost.harness.simulation.spec.fault_times import long_enough, ready_at, ready_with_files
-from fencepost.harness.simulation.spec.operations.reading import read_written
-from fencepost.harness.simulation.spec.spec import (
+from fencepost.harness.simulation.plugin_use import is_unused, unused_parts
+from fencepost.harness.spec.fault_times import long_enough, ready_at, ready_with_files
+from fencepost.harness.spec.operations.reading import read_written
+from fencepost.harness.spec.run_spec import (
     DEFAULT_DURATION_US,
     SHARE,
     TIERED,
@@ -31,6 +30,7 @@ from fencepost.harness.simulation.spec.spec import (
     uses_transactions,
     with_required_quorum,
 )
+from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import duration, read_duration
 from fencepost.histories.workload import Op

@@ -15,11 +15,11 @@ from functools import partial
 import pytest
 from hypothesis import currently_in_test_context
 
-from fencepost.harness.application.virtual.objects.inventory import Inventory
-from fencepost.harness.application.virtual.objects.merging import bring_back
-from fencepost.harness.application.virtual.supervisor import Observed
 from fencepost.harness.property.context import FencepostWarning, context
 from fencepost.harness.runtime.frameworks import of_hypothesis, of_pytest
+from fencepost.harness.tools.applications.virtual.objects.inventory import Inventory
+from fencepost.harness.tools.applications.virtual.objects.merging import bring_back
+from fencepost.harness.tools.applications.virtual.supervisor import Observed
 
 _Steps = list[Callable[[], None]]
 #: What must be reset before the next run, and at the end of the running Hypothesis example.

@@ -19,14 +19,14 @@ from fencepost.harness.property.defaults import BEGIN_US, TOPICS, partition_name
 from fencepost.harness.property.examples import warn
 from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.simulation.execution.cluster_state import ClusterState
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.execution.running_state import ReadOnly, RunningState
-from fencepost.harness.simulation.execution.stepping import advance_until
-from fencepost.harness.simulation.spec.operations.reading import read_written
-from fencepost.harness.simulation.spec.spec import RunSpec, uses_tiered_topics, with_required_quorum
-from fencepost.harness.simulation.workload.clients import membership
-from fencepost.harness.simulation.workload.framing import framed_from
+from fencepost.harness.simulation.cluster_state import ClusterState
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.running_state import ReadOnly, RunningState
+from fencepost.harness.simulation.stepping import advance_until
+from fencepost.harness.spec.generators.clients import membership
+from fencepost.harness.spec.generators.framing import framed_from
+from fencepost.harness.spec.operations.reading import read_written
+from fencepost.harness.spec.run_spec import RunSpec, uses_tiered_topics, with_required_quorum
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import COMPLETIONS, FAULT, Event
 from fencepost.histories.fault_traits import UNTIL_HEALED_US

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from fencepost.harness.property.cluster.fixture import ClusterUnderTest
     from fencepost.harness.property.cluster.live import LiveCluster
     from fencepost.harness.property.defaults import ClusterSettings
-    from fencepost.harness.simulation.spec.spec import RunSpec
+    from fencepost.harness.spec.run_spec import RunSpec
 
 #: The fixture by which tests are parametrised with seeds.
 _SPEC = "fencepost_spec"

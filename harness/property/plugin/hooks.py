@@ -200,8 +200,8 @@ def _failing_for_lost_assertions(item: pytest.Item) -> Iterator[None]:
     with ExitStack() as watching:
 
         def begin() -> None:
-            from fencepost.harness.application.virtual.assertions import watching_assertions
             from fencepost.harness.property.libraries import require_known_libraries
+            from fencepost.harness.tools.applications.virtual.assertions import watching_assertions
 
             context.on_live = None
             if isinstance(item, pytest.Function):

@@ -15,12 +15,12 @@ from hypothesis import strategies as st
 from fencepost.harness.property.defaults import BEGIN_US, SIZES, ClusterSettings
 from fencepost.harness.property.strategies.random_source import part_of
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of, with_required_quorum
-from fencepost.harness.simulation.spec.timing import phases
-from fencepost.harness.simulation.spec.topics import PARTITIONS, TOPICS
-from fencepost.harness.simulation.workload.clients import Operations, membership
-from fencepost.harness.simulation.workload.generation import complete
+from fencepost.harness.spec.generated_cluster import with_generated_cluster
+from fencepost.harness.spec.generators.clients import Operations, membership
+from fencepost.harness.spec.generators.generation import complete
+from fencepost.harness.spec.run_spec import RunSpec, config_of, with_required_quorum
+from fencepost.harness.spec.timing import phases
+from fencepost.harness.spec.topics import PARTITIONS, TOPICS
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault

@@ -24,7 +24,7 @@ from fencepost.harness.property.defaults import (
 )
 from fencepost.harness.property.strategies.fault_lines import split_lines
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example, draw_chance
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import read_duration

@@ -24,14 +24,14 @@ from fencepost.harness.property.defaults import BEGIN_US, TOPICS, GeneratedClust
 from fencepost.harness.property.strategies.clusters import marked_spec
 from fencepost.harness.property.strategies.random_source import SEEDS, part_of
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
-from fencepost.harness.simulation.spec.operations.kinds import KINDS
-from fencepost.harness.simulation.spec.operations.reading import read_operation
-from fencepost.harness.simulation.spec.operations.values import TOPIC_LIST
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec.topics import PARTITIONS
-from fencepost.harness.simulation.workload.clients import GROUPS, membership, partitions_of
-from fencepost.harness.simulation.workload.framing import creation_us, framed_from, needed_topics
-from fencepost.harness.simulation.workload.transactions import PIPELINE, PREFIX
+from fencepost.harness.spec.generators.clients import GROUPS, membership, partitions_of
+from fencepost.harness.spec.generators.framing import creation_us, framed_from, needed_topics
+from fencepost.harness.spec.generators.transactions import PIPELINE, PREFIX
+from fencepost.harness.spec.operations.kinds import KINDS
+from fencepost.harness.spec.operations.reading import read_operation
+from fencepost.harness.spec.operations.values import TOPIC_LIST
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.topics import PARTITIONS
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.values import WrongValueError

@@ -10,13 +10,13 @@ from dataclasses import replace
 from hypothesis import assume
 from hypothesis import strategies as st
 
-from fencepost.harness.checked_run.run import injects_no_fault
+from fencepost.harness.judging.run import injects_no_fault
 from fencepost.harness.property.defaults import DURATION, SHAPE, TOPICS
 from fencepost.harness.property.strategies.clusters import end_us
 from fencepost.harness.property.strategies.faults import draw_schedule
 from fencepost.harness.property.strategies.operations import framed, workloads
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.modes import Mode
 from fencepost.histories.text.durations import read_duration
 from fencepost.model.configuration.shape import Shape

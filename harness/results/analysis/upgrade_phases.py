@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE
-from fencepost.harness.simulation.spec.topics import TOPICS
+from fencepost.harness.spec.topics import TOPICS
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.partition_names import topic_of

@@ -27,7 +27,7 @@ from fencepost.harness.results.violations.order import rules
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
-from fencepost.harness.simulation.execution.cluster_state import ClusterState
+from fencepost.harness.simulation.cluster_state import ClusterState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event

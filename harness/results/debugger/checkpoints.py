@@ -17,7 +17,7 @@ from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from fencepost.harness.results.analysis.causes.scheduler_trace import SchedulerTrace
-from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.change_activity import ChangeActivity, watched

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.debugger.stored_run import StoredRun
-from fencepost.harness.simulation.plugins.siblings import MODULE_PREFIX
+from fencepost.harness.spec.plugins.siblings import MODULE_PREFIX
 from fencepost.histories.event import Event
 
 _MODEL, _KERNEL = "fencepost.model.", "fencepost.model.kernel."

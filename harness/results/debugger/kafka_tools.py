@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from fencepost.harness.results.debugger.transactions import coordinated
-from fencepost.harness.simulation.execution.cluster_state import ClusterState, topic_in
+from fencepost.harness.simulation.cluster_state import ClusterState, topic_in
 from fencepost.histories.errors import InputError
 from fencepost.histories.partition_names import split_partition
 from fencepost.model.broker.groups.consumer.conversion import by_name

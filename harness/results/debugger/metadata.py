@@ -14,7 +14,7 @@ from fencepost.harness.results.runs.node_metadata import (
 )
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
-from fencepost.harness.simulation.execution.cluster_state import ClusterState
+from fencepost.harness.simulation.cluster_state import ClusterState
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.plurals import count
 

@@ -9,7 +9,7 @@ from fencepost.harness.results.runs.loading import load_run
 from fencepost.harness.results.runs.server_logs import stored_lines
 from fencepost.harness.results.violations.explanation import LogLine
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.simulation.spec_validation import check_faults
+from fencepost.harness.spec.validation import check_faults
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.store import SPEC, read_json, run_file

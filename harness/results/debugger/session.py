@@ -24,8 +24,8 @@ from fencepost.harness.results.debugger.what_if import WhatIfChange, with_settin
 from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.simulation.execution.cluster_state import ClusterState
-from fencepost.harness.simulation.plugins.plugin import changed_words
+from fencepost.harness.simulation.cluster_state import ClusterState
+from fencepost.harness.spec.plugins.plugin import changed_words
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.text.durations import seconds

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.kafka_code.choice import other_build
+from fencepost.harness.java.kafka_code.choice import other_build
 from fencepost.harness.results.analysis.causes.scheduler_trace import SchedulerTrace
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
 from fencepost.harness.results.debugger.recorded_run import RecordedRun
@@ -31,11 +31,11 @@ from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.execution.cluster_state import ClusterState
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.execution.plugin_use import acts_during_run
-from fencepost.harness.simulation.plugins.plugin import Plugin, load_plugins, other_code, plugin_options
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.cluster_state import ClusterState
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.plugin_use import acts_during_run
+from fencepost.harness.spec.plugins.plugin import Plugin, load_plugins, other_code, plugin_options
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.nemesis.core.faults import Fault
 

@@ -8,7 +8,7 @@ its leader. A deposed coordinator may still hold an id, so one id can appear twi
 from typing import NamedTuple
 
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.simulation.execution.cluster_state import ClusterState
+from fencepost.harness.simulation.cluster_state import ClusterState
 from fencepost.model.broker.transactions.state import TxnValue
 from fencepost.model.protocol.group import partition_name
 

@@ -14,7 +14,7 @@ from fencepost.harness.results.debugger.transactions import coordinated, print_o
 from fencepost.harness.results.terminal.event_lines import facts
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
-from fencepost.harness.simulation.execution.cluster_state import ClusterState, PartitionState
+from fencepost.harness.simulation.cluster_state import ClusterState, PartitionState
 from fencepost.histories.offset_ranges import offsets_words
 from fencepost.histories.partition_names import key_of, split_partition
 from fencepost.histories.text.durations import seconds

@@ -18,10 +18,10 @@ from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.runs.result import RunResult, check_events, finish, gap_of_crash
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.simulation.execution.crash import drive
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.execution.procedure_setup import node_config
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.simulation.crash import drive
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.procedure_setup import node_config
+from fencepost.harness.spec.run_spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.header import Header

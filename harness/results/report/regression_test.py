@@ -11,7 +11,7 @@ from typing import IO, Any
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.on_real_brokers import is_failure_lost
 from fencepost.harness.results.runs.replay import stored_spec
-from fencepost.harness.simulation.spec.spec import TESTED_PROGRAM, RunSpec
+from fencepost.harness.spec.run_spec import TESTED_PROGRAM, RunSpec
 from fencepost.histories.errors import InputError
 
 _TEST = '''\

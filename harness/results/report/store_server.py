@@ -25,7 +25,7 @@ from fencepost.harness.results.runs.recheck import recheck
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.store import stored_runs
 from fencepost.harness.results.terminal.output import replay_line
-from fencepost.harness.simulation.plugins.plugin import changed_words
+from fencepost.harness.spec.plugins.plugin import changed_words
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.store import HISTORY, REPLAY, RESULTS, read_json, run_file
 from fencepost.histories.streamed_json import to_json_data

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.verdict import INVALID
-from fencepost.harness.kafka_code.choice import kafka_code_in
+from fencepost.harness.java.kafka_code.choice import kafka_code_in
 from fencepost.harness.results.analysis.history_index import TRAFFIC, HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.report.page import packed, page
@@ -32,8 +32,8 @@ from fencepost.harness.results.violations.explanation import LogLine
 from fencepost.harness.results.violations.order import explained_first, lowest_first
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.simulation.plugins.plugin import changed_words, plugin_options, plugins_in
-from fencepost.harness.simulation.spec.generated_cluster import GENERATED_WORDS
+from fencepost.harness.spec.generated_cluster import GENERATED_WORDS
+from fencepost.harness.spec.plugins.plugin import changed_words, plugin_options, plugins_in
 from fencepost.histories.errors import FencepostError, HistoryError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header

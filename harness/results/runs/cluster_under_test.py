@@ -11,8 +11,8 @@ from pathlib import PurePath
 from typing import Any, NamedTuple, Self
 
 from fencepost.harness.runtime.text.words import shape_words
-from fencepost.harness.simulation.spec.as_released import ReleaseModel, model_of
-from fencepost.harness.simulation.spec.generated_cluster import (
+from fencepost.harness.spec.as_released import ReleaseModel, model_of
+from fencepost.harness.spec.generated_cluster import (
     BROKERS_WORDS,
     GENERATED,
     GENERATED_WORDS,
@@ -21,9 +21,9 @@ from fencepost.harness.simulation.spec.generated_cluster import (
     release_of,
     with_generated_cluster,
 )
-from fencepost.harness.simulation.spec.implied_settings import implied_settings
-from fencepost.harness.simulation.spec.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of, has_own_files, has_short_timeouts
+from fencepost.harness.spec.implied_settings import implied_settings
+from fencepost.harness.spec.run_spec import RunSpec, config_of, has_own_files, has_short_timeouts
+from fencepost.harness.spec.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
 from fencepost.histories.modes import HistoryMode
 from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY

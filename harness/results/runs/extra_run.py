@@ -7,7 +7,7 @@ from enum import Enum, auto
 from fencepost.checkers.core.verdict import UNKNOWN, Verdict
 from fencepost.harness.results.analysis.baseline.measures import Measure
 from fencepost.harness.results.violations.reported import ReportedViolation, Subject
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 
 
 class Answer(Enum):

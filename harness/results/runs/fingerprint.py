@@ -14,9 +14,9 @@ import fencepost
 #: The folders that are hashed, relative to the package: the simulation, the wire protocol and all that they import.
 SOURCES = (
     "harness/java",
-    "harness/kafka_code",
     "harness/runtime",
     "harness/simulation",
+    "harness/spec",
     "harness/wire",
     "histories",
     "model",

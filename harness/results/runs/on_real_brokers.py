@@ -11,18 +11,18 @@ from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED, LINEARIZABLE
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.registry import REAL_KAFKA_RULES, WHOLE_KAFKA_RULES
 from fencepost.harness.java.class_paths import is_before
-from fencepost.harness.kafka_code.choice import is_version
+from fencepost.harness.java.kafka_code.choice import is_version
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import SAME, model_of, stored_spec
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.obstacles.virtual_obstacles import virtual_obstacles, without_obstacles
-from fencepost.harness.simulation.plugins.plugin import plugin_options
-from fencepost.harness.simulation.schedules.bug_reproductions import without_bugs
-from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
-from fencepost.harness.simulation.spec.as_released import as_released, exact_release
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.as_released import as_released, exact_release
+from fencepost.harness.spec.obstacles.virtual_obstacles import virtual_obstacles, without_obstacles
+from fencepost.harness.spec.plugins.plugin import plugin_options
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.bug_reproductions import without_bugs
+from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event

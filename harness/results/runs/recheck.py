@@ -17,7 +17,7 @@ from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import check_events, settle_suspected_flaws
 from fencepost.harness.results.runs.run_report import verdict_report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.plugins.plugin import Plugin, other_code, plugins_in
+from fencepost.harness.spec.plugins.plugin import Plugin, other_code, plugins_in
 from fencepost.histories.header import Header
 from fencepost.histories.history import read_history
 from fencepost.histories.store import RESULTS, history_file

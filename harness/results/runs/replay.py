@@ -16,7 +16,7 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.checkers.suite.requested import user_rules_of
-from fencepost.harness.kafka_code.choice import KafkaCode, kafka_code_in
+from fencepost.harness.java.kafka_code.choice import KafkaCode, kafka_code_in
 from fencepost.harness.results.analysis.known_state import state_at
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.loading import load_run, stored_report
@@ -28,12 +28,12 @@ from fencepost.harness.results.violations.reported import (
     violations_of,
 )
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.execution.plugin_use import acts_during_run
-from fencepost.harness.simulation.plugins.plugin import Plugin, change_names, changed_words
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec.virtual_time_format import in_current_format
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.plugin_use import acts_during_run
+from fencepost.harness.spec.plugins.plugin import Plugin, change_names, changed_words
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.virtual_time_format import in_current_format
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header

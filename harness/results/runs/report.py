@@ -11,8 +11,8 @@ from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap
 from fencepost.checkers.core.verdict import Verdict
-from fencepost.harness.kafka_code.choice import KafkaCode
-from fencepost.harness.kafka_code.findings import CodeFindings
+from fencepost.harness.java.kafka_code.choice import KafkaCode
+from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import Downtime
@@ -21,8 +21,8 @@ from fencepost.harness.results.runs.application_facts import ApplicationFacts
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest
 from fencepost.harness.results.runs.fingerprint import Writer
 from fencepost.harness.results.violations.reported import ReportedLoss, ReportedViolation
-from fencepost.harness.simulation.execution.crash import Crash
-from fencepost.harness.simulation.plugins.plugin import Plugin
+from fencepost.harness.simulation.crash import Crash
+from fencepost.harness.spec.plugins.plugin import Plugin
 
 
 class CheckerSummary(NamedTuple):

@@ -12,8 +12,8 @@ from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.outcomes import OutcomeCount
 from fencepost.checkers.core.verdict import UNKNOWN, VERDICTS, verdict_word
-from fencepost.harness.kafka_code.choice import KafkaCode
-from fencepost.harness.kafka_code.findings import CodeFindings
+from fencepost.harness.java.kafka_code.choice import KafkaCode
+from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import Downtime
@@ -30,8 +30,8 @@ from fencepost.harness.results.runs.report import (
 )
 from fencepost.harness.results.violations.reported import MALFORMED_VIOLATION, ReportedLoss, ReportedViolation
 from fencepost.harness.runtime.private_state import keep_command
-from fencepost.harness.simulation.execution.crash import Crash
-from fencepost.harness.simulation.plugins.plugin import Plugin
+from fencepost.harness.simulation.crash import Crash
+from fencepost.harness.spec.plugins.plugin import Plugin
 from fencepost.histories.errors import InputError
 
 _MALFORMED = (*MALFORMED_VIOLATION, ValueError)

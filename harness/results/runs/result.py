@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from fencepost.harness.results.analysis.baseline.comparison import Figures
     from fencepost.harness.results.runs.extra_run import ExtraRun
     from fencepost.harness.results.violations.reported import ReportedViolation
-    from fencepost.harness.simulation.execution.crash import Crash
-    from fencepost.harness.simulation.spec.spec import RunSpec
+    from fencepost.harness.simulation.crash import Crash
+    from fencepost.harness.spec.run_spec import RunSpec
     from fencepost.histories.event import Event
 
 #: The ids of the flaws behind each. They are empty if none explains it, and None if that is open.

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from fencepost.checkers.core.plugin_claims import can_be_waived
 from fencepost.checkers.suite.registry import CHECKERS, RULES
 from fencepost.harness.results.analysis.baseline.comparison import NO_MORE_LOSS
-from fencepost.harness.simulation.plugins.plugin import Plugin, waived_rules
+from fencepost.harness.spec.plugins.plugin import Plugin, waived_rules
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import nearest
 from fencepost.histories.user_rule import UserRule

@@ -10,8 +10,8 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import Layer
 from fencepost.checkers.suite.layers import layer_of
-from fencepost.harness.kafka_code.choice import kafka_code_in
-from fencepost.harness.kafka_code.findings import CodeFindings
+from fencepost.harness.java.kafka_code.choice import kafka_code_in
+from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.quotes import quotes, statement_counts
@@ -31,9 +31,9 @@ from fencepost.harness.results.violations.reported import (
     ReportedViolation,
     violations_of,
 )
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.plugins.plugin import plugins_in
-from fencepost.harness.simulation.spec.as_released import exact_release
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.as_released import exact_release
+from fencepost.harness.spec.plugins.plugin import plugins_in
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.histories.modes import Mode

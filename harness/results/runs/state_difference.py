@@ -24,7 +24,7 @@ from fencepost.harness.results.runs.node_metadata import (
 from fencepost.harness.results.violations.explanation import StateDifference
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.words import NodeNames
-from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution import Execution
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import Event

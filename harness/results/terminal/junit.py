@@ -19,7 +19,7 @@ from fencepost.harness.results.terminal.notes import notes_of
 from fencepost.harness.results.terminal.summary import Summary, summary_of
 from fencepost.harness.results.violations.order import worst_first
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, remove_output
-from fencepost.harness.simulation.plugins.plugin import changed_words
+from fencepost.harness.spec.plugins.plugin import changed_words
 from fencepost.histories.text.escaping import printable
 
 JUNIT = OutputKind(

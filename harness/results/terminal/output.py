@@ -14,7 +14,7 @@ from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.recovery.liveness import LEADER_ELECTED
 from fencepost.checkers.policy.causes import MAJORITY_LOST
-from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.java.kafka_code.choice import KafkaCode
 from fencepost.harness.results.analysis.baseline.patch import finding_rows
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.fault_effects import FaultEffect, target_hints
@@ -44,8 +44,8 @@ from fencepost.harness.runtime.text.results import COLOURS as COLOURS
 from fencepost.harness.runtime.text.results import MAX_SHOWN as MAX_SHOWN
 from fencepost.harness.runtime.text.results import print_json as print_json
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.simulation.plugins.plugin import Plugin, changed_words, plugin_options
-from fencepost.harness.simulation.spec.spec import has_short_timeouts
+from fencepost.harness.spec.plugins.plugin import Plugin, changed_words, plugin_options
+from fencepost.harness.spec.run_spec import has_short_timeouts
 from fencepost.histories.store import REPORT
 from fencepost.histories.text.durations import duration
 from fencepost.histories.text.plurals import count
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
     from fencepost.harness.results.runs.recheck import Rechecked
     from fencepost.harness.results.runs.result import RunResult
-    from fencepost.harness.simulation.spec.spec import RunSpec
+    from fencepost.harness.spec.run_spec import RunSpec
 
 
 def warn_unstored(lines: Iterable[str | None]) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.simulation.spec.spec import RunSpec, names_own_workload
+from fencepost.harness.spec.run_spec import RunSpec, names_own_workload
 from fencepost.histories.store import SPEC
 from fencepost.nemesis.generators.selection import ALL
 

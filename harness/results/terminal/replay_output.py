@@ -10,7 +10,7 @@ A `Moment` is the state of the cluster at the time that `replay --at` names.
 
 from typing import TYPE_CHECKING, Any
 
-from fencepost.harness.kafka_code.choice import kafka_code_in
+from fencepost.harness.java.kafka_code.choice import kafka_code_in
 from fencepost.harness.results.terminal.event_lines import facts, numbered_lines, plain
 from fencepost.harness.results.terminal.output import COLOURS, add_verdict
 from fencepost.harness.results.terminal.screen import Screen
@@ -19,7 +19,7 @@ from fencepost.harness.results.violations.order import rules
 from fencepost.harness.runtime.private_state import kept_command
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import NodeNames
-from fencepost.harness.simulation.plugins.plugin import changed_words, plugins_in
+from fencepost.harness.spec.plugins.plugin import changed_words, plugins_in
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count

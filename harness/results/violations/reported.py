@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, Self
 
 from fencepost.checkers.core.details import NO_DETAILS, Details
 from fencepost.checkers.core.findings import Result, Violation
-from fencepost.harness.kafka_code.findings import CodeFindings
+from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.results.violations.explanation import Explanation, ExplanationStep, StoryLine
 from fencepost.model.bugs.released import FlawData
 

@@ -5,18 +5,18 @@ from typing import NamedTuple
 
 from fencepost.harness.search.failovers.handovers import HandoverKind
 from fencepost.harness.search.failovers.load import CLIENTS, TOPIC, Load, SweepTimes
-from fencepost.harness.simulation.spec.setting_ranges import (
+from fencepost.harness.spec.generators.final_reads import with_final_reads
+from fencepost.harness.spec.generators.generation import fault_timing_of
+from fencepost.harness.spec.generators.role_changes import opening_with
+from fencepost.harness.spec.generators.themes import with_opening
+from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.setting_ranges import (
     ENSEMBLE_SNAPSHOT_RANGES,
     LOG_TASK_RANGES,
     SNAPSHOT_RANGES,
     random_settings,
 )
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
-from fencepost.harness.simulation.spec.timing import phases
-from fencepost.harness.simulation.workload.final_reads import with_final_reads
-from fencepost.harness.simulation.workload.generation import fault_timing_of
-from fencepost.harness.simulation.workload.role_changes import opening_with
-from fencepost.harness.simulation.workload.themes import with_opening
+from fencepost.harness.spec.timing import phases
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.bugs.catalogue import kafka_config_with
 from fencepost.model.configuration.known import DYNAMIC_QUORUM

@@ -9,13 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from fencepost.harness.simulation.spec.spec import (
-    RunSpec,
-    config_of,
-)
-from fencepost.harness.simulation.spec.timing import phases
-from fencepost.harness.simulation.spec.topics import EXTRA_TOPICS, TOPICS
-from fencepost.harness.simulation.workload.clients import (
+from fencepost.harness.spec.generators.clients import (
     EVERYTHING,
     GROUPS,
     allow_all,
@@ -23,10 +17,16 @@ from fencepost.harness.simulation.workload.clients import (
     one_write,
     services_us,
 )
-from fencepost.harness.simulation.workload.contention import Contention
-from fencepost.harness.simulation.workload.final_reads import with_final_reads
-from fencepost.harness.simulation.workload.generation import fault_timing_of, suited_to_settings
-from fencepost.harness.simulation.workload.groups import brief_rebalance
+from fencepost.harness.spec.generators.contention import Contention
+from fencepost.harness.spec.generators.final_reads import with_final_reads
+from fencepost.harness.spec.generators.generation import fault_timing_of, suited_to_settings
+from fencepost.harness.spec.generators.groups import brief_rebalance
+from fencepost.harness.spec.run_spec import (
+    RunSpec,
+    config_of,
+)
+from fencepost.harness.spec.timing import phases
+from fencepost.harness.spec.topics import EXTRA_TOPICS, TOPICS
 from fencepost.histories.workload import Op
 from fencepost.model.kernel.randomness import Stream
 

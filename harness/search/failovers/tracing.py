@@ -15,10 +15,10 @@ from fencepost.harness.search.failovers.catalogue import Failover, run_around
 from fencepost.harness.search.failovers.episodes import RoleFailover, run_of_episode
 from fencepost.harness.search.failovers.handovers import HandoverKind, handovers
 from fencepost.harness.search.failovers.load import SweepTimes
-from fencepost.harness.simulation.execution.crash import Crash, drive
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.execution.recovered import outstanding_work
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.crash import Crash, drive
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.recovered import outstanding_work
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event

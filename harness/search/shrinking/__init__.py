@@ -12,9 +12,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.checked_run.explanation import explain
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.java.kafka_code.choice import KafkaCode
+from fencepost.harness.judging.explanation import explain
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import SAME, SINCE, is_of_whole_kafka, model_of, stored_spec
@@ -25,10 +25,10 @@ from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, Shrunk, begin
-from fencepost.harness.simulation.execution.plugin_use import check_plugins
-from fencepost.harness.simulation.plugins.plugin import Plugin, changes_in
-from fencepost.harness.simulation.spec.kafka_code_checks import with_usable_parts
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.plugin_use import check_plugins
+from fencepost.harness.spec.kafka_code_checks import with_usable_parts
+from fencepost.harness.spec.plugins.plugin import Plugin, changes_in
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.store import add_to_results
 from fencepost.histories.user_rule import require_code

@@ -1,6 +1,6 @@
 """Finds which known flaws of Kafka cause each violation of a run on whole Kafka, or with `--as-released`.
 
-On both engines, a flaw is recognised by its trigger (see `checked_run.triggers`).
+On both engines, a flaw is recognised by its trigger (see `judging.triggers`).
 
 For what no trigger explains, the model is repeated with fewer flaws switched on, to find the smallest set with which
 the rule still breaks on the same object. Only flaws whose code has made a difference in the run are considered.
@@ -20,10 +20,10 @@ from itertools import chain
 from typing import NamedTuple
 
 from fencepost.checkers.core.verdict import INVALID, VALID
-from fencepost.harness.checked_run.extra_runs import ExtraRuns, fewest
-from fencepost.harness.checked_run.questions.known_flaws import recognised_in
-from fencepost.harness.checked_run.triggers import flaws_in_run, triggered_flaws
-from fencepost.harness.checked_run.variants import with_flaws, without_flaws
+from fencepost.harness.judging.extra_runs import ExtraRuns, fewest
+from fencepost.harness.judging.questions.known_flaws import recognised_in
+from fencepost.harness.judging.triggers import flaws_in_run, triggered_flaws
+from fencepost.harness.judging.variants import with_flaws, without_flaws
 from fencepost.harness.results.runs.extra_run import Answer, ExtraRun
 from fencepost.harness.results.runs.result import FlawsBySubject, RunResult
 from fencepost.harness.results.violations.order import worst_first
@@ -32,8 +32,8 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, begin
-from fencepost.harness.simulation.plugins.plugin import change_names
-from fencepost.harness.simulation.spec.spec import RunSpec, is_own_build
+from fencepost.harness.spec.plugins.plugin import change_names
+from fencepost.harness.spec.run_spec import RunSpec, is_own_build
 from fencepost.histories.errors import FencepostError
 from fencepost.model.bugs.catalogue import all_entries, is_known_for
 

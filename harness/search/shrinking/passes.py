@@ -17,9 +17,9 @@ from typing import Any
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.shrinker import Shrinker
 from fencepost.harness.search.shrinking.steps import drop_steps
-from fencepost.harness.simulation.spec.generated_cluster import GENERATED
-from fencepost.harness.simulation.spec.shape_checks import reports_rebalances
-from fencepost.harness.simulation.spec.spec import config_of
+from fencepost.harness.spec.generated_cluster import GENERATED
+from fencepost.harness.spec.run_spec import config_of
+from fencepost.harness.spec.shape_checks import reports_rebalances
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import SECOND_US
 from fencepost.histories.transaction_steps import Pause, Poll, Send, TransactionStep

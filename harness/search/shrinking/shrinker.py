@@ -14,9 +14,9 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from fencepost.checkers.suite.checker_set import is_found_on_the_way
-from fencepost.harness.checked_run import extra_runs
-from fencepost.harness.checked_run.variants import without_patch
 from fencepost.harness.engines.choice import engine_of
+from fencepost.harness.judging import extra_runs
+from fencepost.harness.judging.variants import without_patch
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
 from fencepost.harness.results.analysis.causes.scope import Closeness
@@ -26,8 +26,8 @@ from fencepost.harness.results.violations.reported import ReportedViolation, vio
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.shrinking.harm import harm_of, with_topics
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.vocabulary import Injected
 from fencepost.nemesis.core.faults import stream_number

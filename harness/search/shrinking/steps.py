@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import chain
 
 from fencepost.harness.search.shrinking.shrinker import CandidateSpec, Shrinker, attempt
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.procedures.steps import Action
 from fencepost.nemesis.core.events import STEP
 from fencepost.nemesis.schedule.reading import without_dangling

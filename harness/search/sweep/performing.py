@@ -13,8 +13,8 @@ from functools import lru_cache
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
-from fencepost.harness.checked_run.run import examined
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
+from fencepost.harness.judging.run import examined
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -26,10 +26,10 @@ from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import cpu_seconds, outcome_of, store_runs
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import deadline_s
-from fencepost.harness.simulation.execution.crash import drive
-from fencepost.harness.simulation.plugins.plugin import change_names
-from fencepost.harness.simulation.spec.early_heal import healed_at
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.crash import drive
+from fencepost.harness.spec.early_heal import healed_at
+from fencepost.harness.spec.plugins.plugin import change_names
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.nemesis.core.events import SYNCED
 from fencepost.nemesis.core.faults import Fault, Trigger
 

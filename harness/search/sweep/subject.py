@@ -20,7 +20,7 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.search.sweep.performing import Beginning, CaseRun
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import ALL
 

@@ -6,7 +6,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from workload_histories import WORKLOADS, Step, calls_of
+from foreign.workload_histories import WORKLOADS, Step, calls_of
 
 from fencepost.checkers.anomalies.report import AnomalyReport
 from fencepost.checkers.anomaly_models import ANOMALY_MODELS

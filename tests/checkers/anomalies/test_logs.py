@@ -5,10 +5,10 @@ import re
 from typing import Any
 
 import pytest
-from anomaly_examples import example_texts
+from foreign.anomaly_examples import example_texts
+from foreign.log_history import LogHistory, SimulatedLogs, polled, sent
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from log_history import LogHistory, SimulatedLogs, polled, sent
 
 from fencepost.checkers.anomalies import logs as log_anomalies
 from fencepost.checkers.anomalies.logs import analyse

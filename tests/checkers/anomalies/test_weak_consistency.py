@@ -5,9 +5,9 @@ from random import Random
 from typing import Any
 
 import pytest
-from examples_budget import examples
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from suite.examples_budget import examples
 
 from fencepost.checkers.anomalies.weak_consistency import WEAK_MODELS
 from fencepost.checkers.anomaly_models import ANOMALY_MODELS

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from client_history import ClientHistory
+from written.client_history import ClientHistory
 
 from fencepost.checkers.anomalies.model_aliases import MODEL_ALIASES, OTHER_NAMES
 from fencepost.checkers.anomalies.workloads import WORKLOADS

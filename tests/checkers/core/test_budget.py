@@ -6,8 +6,8 @@ from itertools import count
 from typing import Any
 
 import pytest
-from client_history import ClientHistory
-from log_history import LogHistory
+from foreign.log_history import LogHistory
+from written.client_history import ClientHistory
 
 from fencepost.checkers.anomaly_models import ANOMALY_MODELS
 from fencepost.checkers.core.budget import Exhausted

@@ -1,10 +1,10 @@
 """A group's offsets may go unread behind a transaction only if a loss by design keeps that from ending."""
 
-from stored_specs import spec_named
+from small_runs.stored_specs import spec_named
 
 from fencepost.checkers.kafka.recovery import remaining_faults
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 
 #: The last replica of a partition of __consumer_offsets loses a COMMIT marker.
 SPEC = spec_named("lost-marker")

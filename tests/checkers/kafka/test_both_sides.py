@@ -1,8 +1,8 @@
 """A violation has the events of both things that its rule has compared."""
 
 import pytest
-from checked_history import result_of
-from partition_history import KEY, OK, PartitionHistory
+from written.checked_history import result_of
+from written.partition_history import KEY, OK, PartitionHistory
 
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker

@@ -5,9 +5,9 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from checked_history import result_of
-from locations import ROOT
-from written_history import WrittenHistory
+from suite.locations import ROOT
+from written.checked_history import result_of
+from written.written_history import WrittenHistory
 
 from fencepost import RunSpec, run
 from fencepost.checkers.core.findings import Violation

@@ -3,8 +3,8 @@
 import pytest
 
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.migration.propagator import MigrationPropagator
 
 

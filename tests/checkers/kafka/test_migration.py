@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from checked_history import broken_rules, result_of, results_of
+from written.checked_history import broken_rules, result_of, results_of
 
 from fencepost.checkers.kafka.migration.dual_writes import DualWrites
 from fencepost.checkers.kafka.migration.handover import Handover

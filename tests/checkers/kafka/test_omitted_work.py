@@ -3,9 +3,9 @@
 import pytest
 
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.workload.clients import topic_creations
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.generators.clients import topic_creations
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.transaction_steps import Send
 from fencepost.histories.workload import Op
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from real_history import KEY, ClientHistory
+from written.real_history import KEY, ClientHistory
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.specification import offsets

@@ -1,8 +1,8 @@
 """Real servers stay up, return after the faults, and do not stall unnoticed."""
 
 import pytest
-from checked_history import result_of
-from written_history import WrittenHistory
+from written.checked_history import result_of
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.black_box.exits import Exits
 from fencepost.checkers.kafka.black_box.faults import ServerFaults

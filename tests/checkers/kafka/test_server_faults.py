@@ -1,7 +1,7 @@
 """The faults that the servers of whole Kafka log, against those that were injected."""
 
 import pytest
-from tolerated_history import SECOND, Cluster, checked
+from written.tolerated_history import SECOND, Cluster, checked
 
 from fencepost.histories.event import FAULT
 from fencepost.histories.vocabulary import OBSERVATIONS

@@ -1,9 +1,18 @@
 """Each rule of tiered storage catches a mistake in the model. The known bugs break the remaining ones."""
 
 import pytest
-from checked_history import result_of, with_change
-from real_history import KEY, ClientHistory
-from tiered_runs import TRANSACTION, after_losing_broker_4, checked, fault, final_read, tiered_run, violated, writes
+from small_runs.tiered_runs import (
+    TRANSACTION,
+    after_losing_broker_4,
+    checked,
+    fault,
+    final_read,
+    tiered_run,
+    violated,
+    writes,
+)
+from written.checked_history import result_of, with_change
+from written.real_history import KEY, ClientHistory
 
 import fencepost
 from fencepost.checkers.kafka.black_box.remote_records import RemoteRecords

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from real_history import KEY, ClientHistory
+from written.real_history import KEY, ClientHistory
 
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.histories.event import FAIL, INFO, OK

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+from foreign.linearizability_cases import Counter, HintedRegister, brute_force, check_order, running_register
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from linearizability_cases import Counter, HintedRegister, brute_force, check_order, running_register
 
 from fencepost.checkers.linearizability import (
     Model,

@@ -4,9 +4,9 @@ import itertools
 from typing import Any
 
 import pytest
-from examples_budget import examples
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from suite.examples_budget import examples
 
 from fencepost.checkers.linearizability import Inconsistent, Model, Operation, WorkBudget, linearizable, models
 from fencepost.harness.runtime.budget import WallBudget

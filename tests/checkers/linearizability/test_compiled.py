@@ -8,9 +8,9 @@ from array import array
 from typing import Any
 
 import pytest
-from compiler import installed_with_compiler
-from examples_budget import examples
-from linearizability_cases import CASES, HintedRegister, brute_force, check_order, random_register_history
+from foreign.linearizability_cases import CASES, HintedRegister, brute_force, check_order, random_register_history
+from suite.compiler import installed_with_compiler
+from suite.examples_budget import examples
 
 from fencepost.checkers.linearizability import (
     Columns,

@@ -9,7 +9,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from history_files import Fields, op, write_lines
+from foreign.history_files import Fields, op, write_lines
 
 from fencepost import check_history
 from fencepost.checkers.linearizability.models import MODELS

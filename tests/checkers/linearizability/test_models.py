@@ -5,7 +5,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from linearizability_cases import brute_force
+from foreign.linearizability_cases import brute_force
 
 from fencepost.checkers.linearizability import Inconsistent, Model, Operation, linearizable, models
 from fencepost.checkers.linearizability.models import MODELS, make_model

@@ -6,10 +6,8 @@ from random import Random
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
-from linearizability_cases import brute_force
-from unique_histories import (
+from foreign.linearizability_cases import brute_force
+from foreign.unique_histories import (
     Propose,
     few_strings,
     history,
@@ -22,6 +20,8 @@ from unique_histories import (
     strings,
     versioned,
 )
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from fencepost.checkers.core.budget import no_limit
 from fencepost.checkers.linearizability import Exhausted, Model, Operation, compiled, linearizable

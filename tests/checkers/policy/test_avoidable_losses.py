@@ -4,11 +4,11 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 import pytest
-from orders_runs import Data, at, create, fault, orders_spec, writes
+from small_runs.orders_runs import Data, at, create, fault, orders_spec, writes
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.violations.reported import violations_of
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.broker.log_settings import TopicSettings
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.replica_manager import ReplicaManager

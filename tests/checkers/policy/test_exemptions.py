@@ -17,11 +17,11 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 import pytest
-from kafka_transactions import TransactionHistory
-from partition_history import KEY
-from tolerance_pairs import PAIRS
-from tolerance_pairs.pair import Pair
-from tolerance_scenarios import SCENARIOS, Scenario
+from tolerances.tolerance_pairs import PAIRS
+from tolerances.tolerance_pairs.pair import Pair
+from tolerances.tolerance_scenarios import SCENARIOS, Scenario
+from written.kafka_transactions import TransactionHistory
+from written.partition_history import KEY
 
 from fencepost.checkers.policy.exemptions import END_OF_RUN, WHOLE_CLUSTER, End, Exemption, Scene
 from fencepost.checkers.policy.policy import Policy

@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from checked_history import broken_rules, results_of
-from partition_history import INVOKE, OK, PartitionHistory
+from written.checked_history import broken_rules, results_of
+from written.partition_history import INVOKE, OK, PartitionHistory
 
 from fencepost.checkers.kafka.derived.metadata import Images
 from fencepost.checkers.kafka.metadata.epoch_order import EpochOrder

@@ -4,7 +4,7 @@ import ast
 from collections.abc import Iterator
 
 import pytest
-from locations import ROOT
+from suite.locations import ROOT
 
 from fencepost.checkers.policy import causes
 from fencepost.histories.vocabulary import OBSERVATIONS

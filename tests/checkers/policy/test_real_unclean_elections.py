@@ -1,8 +1,8 @@
 """On a real cluster, an unclean election explains losses in its partition only until all replicas are in sync."""
 
 import pytest
-from checked_history import results_of
-from kafka_transactions import REAL, TransactionHistory
+from written.checked_history import results_of
+from written.kafka_transactions import REAL, TransactionHistory
 
 from fencepost.checkers.suite.registry import CHECKERS
 

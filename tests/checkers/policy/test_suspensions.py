@@ -1,7 +1,7 @@
 """A step suspends only the rules whose assumption it breaks, for its own node, and while that lasts."""
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.core.rule import Assumption
 from fencepost.checkers.policy import suspensions

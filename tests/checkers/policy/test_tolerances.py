@@ -3,11 +3,11 @@
 from functools import partial
 
 import pytest
-from partition_history import KEY
-from tolerance_pairs import PAIRS
-from tolerance_scenarios import SCENARIOS, gains
-from tolerance_sites import lines_run_by, sites
-from tolerated_history import AFTER, BESIDE, OFFSETS, SECOND, Cluster, checked
+from tolerances.tolerance_pairs import PAIRS
+from tolerances.tolerance_scenarios import SCENARIOS, gains
+from tolerances.tolerance_sites import lines_run_by, sites
+from written.partition_history import KEY
+from written.tolerated_history import AFTER, BESIDE, OFFSETS, SECOND, Cluster, checked
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.replication.logs import WEAK, Replication

@@ -1,7 +1,7 @@
 """A loss that a weak setting permits is a violation that names it, on each release. Its safe twin is VALID."""
 
 import pytest
-from copy_mistakes.scenarios import fault
+from mistakes.copy_mistakes.scenarios import fault
 
 from fencepost import RunSpec, Shape, run
 from fencepost.model.configuration.releases import TABLE

@@ -1,7 +1,7 @@
 """Each attempt of a deletion explains the removal of one topic."""
 
 import pytest
-from partition_history import INFO, KEY, TOPIC, TOPIC_ID, PartitionHistory
+from written.partition_history import INFO, KEY, TOPIC, TOPIC_ID, PartitionHistory
 
 from fencepost.histories.vocabulary import OBSERVATIONS
 

@@ -1,11 +1,11 @@
 """ZooKeeper mode: whether a loss by a disk fault is expected depends on what the controllers could notice."""
 
 import pytest
-from partition_history import PartitionHistory
+from written.partition_history import PartitionHistory
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.search.failovers.catalogue import FAILOVERS, run_around
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.nemesis.core.faults import Fault
 

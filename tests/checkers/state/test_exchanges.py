@@ -1,7 +1,7 @@
 """Which request a coordinator was handling."""
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.state.exchanges import Exchanges
 from fencepost.histories import vocabulary as ev

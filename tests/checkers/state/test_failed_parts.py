@@ -1,7 +1,7 @@
 """A part of the shared state that has failed gets no more events, so no other part may go on reading it."""
 
 import pytest
-from partition_history import PartitionHistory
+from written.partition_history import PartitionHistory
 
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState

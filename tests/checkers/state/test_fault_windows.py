@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.state.fault_windows import FaultWindows
 from fencepost.checkers.state.voters import VoterSets

@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from command_line import in_process
-from written_history import WrittenHistory
+from suite.command_line import in_process
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.majorities import lost_majority

@@ -1,6 +1,6 @@
 """How metadata records build the view of brokers, partitions and settings."""
 
-from partition_history import KEY, TOPIC, TOPIC_ID, PartitionHistory
+from written.partition_history import KEY, TOPIC, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.state.metadata_view import MetadataView, PartitionMetadata
 

@@ -1,7 +1,7 @@
 """The values that a broker can hold follow from Kafka's precedence, and from what has reached it."""
 
 import pytest
-from partition_history import KEY, TOPIC_ID, PartitionHistory
+from written.partition_history import KEY, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.metadata_view import MetadataView

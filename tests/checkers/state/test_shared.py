@@ -1,7 +1,7 @@
 """Which topics a deletion affects, and when."""
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState

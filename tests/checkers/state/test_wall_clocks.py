@@ -1,7 +1,7 @@
 """A clock fault changes an age only on its own node, and only while it lasts."""
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.wall_clocks import WallClocks

@@ -1,5 +1,5 @@
 import pytest
-from reported import reported
+from reports.reported import reported
 
 from fencepost.checkers.core.rule import Layer
 from fencepost.checkers.suite.layers import layer_of

@@ -9,11 +9,11 @@ from functools import cache
 from pathlib import Path
 
 import pytest
-from sabotage import Run, verdict
-from soak_cases import soak_after
+from mistakes.sabotage import Run, verdict
+from suite.soak_cases import soak_after
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.header import Header

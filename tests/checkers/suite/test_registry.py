@@ -13,8 +13,8 @@ from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.registry import CHECKERS, RULES, find_rule
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.checkers.suite.settlement import OWN_CHECKERS
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, MARKS, OBSERVATIONS, OPERATIONS
 from fencepost.model.bugs.catalogue import all_bugs

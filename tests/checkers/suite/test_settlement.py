@@ -4,9 +4,9 @@ import json
 from pathlib import Path
 from typing import Any
 
-import pool_tasks
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
+from workers import pool_tasks
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.decision import NOTHING_CHECKED, Evidence, decide
@@ -20,12 +20,12 @@ from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.checkers.suite.settlement import conclude
-from fencepost.harness.checked_run.run import run as simulate
+from fencepost.harness.judging.run import run as simulate
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.header import Header
 

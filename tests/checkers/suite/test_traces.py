@@ -1,7 +1,7 @@
 """Events that cannot happen without others. `test_omissions.py` drops each kind from whole runs."""
 
 import pytest
-from application_history import Run
+from written.application_history import Run
 
 from fencepost.checkers.suite.accounts import by_kind
 from fencepost.checkers.suite.traces import missing_traces

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from controller_node import CONFIG
+from model_parts.controller_node import CONFIG
 from model_side.controller import ModelController
 from real_side.controller import RealController
 from sequences.controller import PREPARATION

@@ -2,15 +2,15 @@
 
 from collections import Counter
 
-from prerequisites import providing
+from suite.prerequisites import providing
 
 from fencepost.harness.java.distributions import kafka_class_path
-from fencepost.harness.kafka_code.controller.comparison import DecisionComparison
-from fencepost.harness.kafka_code.jvm import jvm_of
+from fencepost.harness.java.kafka_code.controller.comparison import DecisionComparison
+from fencepost.harness.java.kafka_code.jvm import jvm_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
-from fencepost.harness.simulation.execution.execution import Execution, make_cluster
-from fencepost.harness.simulation.spec.as_released import as_released, exact_release
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution, make_cluster
+from fencepost.harness.spec.as_released import as_released, exact_release
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.releases import ELR_FEATURE, TABLE, named_release

@@ -8,7 +8,7 @@ import select
 from dataclasses import replace
 from typing import Any, Protocol, Self
 
-from controller_node import CONFIG
+from model_parts.controller_node import CONFIG
 from model_side.broker import NODE, REST_US, ModelBroker
 from real_side.broker import RealBroker
 from real_side.controller import error_name
@@ -16,7 +16,7 @@ from sequences.broker import PREPARATION
 from steps.broker import Fetch
 from steps.controller import CreateTopic
 
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
 from fencepost.model.protocol import group
 
 _OFFSETS = "__consumer_offsets"

@@ -24,7 +24,7 @@ from kazoo.exceptions import (
 )
 from kazoo.protocol.states import Callback, WatchedEvent
 from kazoo.security import ACL, Id, make_digest_acl_credential
-from zookeeper_ensemble import MS, ClientHost, Ensemble
+from model_parts.zookeeper_ensemble import MS, ClientHost, Ensemble
 
 from fencepost.model.protocol.zookeeper import Acl, Acls, CheckOp, CreateOp, DeleteOp, SetDataOp, ZkResult
 

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
 from steps.transactional_log import BASE_TIME_MS, Batch, End, Fetched, Identity, Mark, Offset, Read, Send
 
 from fencepost.model.protocol import data, transaction

@@ -17,7 +17,7 @@ from steps.controller import (
     Step,
 )
 
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
 
 #: Long enough for a busy machine.
 _TIMEOUT = timedelta(seconds=60)

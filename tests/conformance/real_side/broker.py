@@ -17,9 +17,9 @@ from kio.records.writers import write_new_batch
 from steps.broker import DataStep, Describe, EpochEnd, Fetch, ListOffsets, NewProducer, Produce
 from steps.controller import NONE, Answer, CreateTopic, SetConfig, Step, without_producer_ids
 
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from real_side.controller import PROPERTIES, Facts, RealController, error_name
 from real_side.node import free_ports, node
 from real_side.processes import START_S

@@ -11,9 +11,9 @@ from typing import Any
 from steps.consumer_group import TOPICS
 from steps.controller import CreateTopic
 
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.protocol import consumer_group, group
 from real_side.broker import combined_node
 from real_side.controller import RealController, error_name

@@ -19,9 +19,9 @@ from steps.controller import (
 )
 from steps.metadata_state import MetadataState
 
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from real_side.administrator import (
     ENTITY_TYPES,
     MECHANISMS,

@@ -10,9 +10,9 @@ from typing import Any
 from steps.controller import CreateTopic
 from steps.group import Beat, Commit, FetchOffset, GroupAnswer, GroupStep, Join, Leave, Membership, Sync
 
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from real_side.broker import combined_node
 from real_side.controller import RealController, error_name
 from real_side.processes import START_S

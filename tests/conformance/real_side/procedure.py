@@ -16,8 +16,8 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from kazoo.client import KazooClient
 from testbeds.kraft_nodes import HEAP_MB, SMALL
 
-from fencepost.harness.real.zookeeper.session import QUIET
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.tools.real_time.zookeeper.session import QUIET
 from fencepost.model.procedures import settings as names
 from fencepost.model.procedures.settings import first_settings, listed_ids, settings_of_new
 from fencepost.model.procedures.steps import RELEASE, Action, Condition, ProcedureStep

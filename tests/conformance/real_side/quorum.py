@@ -25,9 +25,9 @@ from steps.quorum import (
     leader_and_epoch,
 )
 
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from real_side.controller import METADATA_TOPIC_ID, PROPERTIES, error_name
 from real_side.fake_voters import FakeVoter
 from real_side.node import CLUSTER_ID, free_ports, node

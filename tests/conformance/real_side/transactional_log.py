@@ -12,7 +12,7 @@ from kio.records.writers import write_new_batch
 from steps.transactional_log import BASE_TIME_MS, Batch, End, Fetched, Identity, Mark, Offset, Read, Send
 from testbeds.real_kraft import batches
 
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
 from real_side.broker import combined_node
 from real_side.controller import error_name
 from real_side.processes import START_S

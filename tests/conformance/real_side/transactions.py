@@ -13,9 +13,9 @@ from kio.records.writers import write_new_batch
 from steps.controller import CreateTopic
 from steps.transaction import LAST_EPOCH, LONG_MS, ORDERS, IdState, Outcome
 
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
 from fencepost.model.protocol import data, group, transaction
 from real_side.broker import combined_node
 from real_side.controller import RealController, error_name

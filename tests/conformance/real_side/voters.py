@@ -12,8 +12,8 @@ from kio.records.readers import read_batch
 from steps.voters import FETCH_TIMEOUT_S, FIRST, SECOND, Change, VotersStatus
 from testbeds.kraft_nodes import HEAP_MB
 
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.managed.kraft_cluster import LOGGING
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
+from fencepost.harness.tools.real_time.kafka.managed.kraft_cluster import LOGGING
 from real_side.controller import METADATA_TOPIC_ID, error_name
 from real_side.node import CLUSTER_ID, FORMAT, format_storage, free_ports, java, write_properties
 from real_side.processes import Processes

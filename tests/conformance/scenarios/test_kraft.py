@@ -27,7 +27,7 @@ from testbeds.kraft_nodes import kraft_nodes
 from testbeds.model_kraft import ModelKRaftTestbed
 from testbeds.real_kraft import RealKRaftTestbed
 
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.configuration.shape import Shape
 

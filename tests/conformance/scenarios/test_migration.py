@@ -16,7 +16,7 @@ from testbeds.migration_nodes import migration_nodes
 from testbeds.model_migration import ModelMigrationTestbed
 from testbeds.real_migration import RealMigrationTestbed
 
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.model.bugs.catalogue import all_bugs
 
 

@@ -12,18 +12,18 @@ from itertools import count, permutations
 from typing import Any
 
 from comparisons.decisions import new_comparison
-from controller_node import CONFIG
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, rule
+from model_parts.controller_node import CONFIG
 
-from fencepost.harness.kafka_code.controller.comparison import (
+from fencepost.harness.java.kafka_code.controller.comparison import (
     ComparedDecisions,
     DecisionComparison,
     has_arbitrary_size,
     outcome_of,
 )
-from fencepost.harness.kafka_code.controller.decisions import KafkaFault
-from fencepost.harness.kafka_code.controller.records import KafkaRecord
+from fencepost.harness.java.kafka_code.controller.decisions import KafkaFault
+from fencepost.harness.java.kafka_code.controller.records import KafkaRecord
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.bugs.released import flaws_of

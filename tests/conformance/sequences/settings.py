@@ -8,8 +8,8 @@ from pathlib import Path
 
 from hypothesis import HealthCheck, settings
 from model_side.release_39 import VERSION as OLDEST
-from prerequisites import providing
 from real_side.node import VERSIONS
+from suite.prerequisites import providing
 
 from fencepost.harness.java.distributions import kafka_artifacts
 

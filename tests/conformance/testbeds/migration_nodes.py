@@ -8,7 +8,7 @@ from kazoo.client import KazooClient
 from real_side.node import CLUSTER_ID, format_storage, free_ports, java, write_properties
 from real_side.processes import START_S, Processes
 
-from fencepost.harness.real.zookeeper.session import QUIET
+from fencepost.harness.tools.real_time.zookeeper.session import QUIET
 from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT, ZOOKEEPER
 from testbeds.kraft_nodes import HEAP_MB, SMALL
 from testbeds.migration import MODELLED

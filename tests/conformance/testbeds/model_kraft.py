@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from fencepost.harness.simulation.spec.timing import latencies
+from fencepost.harness.spec.timing import latencies
 from fencepost.histories.recorder import Recorder
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster

@@ -5,7 +5,7 @@ from typing import Any
 from model_side.controller import ModelController
 from steps.controller import Step
 
-from fencepost.harness.simulation.spec.timing import latencies
+from fencepost.harness.spec.timing import latencies
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import behaviour_patches
 from fencepost.model.cluster.simulated_cluster import ClusterSetup

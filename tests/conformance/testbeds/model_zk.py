@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from fencepost.harness.simulation.spec.timing import latencies
+from fencepost.harness.spec.timing import latencies
 from fencepost.histories.recorder import Recorder
 from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.cluster.zk_cluster import ZkCluster

@@ -18,8 +18,8 @@ from real_side.controller_proxy import ControllerProxy
 from real_side.node import CLUSTER_ID
 from steps.controller import Step
 
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from testbeds.base import NO_PARTITION, NO_VIEW, PATIENCE_S, ClusterView, PartitionView, PendingRequest
 from testbeds.groups import SESSION_S, Commit, GroupAnswer, GroupRequest, Heartbeat, Join, Sync
 from testbeds.kraft import Delay, KRaftTestbed, MetadataRecord, QuorumView

@@ -11,8 +11,8 @@ from real_side.administrator import Administrator, error_name
 from real_side.controller import RealController
 from steps.controller import Step
 
-from fencepost.harness.real.kafka.connection.wire import Connection, schema
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.connection.wire import Connection, schema
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.model.zk_controller import znodes
 from testbeds.migration import COMPARED_PATHS, MigrationTestbed
 from testbeds.migration_nodes import CONTROLLER_ID, MigrationNodes

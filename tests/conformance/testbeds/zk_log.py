@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from fencepost.harness.real.zookeeper.transaction_log import committed_changes
+from fencepost.harness.engines.servers.transaction_log import committed_changes
 from testbeds.zk import BROKER_IDS, CONTROLLER, CONTROLLER_EPOCH, Change, PartitionState
 
 

@@ -6,11 +6,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
 from fencepost.checkers.core.decision import verdict_of
-from fencepost.harness.checked_run.run import run
 from fencepost.harness.cli.commands.common.flaw_output import flaw_rows
+from fencepost.harness.judging.run import run
 from fencepost.harness.property.cluster.marker import specs_of
 from fencepost.harness.results.runs.loading import load_run
 from fencepost.harness.results.runs.recheck import recheck
@@ -20,8 +20,8 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.simulation.spec.as_released import as_released
+from fencepost.harness.spec.as_released import as_released
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_entries
 
 _LOCKOUT = ("--schedule", "late-registration")
@@ -50,7 +50,7 @@ _CONFIRMED = {
 @pytest.fixture
 def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("fencepost.harness.checked_run.explanation.WORK", 0)
+    monkeypatch.setattr("fencepost.harness.judging.explanation.WORK", 0)
     return in_process(monkeypatch, capsys)
 
 

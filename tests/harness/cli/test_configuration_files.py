@@ -3,10 +3,10 @@
 from pathlib import Path
 
 import pytest
-from command_line import in_process, spec_of
+from suite.command_line import in_process, spec_of
 
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.spec.reading import spec_from_data
 from fencepost.model.configuration.client import read_client_file
 from fencepost.model.configuration.environment import (
     container_properties,

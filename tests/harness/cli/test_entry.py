@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
 
 from fencepost.harness.cli import entry
 from fencepost.harness.runtime.text.program import runnable

@@ -4,13 +4,13 @@ import json
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
-from fencepost.harness.application.deployment.planned_faults import planned_fault
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.result import check_events
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.tools.applications.deployment.planned_faults import planned_fault
 from fencepost.histories.fault_families import INVARIANT_FAULTS, family_of
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.selection import selected_kinds

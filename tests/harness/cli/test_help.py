@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import click
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
 
 from fencepost.harness.cli.entry import cli
 from fencepost.harness.cli.help import FIRST, OTHER, GroupedCommand

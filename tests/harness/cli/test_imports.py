@@ -34,7 +34,7 @@ ALLOWED = {
         "unused_values",
         "verbatim",
     },
-    "fencepost.harness": {"cli", "run_options", "results", "runtime"},
+    "fencepost.harness": {"cli", "options", "results", "runtime"},
     "fencepost.harness.results": {"checking", "history_check", "terminal"},
     "fencepost.harness.cli.commands": {"check"},
     "fencepost.harness.results.terminal": {"progress"},
@@ -68,9 +68,9 @@ def test_a_campaign_without_files_imports_no_reader_no_advice_and_no_real_server
     command = [sys.executable, "-c", program, "campaign", "--runs=1", "--jobs=1", "--duration=3s", "--store", tmp_path]
     modules = set(subprocess.run(command, capture_output=True, text=True, check=True).stderr.split())
     packages = {name.split(".")[2] for name in modules if name.startswith("fencepost.harness.")}
-    packages -= {"java", "kafka_code"}  # A spec can name Kafka's code.
-    assert packages == {"cli", "results", "run_options", "runtime", "search", "simulation", "checked_run", "engines"}
-    assert "yaml" not in modules
+    packages -= {"java"}  # A spec can name Kafka's code.
+    assert packages == {"cli", "results", "options", "runtime", "search", "spec", "simulation", "judging", "engines"}
+    assert {"yaml", "fencepost.harness.options.cluster_files", "fencepost.harness.engines.servers"}.isdisjoint(modules)
 
 
 def test_the_list_of_bugs_imports_no_checker_and_no_search() -> None:

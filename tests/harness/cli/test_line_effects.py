@@ -7,16 +7,16 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import Command, in_process
 from hypothesis import given, settings
+from suite.command_line import Command, in_process
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.property.strategies.faults import schedules
 from fencepost.harness.results.analysis.fault_effects import fault_effects
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.schedules.schedule_file import schedule_of
-from fencepost.harness.simulation.spec.fault_times import long_enough
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.fault_times import long_enough
+from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.schedules.schedule_file import schedule_of
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.fault_families import family_of
 from fencepost.nemesis.core.faults import Fault

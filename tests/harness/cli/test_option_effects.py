@@ -3,11 +3,11 @@
 import json
 
 import pytest
-from command_line import spec_of
+from suite.command_line import spec_of
 
+from fencepost.harness.options.option_effects import bug_notes
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
-from fencepost.harness.run_options.option_effects import bug_notes
-from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
+from fencepost.harness.spec.run_spec import RunSpec, uses_transactions
 from fencepost.histories.errors import InputError
 
 WRITE = {

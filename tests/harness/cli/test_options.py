@@ -10,15 +10,15 @@ from unittest import mock
 
 import click
 import pytest
-from command_line import Command, in_process, spec_of
+from suite.command_line import Command, in_process, spec_of
 
 from fencepost.harness.cli.commands.real import command as real
 from fencepost.harness.cli.commands.real.kafka import kafka
 from fencepost.harness.cli.commands.real.servers import class_path_for
 from fencepost.harness.cli.entry import cli
-from fencepost.harness.real.run.lifecycle import requested
-from fencepost.harness.run_options.given import ClusterOptions
-from fencepost.harness.simulation.schedules.schedule_file import examples, given_schedule
+from fencepost.harness.options.given import ClusterOptions
+from fencepost.harness.spec.schedules.schedule_file import examples, given_schedule
+from fencepost.harness.tools.real_time.run.lifecycle import requested
 from fencepost.histories.errors import InputError
 
 SHARED = [

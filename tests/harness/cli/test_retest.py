@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from browser import tab
+from suite.browser import tab
 
 pytestmark = pytest.mark.soak
 SERVICE = """

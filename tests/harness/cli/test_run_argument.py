@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 from click.shell_completion import ShellComplete
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
 from fencepost.harness.cli.entry import cli
 from fencepost.harness.results.runs.store import latest_run, stored_runs
-from fencepost.harness.simulation.schedules.schedule_file import examples, given_schedule, mode_for
+from fencepost.harness.spec.schedules.schedule_file import examples, given_schedule, mode_for
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import read_json
 

@@ -4,7 +4,7 @@ import re
 import sys
 
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
 
 ONE_SEED = ("--runs", 1, "--jobs", 1, "--duration", "2s", "--branches", 1)
 PRODUCER = """\

@@ -6,14 +6,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
 
 from fencepost.harness.cli.commands.application.command import exec_command
 from fencepost.harness.cli.commands.application.options import ExecOptions
 from fencepost.harness.cli.commands.application.stored_cluster import with_stored_cluster
 from fencepost.harness.cli.commands.real.kafka import kafka
-from fencepost.harness.real.run.spec import RealRunSpec
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.engines.servers.real_spec import RealRunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.wire.spec import live_defaults
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.releases import FOR_REAL_CLIENTS

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import click
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
 from fencepost.harness.cli.entry import cli
-from fencepost.harness.kafka_code.coverage.report import check_folder
+from fencepost.harness.java.kafka_code.coverage.report import check_folder
 from fencepost.histories.errors import InputError
 
 RUN = Path(__file__).parents[2] / "compatibility" / "format_1" / "kraft-1"

@@ -5,15 +5,15 @@ import random
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
+from fencepost.harness.options.given import SimulationOptions
+from fencepost.harness.options.run_spec import build_spec
 from fencepost.harness.property.cluster.run_spec import spec_of_run
 from fencepost.harness.property.defaults import SHAPE, ClusterSettings
-from fencepost.harness.run_options.given import SimulationOptions
-from fencepost.harness.run_options.run_spec import build_spec
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.faults import Fault

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from plugged_pytest import assert_only_these_fail, failures
+from suite.plugged_pytest import assert_only_these_fail, failures
 
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.cluster.marker import specs_of

@@ -8,16 +8,16 @@ import pytest
 from hypothesis import Phase, find, given, settings
 from hypothesis import strategies as st
 from hypothesis.errors import FailedHealthCheck, Unsatisfiable
-from plugged_pytest import run_pytest
+from suite.plugged_pytest import run_pytest
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterUnderTest
 from fencepost.harness.property.cluster.marker import specs_of
 from fencepost.harness.property.context import context
 from fencepost.harness.property.strategies import specs as spec_strategies
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.operations.reading import read_operations
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.operations.reading import read_operations
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES
 from fencepost.strategies import Fault, Trigger, faults
@@ -236,7 +236,7 @@ def test_without_the_plugin_hypothesis_fails_the_test(monkeypatch: pytest.Monkey
 TESTS = """
 import pytest
 from hypothesis import Phase, example, given, settings, strategies as st
-from fencepost.harness.checked_run import run
+from fencepost.harness.judging import run
 from fencepost.strategies import Fault, Trigger, scenarios, schedules, triggers
 from fencepost.testing import *
 

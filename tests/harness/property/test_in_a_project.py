@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from plugged_pytest import assert_only_these_fail, failures
+from suite.plugged_pytest import assert_only_these_fail, failures
 
 PLUGIN = """
 import pytest, types

@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
+from fencepost.harness.options.given import SimulationOptions
+from fencepost.harness.options.run_spec import build_spec
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.cluster.marker import specs_of
 from fencepost.harness.property.context import FencepostWarning
-from fencepost.harness.run_options.given import SimulationOptions
-from fencepost.harness.run_options.run_spec import build_spec
 from fencepost.histories.errors import InputError
 
 

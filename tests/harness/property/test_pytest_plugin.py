@@ -5,8 +5,8 @@ import shlex
 from pathlib import Path
 
 import pytest
-from command_line import in_process
-from plugged_pytest import run_pytest
+from suite.command_line import in_process
+from suite.plugged_pytest import run_pytest
 
 SCRIPTED = """\
 import pytest

@@ -10,9 +10,9 @@ from hypothesis import strategies as st
 
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.strategies.operations import FUNCTIONS, framed
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.schedule.reading import kinds_of
 from fencepost.strategies import Fault, Scenario, faults, operations, scenarios, schedules, specs, workloads

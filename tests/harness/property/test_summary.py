@@ -7,8 +7,8 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from plugged_pytest import assert_only_these_fail, failures, run_pytest
-from soak_cases import soak_after
+from suite.plugged_pytest import assert_only_these_fail, failures, run_pytest
+from suite.soak_cases import soak_after
 
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.session import SessionSummary

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given, settings
 
 from fencepost.harness.property.strategies.operations import steady_load
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream
 from fencepost.strategies import TRANSACTIONAL, scenarios, transactions

@@ -5,11 +5,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from plugged_pytest import run_pytest
+from suite.plugged_pytest import run_pytest
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.strategies import Fault
 from fencepost.testing import Call, FencepostWarning, System, exercise

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from plugged_pytest import run_pytest
+from suite.plugged_pytest import run_pytest
 
 pytestmark = pytest.mark.slow
 

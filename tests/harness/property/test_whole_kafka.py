@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from prerequisites import providing
+from suite.prerequisites import providing
 
 from fencepost.checkers.core.verdict import INVALID
 from fencepost.harness.engines.kafka import jvms
@@ -15,7 +15,7 @@ from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.cluster.marker import specs_of
 from fencepost.harness.results.runs.run_report import store_run
-from fencepost.harness.simulation.obstacles.virtual_obstacles import fault_obstacles
+from fencepost.harness.spec.obstacles.virtual_obstacles import fault_obstacles
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.faults import Fault
 from fencepost.strategies import faults

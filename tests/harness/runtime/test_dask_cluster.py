@@ -12,10 +12,9 @@ from dataclasses import replace
 from pathlib import Path
 from unittest.mock import ANY
 
-import number_tasks
-import pool_tasks
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
+from workers import number_tasks, pool_tasks
 
 from fencepost.harness.runtime import dask_cluster
 from fencepost.harness.runtime.dask_cluster import DaskCluster
@@ -23,12 +22,12 @@ from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.model.configuration.shape import Shape
 
 pytest.importorskip("distributed")
-from dask_processes import DaskProcesses
+from workers.dask_processes import DaskProcesses
 
 SMALL = RunSpec(seed=0, duration_us=1_000_000, shape=Shape(1, 1, 1))
 

@@ -2,8 +2,8 @@
 
 import multiprocessing
 
-import number_tasks
 import pytest
+from workers import number_tasks
 
 from fencepost.harness.runtime.pool import NotYet, Pool
 from fencepost.histories.errors import FencepostError, InputError

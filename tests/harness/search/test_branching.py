@@ -7,10 +7,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.pool import Pool
 from fencepost.harness.search.branching.cases import branch_cases
@@ -19,9 +19,9 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed, store_runs
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.recorder import Recorder
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster

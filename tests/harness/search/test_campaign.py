@@ -4,8 +4,8 @@ import json
 import re
 from dataclasses import replace
 
-import pool_tasks
 import pytest
+from workers import pool_tasks
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.gaps import Gap, GapKind
@@ -19,8 +19,8 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec.features import kinds_of_features
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.features import kinds_of_features
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import StoreError
 from fencepost.histories.store import read_json
 from fencepost.nemesis.schedule.reading import kinds_of

@@ -4,10 +4,10 @@ import json
 from dataclasses import replace
 from types import SimpleNamespace
 
-import pool_tasks
 import pytest
-from command_line import in_process
-from reported import reported
+from reports.reported import reported
+from suite.command_line import in_process
+from workers import pool_tasks
 
 from fencepost.harness.cli.commands.bugs import output as bug_output
 from fencepost.harness.search import hunt as hunts

@@ -9,8 +9,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-import pool_tasks
 import pytest
+from workers import pool_tasks
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.cli.commands.campaign import export as campaign_export
@@ -23,7 +23,7 @@ from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import KEPT, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.store import read_json
 
 

@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-import pool_tasks
 import pytest
+from workers import pool_tasks
 
 from fencepost.harness.runtime import pool
 from fencepost.harness.search.campaign import run_campaign

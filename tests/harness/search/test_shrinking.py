@@ -5,12 +5,12 @@ import shutil
 from dataclasses import replace
 
 import pytest
-from command_line import in_process
-from reported import reported
-from steady_workload import with_steady_workload
+from reports.reported import reported
+from small_runs.steady_workload import with_steady_workload
+from suite.command_line import in_process
 
-from fencepost.harness.checked_run import run as runs
 from fencepost.harness.cli.commands.common import shrink_output
+from fencepost.harness.judging import run as runs
 from fencepost.harness.results.runs.replay import replay, stored_spec
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.search import shrinking
@@ -30,10 +30,10 @@ from fencepost.harness.search.shrinking.passes import (
 )
 from fencepost.harness.search.shrinking.shrinker import CandidateRunner, CandidateSpec, FailedRun, attempt, begin
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.simulation.spec.generated_cluster import GENERATED
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.workload.clients import new_topic, one_write
+from fencepost.harness.spec.generated_cluster import GENERATED
+from fencepost.harness.spec.generators.clients import new_topic, one_write
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.histories.errors import InputError
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.shape import Shape

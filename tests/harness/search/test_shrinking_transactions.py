@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from transactional_run import TO_0, TO_1, WORKER, spec_with, txn
+from small_runs.transactional_run import TO_0, TO_1, WORKER, spec_with, txn
 
 from fencepost.harness.cli.commands.common.shrink_output import print_shrunk
 from fencepost.harness.search.shrinking import shrink_spec

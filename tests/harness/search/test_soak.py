@@ -5,9 +5,9 @@ import re
 import shutil
 import subprocess
 
-import pool_tasks
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
+from workers import pool_tasks
 
 from fencepost import __version__
 from fencepost.harness.cli.commands.campaign import output as campaign_output
@@ -15,7 +15,7 @@ from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search import soak as soaks
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError, StoreError
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from reported import reported
+from reports.reported import reported
 
 from fencepost.harness.runtime.pool import NotYet, TaskResult
 from fencepost.harness.search.campaign import run_campaign

@@ -6,12 +6,12 @@ from dataclasses import replace
 from itertools import islice
 
 import pytest
-from browser import tab
-from command_line import in_process
-from locations import ROOT
+from suite.browser import tab
+from suite.command_line import in_process
+from suite.locations import ROOT
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.report.campaign.files import rewrite_campaign_page
 from fencepost.harness.results.report.campaign.sweep_grid import CaseState
 from fencepost.harness.results.runs.replay import stored_spec
@@ -27,9 +27,9 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.sweep import subject
 from fencepost.harness.search.sweep.subject import FailoverSweep
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec, uses_transactions
-from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec, uses_transactions
+from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.vocabulary import Injected
 from fencepost.model.cluster.purposes import kind_of_znode
 from fencepost.model.configuration.shape import Shape

@@ -7,8 +7,8 @@ from pathlib import Path
 from types import ModuleType
 
 import pytest
-from wire_cluster import WireCluster, assert_valid
-from wire_messages import request_frame
+from on_the_wire.wire_cluster import WireCluster, assert_valid
+from on_the_wire.wire_messages import request_frame
 
 from fencepost.harness.wire.broker.api import APIS
 from fencepost.harness.wire.requests import check_declared

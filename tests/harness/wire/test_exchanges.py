@@ -3,10 +3,10 @@
 from collections.abc import Callable
 
 import pytest
-from wire_cluster import assert_valid
-from wire_exchanges import EXCHANGES, settings, stored_lines
-from wire_exchanges.peer import Peer
-from wire_peer import SimulatedPeer
+from on_the_wire.wire_cluster import assert_valid
+from on_the_wire.wire_exchanges import EXCHANGES, settings, stored_lines
+from on_the_wire.wire_exchanges.peer import Peer
+from on_the_wire.wire_peer import SimulatedPeer
 
 ON_ZOOKEEPER = (
     "versions_of_produce_and_fetch",

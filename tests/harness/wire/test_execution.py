@@ -5,11 +5,11 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from wire_cluster import WireCluster, WireConnection, assert_valid
-from wire_exchanges import EXCHANGES
-from wire_exchanges.records import produced
-from wire_messages import batch, record, request_frame, response_data
-from wire_peer import SimulatedPeer
+from on_the_wire.wire_cluster import WireCluster, WireConnection, assert_valid
+from on_the_wire.wire_exchanges import EXCHANGES
+from on_the_wire.wire_exchanges.records import produced
+from on_the_wire.wire_messages import batch, record, request_frame, response_data
+from on_the_wire.wire_peer import SimulatedPeer
 
 from fencepost.harness.results.debugger.checkpoints import ClusterPickler
 from fencepost.harness.wire.codec.batches import read_records

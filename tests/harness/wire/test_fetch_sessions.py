@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from typing import Any
 
 import pytest
-from wire_cluster import WireCluster, WireConnection, assert_valid
-from wire_exchanges.fetch_sessions import listing
-from wire_exchanges.records import produced
-from wire_messages import batch, request_frame, response_data
+from on_the_wire.wire_cluster import WireCluster, WireConnection, assert_valid
+from on_the_wire.wire_exchanges.fetch_sessions import listing
+from on_the_wire.wire_exchanges.records import produced
+from on_the_wire.wire_messages import batch, request_frame, response_data
 
 from fencepost.harness.wire.broker.census import Sender, has_fetch_sessions
 from fencepost.harness.wire.broker.fetch_sessions import NOT_FOUND, SESSION_ERRORS, WRONG_EPOCH

@@ -3,12 +3,12 @@
 from typing import Any
 
 import pytest
-from wire_cluster import assert_valid
-from wire_exchanges.groups import await_coordinator, joining, offsets, stable_member
-from wire_exchanges.transactions import Producer
-from wire_peer import SimulatedPeer
+from on_the_wire.wire_cluster import assert_valid
+from on_the_wire.wire_exchanges.groups import await_coordinator, joining, offsets, stable_member
+from on_the_wire.wire_exchanges.transactions import Producer
+from on_the_wire.wire_peer import SimulatedPeer
 
-from fencepost.harness.application.deployment.planned_faults import planned_faults
+from fencepost.harness.tools.applications.deployment.planned_faults import planned_faults
 from fencepost.harness.wire.broker.census import Sender
 from fencepost.harness.wire.error_cases import ErrorClass, possible_cases
 from fencepost.harness.wire.requests.offsets import COMMIT_ERRORS

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 import pytest
-from wire_exchanges import EXCHANGES, KEEP, share_groups
-from wire_messages import response_data
-from wire_peer import SimulatedPeer
+from on_the_wire.wire_exchanges import EXCHANGES, KEEP, share_groups
+from on_the_wire.wire_messages import response_data
+from on_the_wire.wire_peer import SimulatedPeer
 
-from fencepost.harness.application.deployment.planned_faults import planned_faults
+from fencepost.harness.tools.applications.deployment.planned_faults import planned_faults
 from fencepost.harness.wire.error_cases import APIS, error_cases
 from fencepost.model.broker.partition import Partition
 

@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
-from wire_cluster import WireCluster, WireConnection, assert_valid
-from wire_exchanges import logins, stored_lines
-from wire_exchanges.logins import USERS, plain_token, scram_final, scram_first, upsertion
-from wire_exchanges.peer import Peer
-from wire_messages import batch, framed, request_frame
-from wire_peer import SimulatedPeer
+from on_the_wire.wire_cluster import WireCluster, WireConnection, assert_valid
+from on_the_wire.wire_exchanges import logins, stored_lines
+from on_the_wire.wire_exchanges.logins import USERS, plain_token, scram_final, scram_first, upsertion
+from on_the_wire.wire_exchanges.peer import Peer
+from on_the_wire.wire_messages import batch, framed, request_frame
+from on_the_wire.wire_peer import SimulatedPeer
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.wire.execution import WireExecution

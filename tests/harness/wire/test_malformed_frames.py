@@ -5,11 +5,11 @@ import os
 import random
 
 import pytest
-from wire_cluster import WireCluster, assert_valid
-from wire_exchanges import EXCHANGES, PROPERTIES
-from wire_exchanges.records import produced
-from wire_messages import batch, framed, request_frame
-from wire_peer import SimulatedPeer
+from on_the_wire.wire_cluster import WireCluster, assert_valid
+from on_the_wire.wire_exchanges import EXCHANGES, PROPERTIES
+from on_the_wire.wire_exchanges.records import produced
+from on_the_wire.wire_messages import batch, framed, request_frame
+from on_the_wire.wire_peer import SimulatedPeer
 
 from fencepost.harness.wire.broker.api import APIS
 from fencepost.harness.wire.codec.batches import HEADER_BYTES, assembled, read_header

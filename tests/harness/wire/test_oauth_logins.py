@@ -3,10 +3,10 @@
 import base64
 
 import pytest
-from wire_cluster import assert_valid
-from wire_exchanges import logins, stored_lines
-from wire_exchanges.logins import USERS, bearer, plain_token, unsigned_token
-from wire_peer import SimulatedPeer
+from on_the_wire.wire_cluster import assert_valid
+from on_the_wire.wire_exchanges import logins, stored_lines
+from on_the_wire.wire_exchanges.logins import USERS, bearer, plain_token, unsigned_token
+from on_the_wire.wire_peer import SimulatedPeer
 
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import read_recording, write_recording

@@ -4,19 +4,19 @@ import json
 import pickle
 
 import pytest
-from wire_cluster import WireCluster, WireConnection, assert_valid, without_claims
-from wire_exchanges import EXCHANGES
-from wire_exchanges.records import produced
-from wire_messages import batch, request_frame, response_data
-from wire_peer import SimulatedPeer
+from on_the_wire.wire_cluster import WireCluster, WireConnection, assert_valid, without_claims
+from on_the_wire.wire_exchanges import EXCHANGES
+from on_the_wire.wire_exchanges.records import produced
+from on_the_wire.wire_messages import batch, request_frame, response_data
+from on_the_wire.wire_peer import SimulatedPeer
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.settlement import conclude
-from fencepost.harness.application.deployment.planned_faults import planned_faults
 from fencepost.harness.results.debugger.checkpoints import ClusterPickler
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.tools.applications.deployment.planned_faults import planned_faults
 from fencepost.harness.wire.broker.census import Sender
 from fencepost.harness.wire.error_cases import ErrorClass, error_cases, possible_cases
 from fencepost.harness.wire.execution import WireExecution

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from declared_fields import differences
-from soak_cases import soak_after
-from wire_cluster import assert_valid
+from on_the_wire.wire_cluster import assert_valid
+from oracles.declared_fields import differences
+from suite.soak_cases import soak_after
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.wire.execution import WireExecution

@@ -2,9 +2,9 @@ import gzip
 from pathlib import Path
 
 import pytest
-from wire_cluster import WireCluster
-from wire_exchanges.records import produced
-from wire_messages import batch
+from on_the_wire.wire_cluster import WireCluster
+from on_the_wire.wire_exchanges.records import produced
+from on_the_wire.wire_messages import batch
 
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Input, Kind, Recording, read_recording, write_recording

@@ -3,8 +3,8 @@ import time
 from dataclasses import replace
 
 import pytest
-from wire_exchanges.records import produced
-from wire_messages import batch, record, request_frame
+from on_the_wire.wire_exchanges.records import produced
+from on_the_wire.wire_messages import batch, record, request_frame
 
 from fencepost.harness.wire.server import MAX_CATCH_UP_US, WireServer
 from fencepost.harness.wire.spec import Limits, Topic, wire_spec

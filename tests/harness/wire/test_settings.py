@@ -1,11 +1,11 @@
 """A setting has its effect, is refused, or is named. `test_exchanges.py` compares each one with real brokers."""
 
 import pytest
-from wire_cluster import WireCluster, assert_valid
-from wire_exchanges.records import produced
-from wire_messages import batch
+from on_the_wire.wire_cluster import WireCluster, assert_valid
+from on_the_wire.wire_exchanges.records import produced
+from on_the_wire.wire_messages import batch
 
-from fencepost.harness.simulation.schedules.schedule_file import read_schedule
+from fencepost.harness.spec.schedules.schedule_file import read_schedule
 from fencepost.harness.wire.codec.compression import NAMED_CODECS, compress, decompress
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.spec import Topic, wire_spec

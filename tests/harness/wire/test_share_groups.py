@@ -1,11 +1,11 @@
 """Share groups over the wire: the responses of real Kafka, a closed connection, and a group's own settings."""
 
 import pytest
-from checked_history import broken_rules
-from share_history import OF_SIMULATION
-from wire_cluster import assert_valid
-from wire_exchanges import share_groups, stored_lines
-from wire_peer import SimulatedPeer
+from on_the_wire.wire_cluster import assert_valid
+from on_the_wire.wire_exchanges import share_groups, stored_lines
+from on_the_wire.wire_peer import SimulatedPeer
+from written.checked_history import broken_rules
+from written.share_history import OF_SIMULATION
 
 from fencepost.model.broker.share.membership import ShareMembership
 

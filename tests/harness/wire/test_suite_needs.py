@@ -3,10 +3,10 @@
 from pathlib import Path
 
 import pytest
-from plugged_pytest import run_pytest
-from wire_cluster import WireCluster, assert_valid
-from wire_exchanges.records import produced
-from wire_messages import batch, framed, request_frame
+from on_the_wire.wire_cluster import WireCluster, assert_valid
+from on_the_wire.wire_exchanges.records import produced
+from on_the_wire.wire_messages import batch, framed, request_frame
+from suite.plugged_pytest import run_pytest
 
 from fencepost.harness.wire.spec import Topic, wire_spec
 from fencepost.histories.errors import InputError

@@ -1,7 +1,7 @@
 """Real clients create and read tiered topics."""
 
-from tiered_failover import PROPERTIES, check_failover
-from wire_cluster import WireCluster, assert_valid
+from on_the_wire.tiered_failover import PROPERTIES, check_failover
+from on_the_wire.wire_cluster import WireCluster, assert_valid
 
 from fencepost.harness.wire.spec import wire_spec
 

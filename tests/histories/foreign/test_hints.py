@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 import pytest
-from history_files import op, write_lines
+from foreign.history_files import op, write_lines
 
 from fencepost import check_history
 from fencepost.histories.errors import InputError

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import Command, in_process
-from history_files import Fields, go, op, write_lines
+from foreign.history_files import Fields, go, op, write_lines
+from suite.command_line import Command, in_process
 
 from fencepost import HistoryResult, check_history
 from fencepost.histories.errors import InputError

@@ -7,9 +7,9 @@ import sys
 from pathlib import Path
 
 import pytest
+from foreign.peers import HISTORIES, expected, needs_histories
 from hypothesis import given
 from hypothesis import strategies as st
-from peers import HISTORIES, expected, needs_histories
 
 from fencepost.histories.errors import HistoryError, InputError
 from fencepost.histories.event import Event

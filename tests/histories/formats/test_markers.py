@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from history_files import go, op, write_lines
+from foreign.history_files import go, op, write_lines
 
 from fencepost import check_history
 from fencepost.histories.errors import HistoryError

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from history_files import write_lines
+from foreign.history_files import write_lines
 
 from fencepost import check_history
 from fencepost.checkers.linearizability.models.s2_stream import chained

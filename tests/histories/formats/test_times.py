@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta, timezone
 from pathlib import Path
 
 import pytest
-from history_files import write_lines
+from foreign.history_files import write_lines
 
 from fencepost import check_history
 from fencepost.histories.errors import HistoryError

@@ -7,7 +7,7 @@ import json
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
 from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.runtime.text.printer import Printer

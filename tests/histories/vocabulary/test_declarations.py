@@ -3,8 +3,8 @@
 import pickle
 
 import pytest
-from declared_fields import differences
-from locations import FORMAT_1
+from oracles.declared_fields import differences
+from suite.locations import FORMAT_1
 
 from fencepost import RunSpec, read_history, run
 from fencepost.checkers.suite.checker_set import run_checkers

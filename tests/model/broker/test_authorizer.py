@@ -3,8 +3,8 @@
 import dataclasses
 
 import pytest
-from kernel_nodes import two_nodes
-from live_cluster import LiveCluster
+from model_parts.kernel_nodes import two_nodes
+from model_parts.live_cluster import LiveCluster
 
 from fencepost.model.broker.authorizer import Authorizer
 from fencepost.model.configuration.modelled import KafkaConfig

@@ -1,6 +1,6 @@
 """A broker resends its requests to the active controller when the responses are lost."""
 
-from live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest

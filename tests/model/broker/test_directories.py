@@ -4,14 +4,14 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from steady_workload import with_steady_workload
+from small_runs.steady_workload import with_steady_workload
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_validation import check_spec
-from fencepost.harness.simulation.workload.clients import topic_creations
+from fencepost.harness.judging.run import run
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.generators.clients import topic_creations
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.schedule_file import asked, read_schedule
+from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.model.broker.lifecycle import BrokerLifecycle
 from fencepost.model.configuration.cluster.reading import read_cluster

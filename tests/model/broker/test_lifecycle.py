@@ -3,9 +3,9 @@
 from itertools import pairwise
 
 import pytest
-from live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
 
-from fencepost.harness.simulation.spec.timing import latencies
+from fencepost.harness.spec.timing import latencies
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.lifecycle import STARTING

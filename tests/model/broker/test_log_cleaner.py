@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from checked_history import broken_rules
-from live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
+from written.checked_history import broken_rules
 
 from fencepost.checkers.kafka.derived.compaction import Compactions
 from fencepost.checkers.kafka.derived.logs import DerivedFromLogs

@@ -1,7 +1,7 @@
 """When a broker syncs its logs: log.flush.interval.messages, log.flush.interval.ms, and their topic overrides."""
 
 import pytest
-from live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
 
 BROKERS = (1, 2, 3)
 

@@ -1,6 +1,6 @@
 """Finding logs by topic-partition: those that were on disk at the start, and those opened later."""
 
-from kernel_nodes import two_nodes
+from model_parts.kernel_nodes import two_nodes
 
 from fencepost.model.broker.log_manager import LogManager
 from fencepost.model.broker.storage.batch_file import BatchFile

@@ -3,7 +3,7 @@
 from copy import deepcopy
 
 import pytest
-from live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
 
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.protocol.data import DeleteRecordsRequest

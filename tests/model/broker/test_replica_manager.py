@@ -3,9 +3,9 @@
 from typing import Any
 
 import pytest
-from kernel_nodes import two_nodes
-from live_cluster import MS, SECOND, LiveCluster
-from record_batches import batch
+from model_parts.kernel_nodes import two_nodes
+from model_parts.live_cluster import MS, SECOND, LiveCluster
+from model_parts.record_batches import batch
 
 from fencepost.model.broker.storage.log_directory import LogDirectory
 from fencepost.model.broker.storage.replica_log import UNDEFINED, ReplicaLog

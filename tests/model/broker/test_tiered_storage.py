@@ -1,13 +1,13 @@
 """Tiered topics in the model. Each run also passes all rules."""
 
 import pytest
-from declared_fields import differences
-from tiered_runs import fault, named, tiered_run, violated, writes
+from oracles.declared_fields import differences
+from small_runs.tiered_runs import fault, named, tiered_run, violated, writes
 
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.checked_run.run import run as run_spec
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of, uses_tiered_topics
+from fencepost.harness.judging.run import run as run_spec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec, config_of, uses_tiered_topics
 from fencepost.histories.errors import InputError
 
 

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
 
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.model.client.fetched_records import visible_records

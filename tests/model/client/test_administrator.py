@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from record_batches import batches_of
-from scripted_brokers import REFUSED, ScriptedClient
+from model_parts.record_batches import batches_of
+from model_parts.scripted_brokers import REFUSED, ScriptedClient
 
 from fencepost.model.client.metadata import UNKNOWN, Metadata
 from fencepost.model.configuration.modelled import ClientConfig

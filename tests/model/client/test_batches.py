@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from scripted_brokers import REFUSED, ScriptedClient
+from model_parts.scripted_brokers import REFUSED, ScriptedClient
 
 from fencepost.model.client.batches import ACKNOWLEDGED, IN_FLIGHT, WAITING, ProducerBatches
 from fencepost.model.protocol import errors

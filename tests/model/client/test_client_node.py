@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import COMPLETIONS, INFO, INVOKE
 from fencepost.histories.header import OPERATORS_PROCESS
 

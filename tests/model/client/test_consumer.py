@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from scripted_brokers import REFUSED, ScriptedClient
+from model_parts.scripted_brokers import REFUSED, ScriptedClient
 
 from fencepost.histories.event import Event
 from fencepost.model.client.client_node import ClientNode

@@ -1,8 +1,8 @@
 """The consumer's filter of a fetch response, and the isolation level of its operations."""
 
 import pytest
-from record_batches import batch, marker, transactional
-from scripted_brokers import ScriptedClient
+from model_parts.record_batches import batch, marker, transactional
+from model_parts.scripted_brokers import ScriptedClient
 
 from fencepost.model.client.fetched_records import visible_records
 from fencepost.model.protocol.data import FetchRequest, FetchResponse

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from scripted_brokers import REFUSED, ScriptedClient
+from model_parts.scripted_brokers import REFUSED, ScriptedClient
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (

@@ -3,11 +3,11 @@
 from collections import Counter
 
 import pytest
-from steady_workload import with_steady_workload
+from small_runs.steady_workload import with_steady_workload
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.shape import Shape
 
 #: The response to a write is lost after the leader has appended it.

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from scripted_brokers import ScriptedClient
+from model_parts.scripted_brokers import ScriptedClient
 
 from fencepost.model.protocol.data import ProduceRequest
 

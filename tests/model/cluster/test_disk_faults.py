@@ -3,9 +3,9 @@
 from typing import Any
 
 import pytest
-from kernel_nodes import EchoNode, kinds, two_nodes
-from live_cluster import MS, SECOND, LiveCluster
-from live_zk_cluster import LiveZkCluster
+from model_parts.kernel_nodes import EchoNode, kinds, two_nodes
+from model_parts.live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_zk_cluster import LiveZkCluster
 
 from fencepost.model.kernel.disk import BROKEN, FULL
 from fencepost.model.protocol import errors

@@ -3,9 +3,9 @@
 from collections import Counter
 
 import pytest
-from live_cluster import SECOND, Hand
+from model_parts.live_cluster import SECOND, Hand
 
-from fencepost.harness.simulation.spec.timing import latencies
+from fencepost.harness.spec.timing import latencies
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.initial_topics.ensemble import KEEPING_STATES, write_zookeeper_topics

@@ -3,12 +3,12 @@
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
-from locations import SHARED
+from suite.command_line import Command, in_process
+from suite.locations import SHARED
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.checked_zookeeper import GivenZooKeeper, read_zookeeper_properties
 from fencepost.model.configuration.effective import effective_config

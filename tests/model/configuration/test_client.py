@@ -4,14 +4,14 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from partition_history import KEY, PartitionHistory
-from scripted_brokers import ScriptedClient
-from steady_workload import with_steady_workload
+from model_parts.scripted_brokers import ScriptedClient
+from small_runs.steady_workload import with_steady_workload
+from written.partition_history import KEY, PartitionHistory
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.effective import AS_CONFIGURED, effective_config
 from fencepost.model.configuration.properties_file import PropertyError
 from fencepost.model.protocol import errors

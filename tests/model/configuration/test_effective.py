@@ -5,14 +5,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import Command, in_process
-from steady_workload import with_steady_workload
+from small_runs.steady_workload import with_steady_workload
+from suite.command_line import Command, in_process
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
+from fencepost.harness.options.given import SimulationOptions
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
-from fencepost.harness.run_options.given import SimulationOptions
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec, config_of
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, effective_config
 from fencepost.model.configuration.key_settings import unmodelled_risks
 from fencepost.model.configuration.properties_file import Property, PropertyError
@@ -210,7 +210,7 @@ def test_the_command_prints_the_configuration_below_the_verdict(command: Command
 )
 def test_the_profile_of_a_users_own_file(command: Command, arguments: list[str], profile: str) -> None:
     from fencepost.harness.cli.commands.runs.run import run as run_command
-    from fencepost.harness.run_options.run_spec import build_spec
+    from fencepost.harness.options.run_spec import build_spec
 
     options = run_command.make_context("run", list(arguments)).params
     assert build_spec(1, SimulationOptions.of(options)).spec.profile == profile

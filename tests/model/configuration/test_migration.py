@@ -4,12 +4,12 @@ import json
 from pathlib import Path
 
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
 
-from fencepost.harness.advice.assessing import migration
-from fencepost.harness.advice.compare.migration import STEPS
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.tools.advice.assessing import migration
+from fencepost.harness.tools.advice.compare.migration import STEPS
 from fencepost.model.bugs.migration_flaws import SkipsEpochCheck
 from fencepost.model.configuration.cluster.reading import read_cluster
 from fencepost.model.configuration.properties_file import Property

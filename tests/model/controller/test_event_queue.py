@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from controller_node import A_MOMENT_US, CONFIG, ControllerWorld
+from model_parts.controller_node import A_MOMENT_US, CONFIG, ControllerWorld
 
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.metadata.image import MetadataImage

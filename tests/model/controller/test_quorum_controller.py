@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from raft_cluster import campaign_config
+from model_parts.raft_cluster import campaign_config
 
 from fencepost.histories.recorder import Recorder, digest
 from fencepost.model.configuration.modelled import KafkaConfig

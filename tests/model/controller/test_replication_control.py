@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from controller_node import CONFIG, ControllerWorld
+from model_parts.controller_node import CONFIG, ControllerWorld
 
 from fencepost.model.bugs.controller import AcceptsFencedMembers, FencesNewerLeader, IgnoresBrokerEpochsInIsr
 from fencepost.model.metadata.records import NO_LEADER

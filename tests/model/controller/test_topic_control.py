@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from controller_node import CONFIG, ControllerWorld
+from model_parts.controller_node import CONFIG, ControllerWorld
 
 from fencepost.model.protocol import errors
 

@@ -1,7 +1,7 @@
 """Connections behave like TCP: handshake, ordering, retransmission, and data that outlives its sender."""
 
 import pytest
-from kernel_nodes import EchoNode, kinds, two_nodes
+from model_parts.kernel_nodes import EchoNode, kinds, two_nodes
 
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.simulation import Simulation

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 import pytest
-from kernel_nodes import EchoNode, Ping, kinds, two_nodes
+from model_parts.kernel_nodes import EchoNode, Ping, kinds, two_nodes
 
 from fencepost.model.kernel.connection import Connection, Reply
 

@@ -3,7 +3,7 @@
 from functools import partial
 
 import pytest
-from kernel_nodes import kinds, stall_disk, two_nodes
+from model_parts.kernel_nodes import kinds, stall_disk, two_nodes
 
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.randomness import Stream, Streams

@@ -1,6 +1,6 @@
 """Late timers and full queues: one thread of a process falls behind while the others keep working."""
 
-from live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
 
 from fencepost.model.protocol.data import MetadataRequest
 

@@ -1,10 +1,10 @@
 """Work queues: a thread does one thing at a time, and each kind of work delays the node that does it."""
 
 import pytest
-from kernel_nodes import EchoNode, two_nodes
-from live_cluster import MS, LiveCluster
-from live_zk_cluster import LiveZkCluster
-from zookeeper_ensemble import Ensemble
+from model_parts.kernel_nodes import EchoNode, two_nodes
+from model_parts.live_cluster import MS, LiveCluster
+from model_parts.live_zk_cluster import LiveZkCluster
+from model_parts.zookeeper_ensemble import Ensemble
 
 from fencepost.model.kernel.process import Stalls, WorkQueue
 from fencepost.model.protocol.controller import AdminRequest

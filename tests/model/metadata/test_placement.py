@@ -6,16 +6,16 @@ from itertools import product
 from typing import Any
 
 import pytest
-from fake_cluster import FakeCluster
+from model_parts.fake_cluster import FakeCluster
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.schedules.schedule_file import read_schedule
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.simulation.spec_validation import check_spec
-from fencepost.harness.simulation.workload.clients import keeping_placement
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.generators.clients import keeping_placement
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.schedule_file import read_schedule
+from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.workload import Op
 from fencepost.model.cluster.initial_topics.topics import striped_topics

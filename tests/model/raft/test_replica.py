@@ -3,8 +3,8 @@
 from itertools import pairwise
 
 import pytest
-from kernel_nodes import stall_disk
-from raft_cluster import MS, SECOND, RaftCluster
+from model_parts.kernel_nodes import stall_disk
+from model_parts.raft_cluster import MS, SECOND, RaftCluster
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.raft import (

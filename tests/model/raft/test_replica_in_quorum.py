@@ -1,9 +1,9 @@
 """The whole Raft quorum: elections, failovers, crashes and random faults."""
 
 import pytest
-from kernel_nodes import stall_disk
-from raft_cluster import MS, SECOND, RaftCluster, violations
-from soak_cases import soak_after
+from model_parts.kernel_nodes import stall_disk
+from model_parts.raft_cluster import MS, SECOND, RaftCluster, violations
+from suite.soak_cases import soak_after
 
 from fencepost.model.kernel.randomness import Stream
 

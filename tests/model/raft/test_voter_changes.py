@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from checked_history import broken_rules
-from raft_cluster import MS, SECOND, RaftCluster, RaftNode
+from model_parts.raft_cluster import MS, SECOND, RaftCluster, RaftNode
+from written.checked_history import broken_rules
 
 from fencepost.checkers.kafka.quorum import check_quorum, elections, pre_vote
 from fencepost.checkers.kafka.quorum import log as quorum_log

@@ -3,11 +3,11 @@
 from typing import Any
 
 import pytest
-from live_cluster import MS, SECOND
-from live_zk_cluster import LiveZkCluster
+from model_parts.live_cluster import MS, SECOND
+from model_parts.live_zk_cluster import LiveZkCluster
 
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.protocol import errors

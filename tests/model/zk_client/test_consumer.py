@@ -3,12 +3,12 @@
 from typing import Any
 
 import pytest
-from soak_cases import soak_after
+from suite.soak_cases import soak_after
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.zk_client.rebalance import own_range

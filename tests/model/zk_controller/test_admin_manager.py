@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from zk_brokers import CONFIG, ZkWorld
+from model_parts.zk_brokers import CONFIG, ZkWorld
 
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.protocol import zookeeper as zk

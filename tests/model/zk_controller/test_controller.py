@@ -1,6 +1,6 @@
 """The ZooKeeper-mode controller: election, failover, zombies, and broker and topic changes."""
 
-from zk_brokers import CapturedReply, ZkWorld
+from model_parts.zk_brokers import CapturedReply, ZkWorld
 
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller import znodes

@@ -3,10 +3,10 @@
 from typing import Any
 
 import pytest
-from checked_history import broken_rules
-from zk_brokers import CONFIG, ZkBrokerNode
-from zookeeper_api import ZooKeeperApi
-from zookeeper_ensemble import MS, SECOND, Ensemble
+from model_parts.zk_brokers import CONFIG, ZkBrokerNode
+from model_parts.zookeeper_api import ZooKeeperApi
+from model_parts.zookeeper_ensemble import MS, SECOND, Ensemble
+from written.checked_history import broken_rules
 
 from fencepost.checkers.kafka.metadata.broker_epochs import BrokerEpochs
 from fencepost.checkers.kafka.metadata.consistency import MetadataConsistency

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 
 import pytest
-from checked_history import broken_rules
-from zk_brokers import CONFIG, CapturedReply, ZkWorld
+from model_parts.zk_brokers import CONFIG, CapturedReply, ZkWorld
+from written.checked_history import broken_rules
 
 from fencepost.checkers.kafka.metadata.single_controller import SingleController
 from fencepost.checkers.kafka.zookeeper.write_fencing import ZkWriteFencing

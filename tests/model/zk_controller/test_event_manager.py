@@ -1,7 +1,7 @@
 """The controller's event queue: events run one at a time, and steps run like nested calls."""
 
 import pytest
-from kernel_nodes import two_nodes
+from model_parts.kernel_nodes import two_nodes
 
 from fencepost.model.zk_controller.event_manager import (
     ControllerEventManager,

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from zk_brokers import CONFIG, ZkWorld
+from model_parts.zk_brokers import CONFIG, ZkWorld
 
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AlterPartitionResponse

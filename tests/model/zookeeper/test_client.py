@@ -1,6 +1,6 @@
 """ZooKeeper's client against scripted servers."""
 
-from zookeeper_tree import scripted
+from model_parts.zookeeper_tree import scripted
 
 from fencepost.model.protocol.zookeeper import SetWatchesOp, Stat, ZkResult
 

@@ -3,7 +3,7 @@
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from zookeeper_tree import SESSION, Leader
+from model_parts.zookeeper_tree import SESSION, Leader
 
 from fencepost.model.protocol.zookeeper import (
     ALL,

@@ -1,10 +1,10 @@
 """The ensemble without Kafka: elections, synchronisation, sessions, watches, and guarantees under faults."""
 
 import pytest
-from kernel_nodes import stall_disk
-from soak_cases import soak_after
-from zookeeper_ensemble import MS, SECOND, Ensemble
-from zookeeper_workload import VersionedRegister, run_with_faults
+from model_parts.kernel_nodes import stall_disk
+from model_parts.zookeeper_ensemble import MS, SECOND, Ensemble
+from model_parts.zookeeper_workload import VersionedRegister, run_with_faults
+from suite.soak_cases import soak_after
 
 from fencepost.checkers.linearizability import linearizable
 from fencepost.model.bugs.zookeeper import BUGS

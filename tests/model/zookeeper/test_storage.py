@@ -1,6 +1,6 @@
 """A server's files, without the protocol."""
 
-from zookeeper_ensemble import Ensemble
+from model_parts.zookeeper_ensemble import Ensemble
 
 from fencepost.model.zookeeper.storage import Storage
 

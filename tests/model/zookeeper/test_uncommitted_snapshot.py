@@ -1,7 +1,7 @@
 """A learner can have a snapshot from a leader that failed before it had committed its history."""
 
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.zookeeper.storage import plan_synchronisation
 from fencepost.model.zookeeper.zab import SNAP, TRUNC
 

@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from live_cluster import MS, SECOND, LiveCluster
-from live_zk_cluster import LiveZkCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_zk_cluster import LiveZkCluster
 
 from fencepost.histories.header import OPERATORS_PROCESS
 from fencepost.model.kernel.randomness import Stream

@@ -7,12 +7,12 @@ from functools import cache
 from typing import Any
 
 import pytest
-from summaries import because
+from reports.summaries import because
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.schedule.reading import fault_from_data
 

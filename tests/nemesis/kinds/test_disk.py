@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
 
 from fencepost.model.kernel.disk import FULL
 from fencepost.model.kernel.randomness import Stream

@@ -3,9 +3,9 @@
 import pytest
 
 from fencepost.harness.results.analysis.causes.scheduler_trace import SchedulerTrace
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.schedules.schedule_file import read_schedule
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.schedule_file import read_schedule
 
 RESTART = {"kind": "kill", "name": "learner", "at": "500ms", "duration": "100ms", "target": "zookeeper-follower"}
 BACK_US = 600_000

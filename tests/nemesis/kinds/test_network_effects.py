@@ -1,7 +1,7 @@
 """What network faults do to a cluster, each against the same run without it."""
 
 import pytest
-from cluster_under_faults import (
+from small_runs.cluster_under_faults import (
     ACTIVE_CONTROLLER,
     BEGIN_US,
     FOLLOWER,

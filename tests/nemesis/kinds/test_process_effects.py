@@ -1,7 +1,7 @@
 """What process faults do to a cluster, each against the same run without it."""
 
 import pytest
-from cluster_under_faults import (
+from small_runs.cluster_under_faults import (
     ACTIVE_CONTROLLER,
     BEGIN_US,
     HEAL_US,
@@ -16,7 +16,7 @@ from cluster_under_faults import (
     spec_with_faults,
 )
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 
 #: The time of a failover after a session has expired: a ZooKeeper tick, or a few Raft elections.
 _SOON_US = 250_000

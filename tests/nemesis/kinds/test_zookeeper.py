@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from fake_cluster import FakeCluster, FakeZkCluster
+from model_parts.fake_cluster import FakeCluster, FakeZkCluster
 
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming

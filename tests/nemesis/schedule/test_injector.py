@@ -4,7 +4,7 @@ from itertools import product
 from typing import Any
 
 import pytest
-from fake_cluster import FakeCluster
+from model_parts.fake_cluster import FakeCluster
 
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fields import FIELDS, FaultError

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 import fencepost.model
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.schedules.schedule_file import read_schedule
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.schedule_file import read_schedule
+from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.nemesis.core.events import MESSAGES

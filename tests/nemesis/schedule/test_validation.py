@@ -5,13 +5,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
-from fencepost.harness.simulation.execution.execution import complete
-from fencepost.harness.simulation.schedules.schedule_file import is_spec, read_schedule
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
-from fencepost.harness.simulation.spec.timing import phases
-from fencepost.harness.simulation.spec_validation import check_faults, check_spec
+from fencepost.harness.simulation.execution import complete
+from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.schedules.schedule_file import is_spec, read_schedule
+from fencepost.harness.spec.timing import phases
+from fencepost.harness.spec.validation import check_faults, check_spec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.schedule.reading import fault_from_data, without_dangling

@@ -6,13 +6,13 @@ Each exercises a check of Kafka that few other faults reach, so a cluster withou
 from dataclasses import replace
 
 import pytest
-from steady_workload import with_steady_workload
+from small_runs.steady_workload import with_steady_workload
 
-from fencepost.harness.checked_run.run import run
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.simulation.execution.execution import fault_timing_of
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
-from fencepost.harness.simulation.spec.timing import phases
+from fencepost.harness.judging.run import run
+from fencepost.harness.simulation.execution import fault_timing_of
+from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.timing import phases
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.controller.cluster_control import ClusterControl

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING
 
 import click
 
-from fencepost.harness.advice.results.rows import EXPIRED_RECORDS, ROWS
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
@@ -24,17 +23,18 @@ from fencepost.harness.cli.options import (
     refuse,
 )
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Name, Text
-from fencepost.harness.cluster_files.described.facts import FactName
-from fencepost.harness.run_options.given import SimulationOptions, reads
+from fencepost.harness.options.cluster_files.described.facts import FactName
+from fencepost.harness.options.given import SimulationOptions, reads
+from fencepost.harness.tools.advice.results.rows import EXPIRED_RECORDS, ROWS
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.text.suggestions import did_you_mean
 
 if TYPE_CHECKING:
-    from fencepost.harness.advice.assessing.assessment import AssessmentOptions
-    from fencepost.harness.advice.cluster.subjects import AdviceSubject
-    from fencepost.harness.advice.retention.forecast import RetentionForecast
-    from fencepost.harness.cluster_files.described.description import Description
-    from fencepost.harness.run_options.run_spec import RunOptions
+    from fencepost.harness.options.cluster_files.described.description import Description
+    from fencepost.harness.options.run_spec import RunOptions
+    from fencepost.harness.tools.advice.assessing.assessment import AssessmentOptions
+    from fencepost.harness.tools.advice.cluster.subjects import AdviceSubject
+    from fencepost.harness.tools.advice.retention.forecast import RetentionForecast
 
 #: An enumerated failure is small already, so a few runs remove most of what is not needed.
 _SHRINK_SECONDS, _SHRINK_RUNS = 20, 16
@@ -184,12 +184,12 @@ def advise(options: AdviseOptions) -> int:
     --must-survive or --must-stay-writable names the rows that count. Otherwise it is 2 if an outcome is unknown. With
     --migration it is 1 if the migration is refused or fails, and 2 if some input is untested.
     """
-    from fencepost.harness.advice.planned.migration_progress import is_in_progress
     from fencepost.harness.cli.commands.advise import given_input as advise_input
     from fencepost.harness.cli.commands.advise import migration as migration_advice
     from fencepost.harness.cli.commands.advise import planned as planned_advice
-    from fencepost.harness.run_options.configuration_files import describe_cluster
-    from fencepost.harness.run_options.run_spec import build_spec
+    from fencepost.harness.options.configuration_files import describe_cluster
+    from fencepost.harness.options.run_spec import build_spec
+    from fencepost.harness.tools.advice.planned.migration_progress import is_in_progress
 
     options = replace(options, cluster_file=(*options.cluster_file, *options.paths))
     form = "json" if options.as_json else options.form
@@ -245,12 +245,12 @@ def advise(options: AdviseOptions) -> int:
 
 
 def _advise_planned(options: AdviseOptions, form: str) -> int:
-    from fencepost.harness.advice.planned.rehearsal import Rehearsal, rehearse
     from fencepost.harness.cli.commands.advise import planned as planned_advice
+    from fencepost.harness.options.configuration_files import describe_cluster
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal.junit import remove_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
-    from fencepost.harness.run_options.configuration_files import describe_cluster
+    from fencepost.harness.tools.advice.planned.rehearsal import Rehearsal, rehearse
 
     refuse(
         (*_OF_TABLE, "show_input", "migration", "bootstrap_server", "mode"),
@@ -268,26 +268,26 @@ def _advise_planned(options: AdviseOptions, form: str) -> int:
 
 
 def _advise_failures(options: AdviseOptions, form: str) -> int:
-    from fencepost.harness.advice.assessing import assessment, inputs
-    from fencepost.harness.advice.cluster.deployment import deployment_of
-    from fencepost.harness.advice.failures.stalls import measure_stalls
-    from fencepost.harness.advice.fixes.remedies import remedies_of, with_fitting_limits
-    from fencepost.harness.advice.planned import migration_progress
     from fencepost.harness.cli.commands.advise import given_input as advise_input
     from fencepost.harness.cli.commands.advise import output as advise_output
     from fencepost.harness.cli.commands.advise import patch as advise_patch
     from fencepost.harness.cli.commands.advise import planned as planned_advice
     from fencepost.harness.cli.commands.advise.migration import assume_release
     from fencepost.harness.cli.commands.common import shrink_output
+    from fencepost.harness.options.configuration_files import describe_cluster, named
+    from fencepost.harness.options.run_spec import build_spec
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import remove_junit, write_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
-    from fencepost.harness.run_options.configuration_files import describe_cluster, named
-    from fencepost.harness.run_options.run_spec import build_spec
-    from fencepost.harness.simulation.spec import release_defaults
-    from fencepost.harness.simulation.spec.as_released import model_of
+    from fencepost.harness.spec import release_defaults
+    from fencepost.harness.spec.as_released import model_of
+    from fencepost.harness.tools.advice.assessing import assessment, inputs
+    from fencepost.harness.tools.advice.cluster.deployment import deployment_of
+    from fencepost.harness.tools.advice.failures.stalls import measure_stalls
+    from fencepost.harness.tools.advice.fixes.remedies import remedies_of, with_fitting_limits
+    from fencepost.harness.tools.advice.planned import migration_progress
     from fencepost.model.configuration.effective import SHORTENED_BY
 
     plan = _plan(options, form)
@@ -365,7 +365,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
 
 
 def _plan(options: AdviseOptions, form: str) -> AssessmentOptions:
-    from fencepost.harness.advice.assessing.assessment import AssessmentOptions
+    from fencepost.harness.tools.advice.assessing.assessment import AssessmentOptions
 
     first, budget_us = options.first, options.budget
     must_survive = _rows("--must-survive", options.must_survive)
@@ -394,7 +394,7 @@ def _rows(option: str, texts: Iterable[str]) -> tuple[str, ...]:
 
 def _writable_rows(options: AdviseOptions) -> tuple[str, ...]:
     """Return the rows of --must-stay-writable for a rehearsal. Raises InputError for one that it does not answer."""
-    from fencepost.harness.advice.planned.effects import ROLL, WRITABLE_ROWS
+    from fencepost.harness.tools.advice.planned.effects import ROLL, WRITABLE_ROWS
 
     rows = _rows("--must-stay-writable", (given or ROLL for given in options.must_stay_writable))
     for row in rows:
@@ -408,9 +408,9 @@ def _writable_rows(options: AdviseOptions) -> tuple[str, ...]:
 
 def _forecast(options: AdviseOptions, description: Description, groups: list[AdviceSubject]) -> RetentionForecast:
     """Compare retention with the volumes and the topics' purposes. Raises InputError for a wrong option."""
-    from fencepost.harness.advice.retention.forecast import RetentionOptions, forecast_of
-    from fencepost.harness.cluster_files.described.volumes import quantity_bytes
-    from fencepost.harness.run_options.configuration_files import named
+    from fencepost.harness.options.cluster_files.described.volumes import quantity_bytes
+    from fencepost.harness.options.configuration_files import named
+    from fencepost.harness.tools.advice.retention.forecast import RetentionOptions, forecast_of
 
     def topics(option: str, texts: Iterable[str]) -> list[str]:
         found = [topic.strip() for given in texts for topic in given.split(",")]

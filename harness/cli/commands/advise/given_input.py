@@ -3,20 +3,20 @@
 from dataclasses import asdict, replace
 from pathlib import Path
 
-from fencepost.harness.advice.answer.data import fact_data
-from fencepost.harness.advice.assessing.problems import Circumstances
-from fencepost.harness.advice.cluster.example import ExampleCluster, example_in
-from fencepost.harness.advice.wording.fact_words import fact_lines
-from fencepost.harness.advice.wording.words import Section
 from fencepost.harness.cli.commands.advise.output import markdown_lines, print_sections
-from fencepost.harness.cluster_files.described.description import node_id_of, roles_of
-from fencepost.harness.cluster_files.described.topics import DescribedTopic
+from fencepost.harness.options.cluster_files.described.description import node_id_of, roles_of
+from fencepost.harness.options.cluster_files.described.topics import DescribedTopic
+from fencepost.harness.options.given import ClusterOptions
+from fencepost.harness.options.run_spec import RunOptions
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.terminal import output
-from fencepost.harness.run_options.given import ClusterOptions
-from fencepost.harness.run_options.run_spec import RunOptions
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.tools.advice.answer.data import fact_data
+from fencepost.harness.tools.advice.assessing.problems import Circumstances
+from fencepost.harness.tools.advice.cluster.example import ExampleCluster, example_in
+from fencepost.harness.tools.advice.wording.fact_words import fact_lines
+from fencepost.harness.tools.advice.wording.words import Section
 from fencepost.histories.text.plurals import count
 
 

@@ -16,31 +16,31 @@ from pathlib import Path
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.verdict import VALID
-from fencepost.harness.advice.assessing import migration
-from fencepost.harness.advice.cluster.example import ExampleCluster
-from fencepost.harness.advice.planned.claims import FileCheck
-from fencepost.harness.advice.planned.migration_progress import migrating_releases
-from fencepost.harness.advice.planned.migration_rehearsal import MigrationRehearsal, rehearse_migration
-from fencepost.harness.advice.wording import migration_words
-from fencepost.harness.advice.wording.migration_words import WORDS, basis, sizes, totals, worst
 from fencepost.harness.cli.commands.advise.output import escaped
 from fencepost.harness.cli.options import (
     pools,
     typed_command,
 )
-from fencepost.harness.cluster_files.described.description import Description
-from fencepost.harness.cluster_files.described.facts import FactName
+from fencepost.harness.options.cluster_files.described.description import Description
+from fencepost.harness.options.cluster_files.described.facts import FactName
+from fencepost.harness.options.configuration_files import mode_of_nodes, named
+from fencepost.harness.options.given import ClusterOptions
+from fencepost.harness.options.run_spec import RunOptions
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.guarantees import invariant_lines
 from fencepost.harness.results.terminal.junit import JunitCase, remove_junit, write_junit
 from fencepost.harness.results.terminal.progress import ProgressDisplay
-from fencepost.harness.run_options.configuration_files import mode_of_nodes, named
-from fencepost.harness.run_options.given import ClusterOptions
-from fencepost.harness.run_options.run_spec import RunOptions
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.simulation.spec.release_defaults import release_of
+from fencepost.harness.spec.release_defaults import release_of
+from fencepost.harness.tools.advice.assessing import migration
+from fencepost.harness.tools.advice.cluster.example import ExampleCluster
+from fencepost.harness.tools.advice.planned.claims import FileCheck
+from fencepost.harness.tools.advice.planned.migration_progress import migrating_releases
+from fencepost.harness.tools.advice.planned.migration_rehearsal import MigrationRehearsal, rehearse_migration
+from fencepost.harness.tools.advice.wording import migration_words
+from fencepost.harness.tools.advice.wording.migration_words import WORDS, basis, sizes, totals, worst
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.text.durations import measured_duration
 from fencepost.model.configuration.startup import PROTOCOL_VERSION

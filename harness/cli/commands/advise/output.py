@@ -9,35 +9,35 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.advice.answer.data import advice_data
-from fencepost.harness.advice.answer.screen import WIDTH, Surroundings, screen
-from fencepost.harness.advice.answer.summary import Summary, summary_of
-from fencepost.harness.advice.assessing.assessment import Advice
-from fencepost.harness.advice.cluster.flaws import exposures
-from fencepost.harness.advice.failures.stalls import Stalls
-from fencepost.harness.advice.fixes.remedies import Remedies
-from fencepost.harness.advice.planned.migration_progress import MigrationProgress
-from fencepost.harness.advice.results.rows import ROWS
-from fencepost.harness.advice.results.table import verdict_of
-from fencepost.harness.advice.wording import words
-from fencepost.harness.advice.wording.consumers import consumer_lines, retention_line
-from fencepost.harness.advice.wording.fact_words import fact_lines, fact_notes
-from fencepost.harness.advice.wording.stall_words import stall_data, stall_lines
-from fencepost.harness.advice.wording.words import Section
 from fencepost.harness.cli.options import (
     typed_command,
 )
-from fencepost.harness.cluster_files.described.facts import NotApplied
-from fencepost.harness.cluster_files.described.placement import weak_lines
+from fencepost.harness.options.cluster_files.described.facts import NotApplied
+from fencepost.harness.options.cluster_files.described.placement import weak_lines
+from fencepost.harness.options.run_spec import RunOptions
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.junit import JunitCase
-from fencepost.harness.run_options.run_spec import RunOptions
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.program import runnable
 from fencepost.harness.runtime.text.words import joined
+from fencepost.harness.tools.advice.answer.data import advice_data
+from fencepost.harness.tools.advice.answer.screen import WIDTH, Surroundings, screen
+from fencepost.harness.tools.advice.answer.summary import Summary, summary_of
+from fencepost.harness.tools.advice.assessing.assessment import Advice
+from fencepost.harness.tools.advice.cluster.flaws import exposures
+from fencepost.harness.tools.advice.failures.stalls import Stalls
+from fencepost.harness.tools.advice.fixes.remedies import Remedies
+from fencepost.harness.tools.advice.planned.migration_progress import MigrationProgress
+from fencepost.harness.tools.advice.results.rows import ROWS
+from fencepost.harness.tools.advice.results.table import verdict_of
+from fencepost.harness.tools.advice.wording import words
+from fencepost.harness.tools.advice.wording.consumers import consumer_lines, retention_line
+from fencepost.harness.tools.advice.wording.fact_words import fact_lines, fact_notes
+from fencepost.harness.tools.advice.wording.stall_words import stall_data, stall_lines
+from fencepost.harness.tools.advice.wording.words import Section
 from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.checked import (
     AboutDefaultReplicas,

@@ -11,15 +11,15 @@ from pathlib import Path
 
 import click
 
-from fencepost.harness.advice.answer.screen import WIDTH
-from fencepost.harness.advice.fixes.patch.diff import root_of, unified_diff
-from fencepost.harness.advice.fixes.patch.setting_edits import Given
 from fencepost.harness.cli.commands.advise.output import Answer
-from fencepost.harness.cluster_files.described.slots import lines_slot
-from fencepost.harness.cluster_files.reading.forms import Form, recognize
-from fencepost.harness.run_options.configuration_files import Configuration
+from fencepost.harness.options.cluster_files.described.slots import lines_slot
+from fencepost.harness.options.cluster_files.reading.forms import Form, recognize
+from fencepost.harness.options.configuration_files import Configuration
 from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.tools.advice.answer.screen import WIDTH
+from fencepost.harness.tools.advice.fixes.patch.diff import root_of, unified_diff
+from fencepost.harness.tools.advice.fixes.patch.setting_edits import Given
 from fencepost.histories.text.plurals import count
 
 

@@ -7,31 +7,36 @@ from typing import Any
 
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
-from fencepost.harness.advice.planned.change import PlannedChange, planned_change
-from fencepost.harness.advice.planned.claims import UNKNOWN_ROLL, FileCheck, conclusion_of, obstacles_of
-from fencepost.harness.advice.planned.effects import Effects, StepDowntime
-from fencepost.harness.advice.planned.migration_progress import STAGE_WORDS, before_migration, is_migrating, progress_of
-from fencepost.harness.advice.planned.migration_rehearsal import MigrationRehearsal, rehearse_migration
-from fencepost.harness.advice.planned.rehearsal import Harm, Rehearsal, StepFailure
-from fencepost.harness.advice.wording.migration_words import WORDS
-from fencepost.harness.advice.wording.words import Section
-from fencepost.harness.checked_run.run import run
 from fencepost.harness.cli.commands.advise.output import markdown_lines, print_sections
 from fencepost.harness.cli.options import typed_command
-from fencepost.harness.cluster_files.described.description import Description, Platform, roles_of
-from fencepost.harness.cluster_files.described.facts import FactName
-from fencepost.harness.cluster_files.reading.combined import read_cluster_files
+from fencepost.harness.judging.run import run
+from fencepost.harness.options.cluster_files.described.description import Description, Platform, roles_of
+from fencepost.harness.options.cluster_files.described.facts import FactName
+from fencepost.harness.options.cluster_files.reading.combined import read_cluster_files
+from fencepost.harness.options.configuration_files import named
+from fencepost.harness.options.given import DEFAULT_SEED, SimulationOptions
+from fencepost.harness.options.run_spec import build_spec
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.guarantees import invariant_lines
 from fencepost.harness.results.terminal.junit import JunitCase, write_junit
-from fencepost.harness.run_options.configuration_files import named
-from fencepost.harness.run_options.given import DEFAULT_SEED, SimulationOptions
-from fencepost.harness.run_options.run_spec import build_spec
 from fencepost.harness.runtime.text.name_lists import some
 from fencepost.harness.runtime.text.plain import say
 from fencepost.harness.runtime.text.printer import Printer
-from fencepost.harness.simulation.spec import release_defaults
+from fencepost.harness.spec import release_defaults
+from fencepost.harness.tools.advice.planned.change import PlannedChange, planned_change
+from fencepost.harness.tools.advice.planned.claims import UNKNOWN_ROLL, FileCheck, conclusion_of, obstacles_of
+from fencepost.harness.tools.advice.planned.effects import Effects, StepDowntime
+from fencepost.harness.tools.advice.planned.migration_progress import (
+    STAGE_WORDS,
+    before_migration,
+    is_migrating,
+    progress_of,
+)
+from fencepost.harness.tools.advice.planned.migration_rehearsal import MigrationRehearsal, rehearse_migration
+from fencepost.harness.tools.advice.planned.rehearsal import Harm, Rehearsal, StepFailure
+from fencepost.harness.tools.advice.wording.migration_words import WORDS
+from fencepost.harness.tools.advice.wording.words import Section
 from fencepost.histories.errors import EXIT_CODES, InputError, StoreError
 from fencepost.histories.text.plurals import count
 from fencepost.model.procedures.steps import Action, ProcedureStep

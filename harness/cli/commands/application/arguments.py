@@ -9,20 +9,20 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.harness.application.deployment.scenarios import SCENARIOS, ScenarioAim, Schedule
 from fencepost.harness.cli.commands.application.options import ApplicationOptions, ExecOptions
 from fencepost.harness.cli.options import (
     typed_parameters,
 )
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.tools.applications.deployment.scenarios import SCENARIOS, ScenarioAim, Schedule
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.faults import Fault, at_time
 
 if TYPE_CHECKING:
-    from fencepost.harness.application.deployment.config_file import ConfigFile
-    from fencepost.harness.application.deployment.description import Deployment
-    from fencepost.harness.simulation.schedules.schedule_file import GivenSchedule
+    from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
+    from fencepost.harness.tools.applications.deployment.config_file import ConfigFile
+    from fencepost.harness.tools.applications.deployment.description import Deployment
 
 #: The options that `describe` takes as they are.
 _AS_GIVEN = (
@@ -36,8 +36,8 @@ _TIMES = ("recover_within", "timeout", "duration", "grace_period", "token_lifeti
 
 def read_deployment(options: ApplicationOptions, file: ConfigFile | None = None) -> tuple[list[Schedule], Deployment]:
     """Return the schedules that the options name, and what they describe with a command and a file."""
-    from fencepost.harness.application.deployment.building import describe
     from fencepost.harness.cli.commands.application.stored_cluster import with_stored_cluster
+    from fencepost.harness.tools.applications.deployment.building import describe
 
     schedules, arguments = _read_arguments(with_stored_cluster(options))
     typed = [str(option.name) for option in typed_parameters(vars(options).keys() - {"words"})]
@@ -64,10 +64,7 @@ def read_deployment(options: ApplicationOptions, file: ConfigFile | None = None)
 
 def _read_arguments(options: ApplicationOptions) -> tuple[list[Schedule], dict[str, Any]]:
     """Return the schedules that the options name, and the arguments of `describe`. Raises InputError."""
-    from fencepost.harness.application.deployment.arguments import used_settings
-    from fencepost.harness.application.results.client_bugs import read_bug_ids
-    from fencepost.harness.results.runs.store import check_store
-    from fencepost.harness.run_options.configuration_files import (
+    from fencepost.harness.options.configuration_files import (
         describe_cluster,
         mode_of,
         named,
@@ -75,6 +72,9 @@ def _read_arguments(options: ApplicationOptions) -> tuple[list[Schedule], dict[s
         shape_of,
         simulated_release,
     )
+    from fencepost.harness.results.runs.store import check_store
+    from fencepost.harness.tools.applications.deployment.arguments import used_settings
+    from fencepost.harness.tools.applications.results.client_bugs import read_bug_ids
 
     if options.topic_config and not options.topics:
         raise InputError("--topic-config: it applies to the topics of --topic; give one, or use --broker-property")
@@ -115,7 +115,7 @@ def _read_arguments(options: ApplicationOptions) -> tuple[list[Schedule], dict[s
 
 def _schedules(text: str, mode: Mode | None) -> tuple[list[Schedule], Mode | None]:
     """Return the schedules of one `--schedule`, and the mode, which a file may fix. Raises InputError."""
-    from fencepost.harness.simulation.schedules.schedule_file import examples, given_schedule, mode_for, own_mode
+    from fencepost.harness.spec.schedules.schedule_file import examples, given_schedule, mode_for, own_mode
     from fencepost.histories.text.suggestions import did_you_mean
 
     names = list(SCENARIOS) if text == "all" else text.split(",")
@@ -140,7 +140,7 @@ def _from_their_start(given: GivenSchedule) -> list[Fault]:
     A stored run of an application counts their times from the start of its cluster.
     """
     from fencepost.harness.results.runs.loading import stored_report
-    from fencepost.harness.simulation.schedules.schedule_file import is_spec
+    from fencepost.harness.spec.schedules.schedule_file import is_spec
     from fencepost.histories.store import RESULTS
 
     directory = Path(given.source).parent

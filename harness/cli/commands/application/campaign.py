@@ -9,16 +9,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from fencepost.harness.application.deployment.scenarios import Schedule
-from fencepost.harness.application.results import summary
-from fencepost.harness.application.results.durations import add_durations
-from fencepost.harness.application.results.outcome_rows import add_outcomes
-from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.campaign import ApplicationSubject, SeedResults, applicable
-from fencepost.harness.application.running.generated_faults import application_kinds
-from fencepost.harness.application.running.plan import ApplicationPlan
-from fencepost.harness.application.running.run_summary import facts_of, summaries_of
-from fencepost.harness.application.running.series import Watched
 from fencepost.harness.cli.commands.application.flow import CaseKind
 from fencepost.harness.cli.commands.application.jobs import wanted_jobs
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
@@ -37,6 +27,16 @@ from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import UNLIMITED, Campaign
 from fencepost.harness.search.shrinking.reduced import Reduced
+from fencepost.harness.tools.applications.deployment.scenarios import Schedule
+from fencepost.harness.tools.applications.results import summary
+from fencepost.harness.tools.applications.results.durations import add_durations
+from fencepost.harness.tools.applications.results.outcome_rows import add_outcomes
+from fencepost.harness.tools.applications.results.verdict import ApplicationResult
+from fencepost.harness.tools.applications.running.campaign import ApplicationSubject, SeedResults, applicable
+from fencepost.harness.tools.applications.running.generated_faults import application_kinds
+from fencepost.harness.tools.applications.running.plan import ApplicationPlan
+from fencepost.harness.tools.applications.running.run_summary import facts_of, summaries_of
+from fencepost.harness.tools.applications.running.series import Watched
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import clock
 from fencepost.histories.text.plurals import count

@@ -27,15 +27,15 @@ from fencepost.harness.cli.commands.application.options import ApplicationOption
 from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import Option, declared, refuse, typed_parameters
 from fencepost.harness.cli.values import FLAG, TIME, Choice, Text
-from fencepost.harness.run_options.given import reads
+from fencepost.harness.options.given import reads
 from fencepost.harness.runtime.text.plain import remark, say
 from fencepost.histories.errors import EXIT_UNKNOWN, InputError
 
 if TYPE_CHECKING:
     from fencepost.checkers.kafka.client_library.rules import DriverRole
-    from fencepost.harness.application.client.protocol import Library
     from fencepost.harness.results.terminal.screen import Screen
     from fencepost.harness.search.results import Campaign
+    from fencepost.harness.tools.applications.client.protocol import Library
 
 LIBRARIES = ("kafka-python", "aiokafka", "confluent-kafka")
 _TIME_LIMIT_US = 300_000_000
@@ -109,9 +109,9 @@ def client(options: ClientOptions) -> int:
     rule, and the search ends at the third failing seed unless you pass --runs or --time-limit. --verbose lists every
     guarantee.
     """
-    from fencepost.harness.application.client import driver, perform, sweep
     from fencepost.harness.cli.commands.application.campaign import Extras
     from fencepost.harness.runtime.signals import interruptible
+    from fencepost.harness.tools.applications.client import driver, perform, sweep
 
     words, properties = _command(options.words, options.python), _properties(options.client_property)
     if options.timeout == 0:
@@ -151,7 +151,7 @@ def client(options: ClientOptions) -> int:
 
 def _command(words: Sequence[str], python: str | None) -> tuple[str, ...]:
     """Return the driver's command. Raises InputError."""
-    from fencepost.harness.application.client.driver import shipped_driver
+    from fencepost.harness.tools.applications.client.driver import shipped_driver
     from fencepost.histories.text.suggestions import did_you_mean
 
     name = words[0].lower().replace("_", "-")
@@ -221,11 +221,11 @@ def _fail(why: str, options: ClientOptions) -> int:
     from fencepost.checkers.core.claims import Claim, ClaimKind
     from fencepost.checkers.core.conclusion import Conclusion
     from fencepost.checkers.core.gaps import Gap, GapKind
-    from fencepost.harness.application.client.table import Table
     from fencepost.harness.results.runs.report import RunReport
     from fencepost.harness.results.runs.report_json import report_to_data
     from fencepost.harness.results.terminal import junit, output
     from fencepost.harness.runtime.text.printer import Printer
+    from fencepost.harness.tools.applications.client.table import Table
 
     conclusion = Conclusion.of([Claim(ClaimKind.COMPLETE_RUN, gaps=[Gap(GapKind.COMMAND_FAILED, why)])])
     report = RunReport(conclusion.verdict).with_conclusion(conclusion)
@@ -238,10 +238,10 @@ def _fail(why: str, options: ClientOptions) -> int:
 
 
 def _report(campaign: Campaign, screen: Screen | None) -> Mapping[str, Any]:
-    from fencepost.harness.application.client import sweep
-    from fencepost.harness.application.client.library_run import LibraryRun
-    from fencepost.harness.application.client.sightings import Sightings
-    from fencepost.harness.application.client.table import Table
+    from fencepost.harness.tools.applications.client import sweep
+    from fencepost.harness.tools.applications.client.library_run import LibraryRun
+    from fencepost.harness.tools.applications.client.sightings import Sightings
+    from fencepost.harness.tools.applications.client.table import Table
 
     shown = ((outcome.name, LibraryRun.from_data(outcome.extra)) for outcome in campaign.all_outcomes())
     runs = {name: run for name, run in shown if run is not None}

@@ -12,11 +12,11 @@ import contextlib
 import os
 from collections.abc import Iterator
 
-from fencepost.harness.application.running.plan import ApplicationPlan
-from fencepost.harness.application.running.skipped_waits import may_gain, why_not_skipped, with_skipped_waits
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
 from fencepost.harness.cli.options import refuse, typed_parameters
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.tools.applications.running.plan import ApplicationPlan
+from fencepost.harness.tools.applications.running.skipped_waits import may_gain, why_not_skipped, with_skipped_waits
 
 #: `--skip-waits` is suggested after runs that took this long, and used less than this share of one CPU.
 _LONG_S, _IDLE_SHARE = 45, 0.25
@@ -32,7 +32,7 @@ def on_its_clock(
     if options.skip_waits and typed_parameters(["skip_waits"]):
         refuse(["virtual_time"], "it has a clock of its own; leave out --skip-waits")
     elif options.virtual_time:
-        from fencepost.harness.application.virtual.virtual_time import in_virtual_time
+        from fencepost.harness.tools.applications.virtual.virtual_time import in_virtual_time
 
         return in_virtual_time(plan, arguments)
     if not options.skip_waits:

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 import click
 
-from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.cli.commands.application.arguments import read_deployment
 from fencepost.harness.cli.commands.application.command import CLUSTER, SCENARIO_LIST
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
@@ -15,8 +14,9 @@ from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     declared,
 )
-from fencepost.harness.run_options.given import reads
+from fencepost.harness.options.given import reads
 from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.tools.applications.deployment.scenarios import SCENARIOS
 
 if TYPE_CHECKING:
     pass
@@ -42,18 +42,18 @@ def cluster(options: ApplicationOptions) -> int:
     """
     import json
 
-    from fencepost.harness.application.cluster.console import converse, refuse_crash
-    from fencepost.harness.application.cluster.live_cluster import DeployedCluster
-    from fencepost.harness.application.deployment.cluster_plan import LiveClusterPlan
-    from fencepost.harness.application.processes.command import TOKEN_URL
-    from fencepost.harness.application.running.plan import RunCase
-    from fencepost.harness.application.running.scenario_runs import ScenarioResult, ScenarioResults, reported
     from fencepost.harness.cli.commands.application.flow import end_command
     from fencepost.harness.cli.commands.application.output import scenario_writers
     from fencepost.harness.results.terminal.junit import remove_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.signals import interruptible
     from fencepost.harness.runtime.text.printer import Printer
+    from fencepost.harness.tools.applications.cluster.console import converse, refuse_crash
+    from fencepost.harness.tools.applications.cluster.live_cluster import DeployedCluster
+    from fencepost.harness.tools.applications.deployment.cluster_plan import LiveClusterPlan
+    from fencepost.harness.tools.applications.processes.command import TOKEN_URL
+    from fencepost.harness.tools.applications.running.plan import RunCase
+    from fencepost.harness.tools.applications.running.scenario_runs import ScenarioResult, ScenarioResults, reported
 
     schedules, deployment = read_deployment(options)
     as_json = options.as_json

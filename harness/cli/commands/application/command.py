@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from fencepost.checkers.kafka.application.rules import ALLOWANCES
-from fencepost.harness.application.deployment.scenarios import SCENARIOS, Schedule
 from fencepost.harness.cli import completion
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.application.arguments import read_deployment
@@ -32,16 +31,17 @@ from fencepost.harness.cli.options import (
     typed_parameters,
 )
 from fencepost.harness.cli.values import FLAG, PATH, TIME, Choice, IntRange, Name, Text
-from fencepost.harness.run_options.given import reads
+from fencepost.harness.options.given import reads
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.tools.applications.deployment.scenarios import SCENARIOS, Schedule
 from fencepost.histories.errors import InputError
 
 if TYPE_CHECKING:
-    from fencepost.harness.application.deployment.config_file import ConfigFile
-    from fencepost.harness.application.deployment.description import Deployment
-    from fencepost.harness.application.running.plan import ApplicationPlan
     from fencepost.harness.cli.commands.application.campaign import Extras
     from fencepost.harness.cli.commands.application.flow import CaseKind
+    from fencepost.harness.tools.applications.deployment.config_file import ConfigFile
+    from fencepost.harness.tools.applications.deployment.description import Deployment
+    from fencepost.harness.tools.applications.running.plan import ApplicationPlan
 
 CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
@@ -339,10 +339,10 @@ def _init(options: ExecOptions) -> int:
 
 def plan_of(options: ExecOptions, file: ConfigFile | None) -> tuple[ApplicationPlan, list[Schedule]]:
     """Return the plan and the schedules that the options of `exec` describe. Raises InputError."""
-    from fencepost.harness.application.processes.output_tail import STDERR, STDOUT
-    from fencepost.harness.application.running import real_time
-    from fencepost.harness.application.running.plan import ApplicationPlan
-    from fencepost.harness.application.sweep.input_cases import read_never
+    from fencepost.harness.tools.applications.processes.output_tail import STDERR, STDOUT
+    from fencepost.harness.tools.applications.running import real_time
+    from fencepost.harness.tools.applications.running.plan import ApplicationPlan
+    from fencepost.harness.tools.applications.sweep.input_cases import read_never
 
     if 0 in (options.duration, options.timeout):
         raise InputError("--duration and --timeout must be longer than 0")
@@ -374,10 +374,10 @@ def _require_programs(deployment: Deployment) -> None:
 
 def run_plan(plan: ApplicationPlan, options: ApplicationOptions, extras: Extras | None = None) -> int:
     """Run each schedule once, or a campaign. Print the verdict, write --junit, and return the exit code."""
-    from fencepost.harness.application.dependencies.prepared import preparing_once
     from fencepost.harness.cli.commands.application.clock import on_its_clock, suggesting_skips
     from fencepost.harness.cli.commands.application.flow import run_and_print
     from fencepost.harness.runtime.signals import interruptible
+    from fencepost.harness.tools.applications.dependencies.prepared import preparing_once
 
     if options.real_kafka:
         from fencepost.harness.cli.commands.application.real import on_real_kafka
@@ -399,9 +399,9 @@ def run_plan(plan: ApplicationPlan, options: ApplicationOptions, extras: Extras 
 
 def _kind_of_cases(plan: ApplicationPlan, options: ApplicationOptions, extras: Extras | None) -> CaseKind[Any, Any]:
     """Return the sweep, the seeds or the scenarios that the options ask for. Raises InputError."""
-    from fencepost.harness.application.running.series import NO_FAULTS
     from fencepost.harness.cli.commands.application.campaign import Extras, SeedKind
     from fencepost.harness.cli.commands.application.scenarios import ScenarioKind
+    from fencepost.harness.tools.applications.running.series import NO_FAULTS
 
     if is_sweep(options):
         from fencepost.harness.cli.commands.application.sweep import SweepKind

@@ -5,9 +5,9 @@ from typing import Any
 
 import click
 
-from fencepost.harness.application.deployment.config_file import DEFAULT_FILE, ConfigFile, read_config
-from fencepost.harness.application.deployment.file_values import inside
 from fencepost.harness.cli.options import typed_parameters
+from fencepost.harness.tools.applications.deployment.config_file import DEFAULT_FILE, ConfigFile, read_config
+from fencepost.harness.tools.applications.deployment.file_values import inside
 from fencepost.histories.errors import InputError
 
 

@@ -16,15 +16,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from fencepost.harness.application.deployment.scenarios import Schedule
-from fencepost.harness.application.deployment.script import Script
-from fencepost.harness.application.processes.footprint import watching_footprint
-from fencepost.harness.application.running.campaign import ApplicationSubject
-from fencepost.harness.application.running.exec_result import ExecResult
-from fencepost.harness.application.running.plan import ApplicationPlan
-from fencepost.harness.application.running.scenario_runs import ScenarioResults
-from fencepost.harness.application.running.series import Watched, can_build_on, never_valid, run_without_faults
-from fencepost.harness.application.shrinking.reduction import reduce_cases
 from fencepost.harness.cli.commands.application.jobs import changed_at, check_jobs, measured_jobs, possible_jobs
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
 from fencepost.harness.cli.commands.application.output import scenario_writers
@@ -34,6 +25,15 @@ from fencepost.harness.results.terminal.junit import remove_junit
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
 from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.tools.applications.deployment.scenarios import Schedule
+from fencepost.harness.tools.applications.deployment.script import Script
+from fencepost.harness.tools.applications.processes.footprint import watching_footprint
+from fencepost.harness.tools.applications.running.campaign import ApplicationSubject
+from fencepost.harness.tools.applications.running.exec_result import ExecResult
+from fencepost.harness.tools.applications.running.plan import ApplicationPlan
+from fencepost.harness.tools.applications.running.scenario_runs import ScenarioResults
+from fencepost.harness.tools.applications.running.series import Watched, can_build_on, never_valid, run_without_faults
+from fencepost.harness.tools.applications.shrinking.reduction import reduce_cases
 
 
 @dataclass

@@ -12,27 +12,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from fencepost.harness.application.dependencies.prepared import preparing_once
-from fencepost.harness.application.deployment.config_file import DEFAULT_FILE, ConfigFile, why_unloadable
-from fencepost.harness.application.deployment.description import Deployment, Service
-from fencepost.harness.application.deployment.file_values import read_keys
-from fencepost.harness.application.deployment.variables import VARIABLE_KEYS, environment_of
-from fencepost.harness.application.discovery import isolation
-from fencepost.harness.application.discovery.attempts import discover
-from fencepost.harness.application.discovery.beside_command import ComposeSettings, project_here, settings_for
-from fencepost.harness.application.discovery.candidates import candidates_in
-from fencepost.harness.application.discovery.findings import Discovery
-from fencepost.harness.application.discovery.hints import Hints
-from fencepost.harness.application.discovery.project import Project, read_project
-from fencepost.harness.application.discovery.project_file import Draft
-from fencepost.harness.application.discovery.sample import OWN_PORT, read_input
-from fencepost.harness.application.discovery.toml_lines import comment
-from fencepost.harness.application.discovery.updating import own_text, update
-from fencepost.harness.application.discovery.watched_file import WatchedFile
-from fencepost.harness.application.processes import output_tail
-from fencepost.harness.application.processes.command import Command
-from fencepost.harness.application.processes.connection_guard import ConnectionGuard
-from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.cli.commands.application.clock import on_its_clock
 from fencepost.harness.cli.commands.application.config_file import file_of, options_in
 from fencepost.harness.cli.commands.application.init_output import show_discovery, show_draft
@@ -43,6 +22,27 @@ from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.runtime.signals import interruptible
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.tools.applications.dependencies.prepared import preparing_once
+from fencepost.harness.tools.applications.deployment.config_file import DEFAULT_FILE, ConfigFile, why_unloadable
+from fencepost.harness.tools.applications.deployment.description import Deployment, Service
+from fencepost.harness.tools.applications.deployment.file_values import read_keys
+from fencepost.harness.tools.applications.deployment.variables import VARIABLE_KEYS, environment_of
+from fencepost.harness.tools.applications.discovery import isolation
+from fencepost.harness.tools.applications.discovery.attempts import discover
+from fencepost.harness.tools.applications.discovery.beside_command import ComposeSettings, project_here, settings_for
+from fencepost.harness.tools.applications.discovery.candidates import candidates_in
+from fencepost.harness.tools.applications.discovery.findings import Discovery
+from fencepost.harness.tools.applications.discovery.hints import Hints
+from fencepost.harness.tools.applications.discovery.project import Project, read_project
+from fencepost.harness.tools.applications.discovery.project_file import Draft
+from fencepost.harness.tools.applications.discovery.sample import OWN_PORT, read_input
+from fencepost.harness.tools.applications.discovery.toml_lines import comment
+from fencepost.harness.tools.applications.discovery.updating import own_text, update
+from fencepost.harness.tools.applications.discovery.watched_file import WatchedFile
+from fencepost.harness.tools.applications.processes import output_tail
+from fencepost.harness.tools.applications.processes.command import Command
+from fencepost.harness.tools.applications.processes.connection_guard import ConnectionGuard
+from fencepost.harness.tools.applications.running.plan import ApplicationPlan
 from fencepost.histories.errors import InputError
 
 PlanOf = Callable[[ExecOptions, ConfigFile | None], ApplicationPlan]

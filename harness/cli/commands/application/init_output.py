@@ -6,23 +6,23 @@ from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 
-from fencepost.harness.application.deployment.config_file import DEFAULT_FILE
-from fencepost.harness.application.deployment.file_values import read_text
-from fencepost.harness.application.deployment.questions import MARK
-from fencepost.harness.application.discovery.findings import Discovery
-from fencepost.harness.application.discovery.project import Project
-from fencepost.harness.application.discovery.project_file import Draft
-from fencepost.harness.application.discovery.toml_lines import setting
 from fencepost.harness.cli.commands.application.options import ExecOptions
-from fencepost.harness.results.terminal import output
-from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.run_options.configuration_files import (
+from fencepost.harness.options.configuration_files import (
     describe_cluster,
     mode_of,
     read_configuration,
     simulated_release,
 )
+from fencepost.harness.results.terminal import output
+from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.plain import say
+from fencepost.harness.tools.applications.deployment.config_file import DEFAULT_FILE
+from fencepost.harness.tools.applications.deployment.file_values import read_text
+from fencepost.harness.tools.applications.deployment.questions import MARK
+from fencepost.harness.tools.applications.discovery.findings import Discovery
+from fencepost.harness.tools.applications.discovery.project import Project
+from fencepost.harness.tools.applications.discovery.project_file import Draft
+from fencepost.harness.tools.applications.discovery.toml_lines import setting
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID
 from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.releases import FOR_REAL_CLIENTS

@@ -4,14 +4,14 @@ import os
 import shlex
 from collections.abc import Sequence
 
-from fencepost.harness.application.deployment.config_file import KEYS
-from fencepost.harness.application.deployment.security import Users
-from fencepost.harness.application.processes import output_tail
 from fencepost.harness.cli.commands.application.options import ExecOptions
 from fencepost.harness.cli.options import typed_parameters
 from fencepost.harness.cli.typed_secrets import PUBLIC_OPTIONS
 from fencepost.harness.cli.values import TIME
 from fencepost.harness.runtime.command_secrets import without_command_secrets
+from fencepost.harness.tools.applications.deployment.config_file import KEYS
+from fencepost.harness.tools.applications.deployment.security import Users
+from fencepost.harness.tools.applications.processes import output_tail
 from fencepost.histories.text.durations import duration
 
 #: The options that are only about this command's output.

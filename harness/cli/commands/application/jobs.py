@@ -4,14 +4,14 @@ import math
 from collections.abc import Mapping
 from pathlib import Path
 
-from fencepost.harness.application.deployment.run_records import LiveClusterRecord
-from fencepost.harness.application.processes.footprint import Footprint
-from fencepost.harness.application.running.plan import ApplicationPlan
-from fencepost.harness.application.running.sharing import why_shared
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
 from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit, available_bytes, cpu_quota
 from fencepost.harness.runtime.pool import available_cpus
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.tools.applications.deployment.run_records import LiveClusterRecord
+from fencepost.harness.tools.applications.processes.footprint import Footprint
+from fencepost.harness.tools.applications.running.plan import ApplicationPlan
+from fencepost.harness.tools.applications.running.sharing import why_shared
 from fencepost.histories.errors import InputError
 
 #: A case may have a second instance, and the machine has other work.

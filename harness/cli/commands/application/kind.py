@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from itertools import pairwise
 
-from fencepost.harness.application.deployment.scenarios import SCENARIOS
 from fencepost.harness.cli.commands.application.options import ApplicationOptions, ExecOptions
 from fencepost.harness.cli.options import refuse, typed_parameters
+from fencepost.harness.tools.applications.deployment.scenarios import SCENARIOS
 from fencepost.histories.errors import InputError
 
 

@@ -4,11 +4,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fencepost.harness.application.deployment.scenarios import Schedule
-from fencepost.harness.run_options.given import ClusterOptions, SearchOptions
+from fencepost.harness.options.given import ClusterOptions, SearchOptions
+from fencepost.harness.tools.applications.deployment.scenarios import Schedule
 
 if TYPE_CHECKING:
-    from fencepost.harness.application.deployment.security import Users
+    from fencepost.harness.tools.applications.deployment.security import Users
 
 
 class ApplicationOptions(SearchOptions, ClusterOptions):

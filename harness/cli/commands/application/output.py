@@ -16,12 +16,6 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.verdict import NOT_APPLICABLE, NOT_RUN, Verdict
 from fencepost.checkers.policy.causes import ALLOWED
-from fencepost.harness.application.deployment.scenarios import SCENARIOS
-from fencepost.harness.application.results import summary
-from fencepost.harness.application.results.durations import add_durations
-from fencepost.harness.application.results.outcome_rows import add_outcomes
-from fencepost.harness.application.running.exec_result import CaseState
-from fencepost.harness.application.running.scenario_runs import ScenarioResult, ScenarioResults
 from fencepost.harness.cli.commands.common.ending import Writers
 from fencepost.harness.cli.commands.common.reduced_output import add_reduced, shrunk_report
 from fencepost.harness.cli.commands.common.retest import Retest, narrowed_command
@@ -32,6 +26,12 @@ from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.results.violations.order import rules
 from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.tools.applications.deployment.scenarios import SCENARIOS
+from fencepost.harness.tools.applications.results import summary
+from fencepost.harness.tools.applications.results.durations import add_durations
+from fencepost.harness.tools.applications.results.outcome_rows import add_outcomes
+from fencepost.harness.tools.applications.running.exec_result import CaseState
+from fencepost.harness.tools.applications.running.scenario_runs import ScenarioResult, ScenarioResults
 from fencepost.histories.text.plurals import count
 
 

@@ -7,11 +7,11 @@ refused.
 
 from dataclasses import replace
 
-from fencepost.harness.application.running.plan import ApplicationPlan
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
 from fencepost.harness.cli.commands.real.command import require_packages
 from fencepost.harness.cli.commands.real.servers import class_path_for
 from fencepost.harness.cli.options import refuse
+from fencepost.harness.tools.applications.running.plan import ApplicationPlan
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.kinds import KINDS
@@ -32,8 +32,8 @@ def on_real_kafka(plan: ApplicationPlan, options: ApplicationOptions) -> Applica
         if value:
             raise InputError(f"{flag}: it needs the simulated cluster; leave it or --real-kafka out")
     require_packages("kafka-python", "kazoo")
-    from fencepost.harness.application.real_brokers.plan import OnRealKafka
-    from fencepost.harness.application.real_brokers.stand_ins import why_needs_model
+    from fencepost.harness.tools.applications.real_brokers.plan import OnRealKafka
+    from fencepost.harness.tools.applications.real_brokers.stand_ins import why_needs_model
 
     # Check the faults that the user asked for: the kinds in --faults (`draw_from`), and the faults of schedule files.
     # One that was generated for an earlier run is no reason to refuse.

@@ -4,10 +4,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
-from fencepost.harness.application.deployment.scenarios import Schedule
-from fencepost.harness.application.running.plan import ApplicationPlan
-from fencepost.harness.application.running.scenario_runs import ScenarioResults, ScenarioSubject, require_applicable
-from fencepost.harness.application.running.series import Reference, Watched
 from fencepost.harness.cli.commands.application.flow import CaseKind, progress_of_run
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
 from fencepost.harness.cli.commands.application.output import scenario_writers
@@ -15,6 +11,14 @@ from fencepost.harness.cli.commands.campaign.command import run_cases
 from fencepost.harness.cli.commands.common.ending import Writers
 from fencepost.harness.cli.options import typed_parameters
 from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
+from fencepost.harness.tools.applications.deployment.scenarios import Schedule
+from fencepost.harness.tools.applications.running.plan import ApplicationPlan
+from fencepost.harness.tools.applications.running.scenario_runs import (
+    ScenarioResults,
+    ScenarioSubject,
+    require_applicable,
+)
+from fencepost.harness.tools.applications.running.series import Reference, Watched
 
 
 class ScenarioKind(CaseKind[ScenarioSubject, ScenarioResults]):

@@ -5,13 +5,13 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.cli.commands.application.options import ApplicationOptions
-from fencepost.harness.run_options.configuration_files import named
-from fencepost.harness.run_options.given import NO_BUG
+from fencepost.harness.options.configuration_files import named
+from fencepost.harness.options.given import NO_BUG
 from fencepost.harness.runtime.text.plain import remark
-from fencepost.harness.simulation.schedules.schedule_file import is_spec
-from fencepost.harness.simulation.spec.generated_cluster import given_properties
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.spec.generated_cluster import given_properties
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.schedule_file import is_spec
 from fencepost.harness.wire.spec import live_defaults
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import SPEC, read_json

@@ -14,19 +14,6 @@ from typing import Any
 
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.verdict import Verdict
-from fencepost.harness.application.results import summary
-from fencepost.harness.application.results.durations import add_durations
-from fencepost.harness.application.results.outcome_rows import add_outcomes
-from fencepost.harness.application.running.exec_result import CaseState
-from fencepost.harness.application.running.plan import ApplicationPlan
-from fencepost.harness.application.running.run_summary import RunSummary, facts_of
-from fencepost.harness.application.running.series import Watched
-from fencepost.harness.application.sweep import words
-from fencepost.harness.application.sweep.cells import Cell
-from fencepost.harness.application.sweep.grid import CommonCause, Grid
-from fencepost.harness.application.sweep.page import write_page
-from fencepost.harness.application.sweep.planner import SweepPlanner, watching_script
-from fencepost.harness.application.sweep.search import Sweep
 from fencepost.harness.cli.commands.application.campaign import check_options
 from fencepost.harness.cli.commands.application.flow import CaseKind
 from fencepost.harness.cli.commands.application.jobs import wanted_jobs
@@ -42,6 +29,19 @@ from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.search.results import Campaign
+from fencepost.harness.tools.applications.results import summary
+from fencepost.harness.tools.applications.results.durations import add_durations
+from fencepost.harness.tools.applications.results.outcome_rows import add_outcomes
+from fencepost.harness.tools.applications.running.exec_result import CaseState
+from fencepost.harness.tools.applications.running.plan import ApplicationPlan
+from fencepost.harness.tools.applications.running.run_summary import RunSummary, facts_of
+from fencepost.harness.tools.applications.running.series import Watched
+from fencepost.harness.tools.applications.sweep import words
+from fencepost.harness.tools.applications.sweep.cells import Cell
+from fencepost.harness.tools.applications.sweep.grid import CommonCause, Grid
+from fencepost.harness.tools.applications.sweep.page import write_page
+from fencepost.harness.tools.applications.sweep.planner import SweepPlanner, watching_script
+from fencepost.harness.tools.applications.sweep.search import Sweep
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.text.durations import clock
 from fencepost.histories.text.plurals import count

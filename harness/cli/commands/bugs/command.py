@@ -14,13 +14,13 @@ from fencepost.harness.cli.options import (
     pools,
 )
 from fencepost.harness.cli.values import FLAG, TIME, Name, Text
-from fencepost.harness.run_options.given import Options, VerdictOptions, reads
+from fencepost.harness.options.given import Options, VerdictOptions, reads
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
 from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
-    from fencepost.harness.simulation.spec.spec import RunSpec
+    from fencepost.harness.spec.run_spec import RunSpec
     from fencepost.model.bugs.registry import KnownBug
 
 _bug_id = click.argument("bug_id", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="ID")
@@ -62,7 +62,7 @@ def bugs(options: BugListOptions) -> int:
 
 def _list_flaws(version: str, mode: Mode, as_json: bool) -> None:
     from fencepost.harness.cli.commands.common.flaw_output import print_flaws
-    from fencepost.harness.simulation.spec.release_defaults import release_of
+    from fencepost.harness.spec.release_defaults import release_of
     from fencepost.histories.modes import MODES
     from fencepost.model.bugs.affected import numbers_of
     from fencepost.model.bugs.released import flaws_of
@@ -90,7 +90,7 @@ def show(options: BugOptions) -> int:
     """
     from fencepost.harness.cli.commands.bugs import output as bug_output
     from fencepost.harness.results.terminal import output
-    from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+    from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 
     bug = _known(options.bug_id)
     data = bug_output.bug_data(bug, bug_reproduction(bug.bug_id) if bug.rules else None)
@@ -113,9 +113,9 @@ def replay_bug(options: BugOptions) -> int:
     The run is checked and stored like any other, so `report` and `debug` can open it.
     """
     from fencepost.harness.cli.commands.runs.run import run_and_print
-    from fencepost.harness.run_options.run_spec import RunOptions
-    from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-    from fencepost.harness.simulation.spec.further_settings import FurtherSettings
+    from fencepost.harness.options.run_spec import RunOptions
+    from fencepost.harness.spec.further_settings import FurtherSettings
+    from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 
     bug = _known(options.bug_id)
     if not bug.rules:
@@ -131,8 +131,8 @@ def replay_bug(options: BugOptions) -> int:
 
 def _with_classes(spec: RunSpec, bug: KnownBug, options: BugOptions) -> RunSpec:
     """Return the run in which a release's classes replace the parts that have the bug. Raises InputError."""
-    from fencepost.harness.kafka_code.choice import is_version
-    from fencepost.harness.kafka_code.parts import PARTS
+    from fencepost.harness.java.kafka_code.choice import is_version
+    from fencepost.harness.java.kafka_code.parts import PARTS
 
     parts = [part for part in PARTS if any(issubclass(patch, PARTS[part].replaced) for patch in bug.patches)]
     if options.without:

@@ -17,7 +17,7 @@ from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.search.campaign import CampaignListener
 from fencepost.harness.search.hunt import BugSearchResult, medians
-from fencepost.harness.simulation.schedules.bug_reproductions import BugReproduction
+from fencepost.harness.spec.schedules.bug_reproductions import BugReproduction
 from fencepost.histories.text.plurals import count
 from fencepost.model.bugs.registry import KnownBug, guards_of
 

@@ -25,12 +25,12 @@ from fencepost.harness.cli.options import (
     pools,
 )
 from fencepost.harness.cli.values import FLAG, Text
-from fencepost.harness.run_options.given import BESIDE_SCHEDULE, SearchOptions, SimulationOptions, reads
+from fencepost.harness.options.given import BESIDE_SCHEDULE, SearchOptions, SimulationOptions, reads
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
 
 if TYPE_CHECKING:
-    from fencepost.harness.run_options.run_spec import RunOptions
+    from fencepost.harness.options.run_spec import RunOptions
     from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
     from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
 
@@ -84,13 +84,13 @@ def run_seeds(options: CampaignOptions) -> int:
     from fencepost.harness.cli.commands.campaign import page as campaign_page
     from fencepost.harness.cli.commands.common import shrink_output
     from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
+    from fencepost.harness.judging.acceptance import accepted_flaws
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import write_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.signals import interruptible
     from fencepost.harness.search.shrinking import shrink_failures
-    from fencepost.harness.search.shrinking.acceptance import accepted_flaws
     from fencepost.model.bugs.catalogue import all_entries
 
     if options.real_kafka:
@@ -141,7 +141,7 @@ def run_seeds(options: CampaignOptions) -> int:
 
 def _seeds(options: CampaignOptions) -> tuple[RunOptions, SystemUnderTest, int | None]:
     """Return what the options describe, the campaign's subject, and its number of seeds. Raises InputError."""
-    from fencepost.harness.run_options.run_spec import build_spec
+    from fencepost.harness.options.run_spec import build_spec
     from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
@@ -163,9 +163,9 @@ def _seeds(options: CampaignOptions) -> tuple[RunOptions, SystemUnderTest, int |
 
 def _sweep(options: CampaignOptions) -> tuple[RunOptions, SystemUnderTest, int | None]:
     """Return the same as `_seeds` for --sweep, after tracing the failovers."""
+    from fencepost.harness.options.option_effects import bug_notes, sweep_bug_notes
+    from fencepost.harness.options.run_spec import build_spec
     from fencepost.harness.results.terminal.progress import ProgressDisplay
-    from fencepost.harness.run_options.option_effects import bug_notes, sweep_bug_notes
-    from fencepost.harness.run_options.run_spec import build_spec
     from fencepost.harness.search.sweep.subject import FailoverSweep
     from fencepost.nemesis.generators.selection import ALL
 

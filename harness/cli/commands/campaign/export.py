@@ -22,7 +22,7 @@ from fencepost.harness.search.results import TIME_IS_UP, Campaign
 from fencepost.harness.search.shrinking.shrinker import Shrunk
 from fencepost.harness.search.sweep.subject import grid_of
 from fencepost.harness.search.untested import untested
-from fencepost.harness.simulation.plugins.plugin import changed_words
+from fencepost.harness.spec.plugins.plugin import changed_words
 from fencepost.histories.streamed_json import StreamedArray, StreamedObject
 from fencepost.histories.text.plurals import count
 

@@ -26,6 +26,7 @@ from fencepost.harness.cli.options import (
     typed_command,
     typed_options,
 )
+from fencepost.harness.options.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.results.analysis.baseline.comparison import NO_MORE_LOSS
 from fencepost.harness.results.analysis.baseline.words import greater_loss_words
 from fencepost.harness.results.analysis.coverage import checked_words, coverage_words
@@ -40,7 +41,6 @@ from fencepost.harness.results.terminal.screen import COLUMNS, Screen, Shown
 from fencepost.harness.results.terminal.summary import Summary
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.results.violations.order import lowest_first, rules
-from fencepost.harness.run_options.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, workers_words
@@ -50,8 +50,8 @@ from fencepost.harness.search.results import UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.shrinking.shrinker import Shrunk
 from fencepost.harness.search.sweep.subject import grid_of
 from fencepost.harness.search.untested import possible_faults, untested
-from fencepost.harness.simulation.plugins.plugin import changed_words
-from fencepost.harness.simulation.spec.spec import SHARE, TIERED, TRANSACTIONS, names_own_workload
+from fencepost.harness.spec.plugins.plugin import changed_words
+from fencepost.harness.spec.run_spec import SHARE, TIERED, TRANSACTIONS, names_own_workload
 from fencepost.histories.text.durations import clock, duration
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import ALL
@@ -501,7 +501,7 @@ def _rerun(campaign: Campaign, seed: int) -> str:
 
 def coverable(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[str]]:
     """Return everything that the campaign could cover: kinds of fault, error codes and protocol branches."""
-    from fencepost.harness.simulation.execution.execution import branches_of
+    from fencepost.harness.simulation.execution import branches_of
     from fencepost.model.protocol import errors
 
     codes = sorted(value for name, value in vars(errors).items() if name.isupper() and isinstance(value, str))

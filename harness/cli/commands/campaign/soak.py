@@ -12,7 +12,7 @@ from fencepost.harness.cli.options import (
     pools,
 )
 from fencepost.harness.cli.values import PATH, IntRange
-from fencepost.harness.run_options.given import ModelOptions, SimulationOptions, VerdictOptions, reads
+from fencepost.harness.options.given import ModelOptions, SimulationOptions, VerdictOptions, reads
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_CODES
 from fencepost.histories.modes import Mode
@@ -71,13 +71,13 @@ def soak(options: SoakOptions) -> int:
     from fencepost.harness.cli.commands.campaign import output as campaign_output
     from fencepost.harness.cli.commands.campaign import page as campaign_page
     from fencepost.harness.cli.commands.campaign import soak_output
+    from fencepost.harness.options.run_spec import build_spec
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
-    from fencepost.harness.run_options.run_spec import build_spec
     from fencepost.harness.search import soak as soaks
     from fencepost.harness.search.results import CampaignConfig
     from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-    from fencepost.harness.simulation.spec_validation import check_duration
+    from fencepost.harness.spec.validation import check_duration
 
     check_duration(options.duration, "--duration")
     # The ledger is the log, with a line for each batch of seeds. `torn` locates a line that was only partly written.

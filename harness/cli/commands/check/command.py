@@ -19,7 +19,7 @@ from fencepost.harness.cli.options import (
     typed_command,
 )
 from fencepost.harness.cli.values import FLAG, PATH, SIZE, TIME, Choice, FileOrName, Name, Text
-from fencepost.harness.run_options.given import VerdictOptions, reads
+from fencepost.harness.options.given import VerdictOptions, reads
 from fencepost.harness.runtime.text.plain import say
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.foreign.names import mapping_of

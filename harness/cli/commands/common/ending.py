@@ -5,9 +5,9 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.harness.cli.commands.common.retest import Retest, store_retests
+from fencepost.harness.options.given import VerdictOptions
 from fencepost.harness.results.terminal import guarantees, junit, output
 from fencepost.harness.results.terminal.screen import Screen
-from fencepost.harness.run_options.given import VerdictOptions
 from fencepost.harness.search.results import Campaign
 from fencepost.histories.errors import EXIT_CODES
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.java.kafka_code.choice import KafkaCode
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
 
@@ -12,9 +12,9 @@ def write_coverage(folder: Path | None, code: KafkaCode | None, probes: Iterable
     """Write the coverage of the runs with these probes, if a folder is given. A failure does not change the verdict."""
     if folder is None or code is None:
         return
-    from fencepost.harness.kafka_code.coverage.hits import Hits
-    from fencepost.harness.kafka_code.coverage.report import write_report
-    from fencepost.harness.kafka_code.parts import reported_packages
+    from fencepost.harness.java.kafka_code.coverage.hits import Hits
+    from fencepost.harness.java.kafka_code.coverage.report import write_report
+    from fencepost.harness.java.kafka_code.parts import reported_packages
 
     hits = Hits()
     for of_run in probes:

@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 import click
 
-from fencepost.harness.application.processes.output_tail import without_secrets
 from fencepost.harness.cli.options import typed_command
 from fencepost.harness.cli.typed_secrets import PUBLIC_OPTIONS
 from fencepost.harness.results.runs.report_json import retest_to_data
+from fencepost.harness.tools.applications.processes.output_tail import without_secrets
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.store import RECORDING, add_to_results
 

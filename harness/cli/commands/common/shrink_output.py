@@ -17,7 +17,7 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.fault_words import schedule_lines
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, Size
-from fencepost.harness.simulation.plugins.plugin import changed_words
+from fencepost.harness.spec.plugins.plugin import changed_words
 from fencepost.histories.text.durations import clock, duration, rounded_duration
 from fencepost.histories.text.plurals import count
 from fencepost.histories.transaction_steps import Pause, Send, TransactionStep, step_to_data

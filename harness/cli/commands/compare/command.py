@@ -10,11 +10,11 @@ from fencepost.harness.cli.options import (
     declared,
 )
 from fencepost.harness.cli.values import PATH, Name, Text
-from fencepost.harness.run_options.given import Options, reads
+from fencepost.harness.options.given import Options, reads
 from fencepost.histories.errors import EXIT_VALID, InputError, StoreError
 from fencepost.histories.text.suggestions import did_you_mean
 
-#: The measurements, in the order in which they are printed (see `fencepost.harness.advice.compare.measurements`).
+#: The measurements, in the order in which they are printed (see `fencepost.harness.tools.advice.compare.measurements`).
 WHAT = ("failover", "topic-create", "broker-crash", "controlled-shutdown", "migration")
 _NAMES = Name("name,...", lambda _: WHAT, WHAT[0], many=True)
 MOST_PARTITIONS = 1_000_000
@@ -61,11 +61,11 @@ class CompareOptions(Options):
 @reads(CompareOptions)
 def compare(options: CompareOptions) -> int:
     """Compare the failover, shutdown and admin times of ZooKeeper and KRaft on the same cluster, in virtual time."""
-    from fencepost.harness.advice.compare import comparison as comparisons
-    from fencepost.harness.advice.compare import plot as plots
     from fencepost.harness.cli.commands.compare import output as compare_output
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.tools.advice.compare import comparison as comparisons
+    from fencepost.harness.tools.advice.compare import plot as plots
     from fencepost.model.configuration.releases import named_release
 
     plot = options.plot

@@ -11,13 +11,13 @@ from itertools import product
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.advice.compare import assumptions
-from fencepost.harness.advice.compare.benchmark import modes_of
-from fencepost.harness.advice.compare.comparison import ClusterComparison, ComparisonConfig
-from fencepost.harness.advice.compare.published import CLAIMS, growth_us
-from fencepost.harness.advice.compare.tables import MODE_NAMES, TABLES, growth_lines
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.printer import Printer
+from fencepost.harness.tools.advice.compare import assumptions
+from fencepost.harness.tools.advice.compare.benchmark import modes_of
+from fencepost.harness.tools.advice.compare.comparison import ClusterComparison, ComparisonConfig
+from fencepost.harness.tools.advice.compare.published import CLAIMS, growth_us
+from fencepost.harness.tools.advice.compare.tables import MODE_NAMES, TABLES, growth_lines
 from fencepost.histories.text.durations import clock, measured_duration
 from fencepost.model.bugs.released import missing_fixes
 

@@ -18,16 +18,16 @@ from fencepost.harness.cli.commands.campaign.command import campaign_config, run
 from fencepost.harness.cli.commands.common.ending import Writers, end_command
 from fencepost.harness.cli.commands.common.reduced_output import with_reduced
 from fencepost.harness.cli.commands.real.servers import RealKafkaOptions
-from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.signals import interruptible
-from fencepost.harness.search.real_time.one_run import RealJob
-from fencepost.harness.search.real_time.shrinking import RealReducer, reducer_of
-from fencepost.harness.search.real_time.subject import RealSubject
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.reducer import reduce_each
+from fencepost.harness.tools.real_time.campaign.one_run import RealJob
+from fencepost.harness.tools.real_time.campaign.shrinking import RealReducer, reducer_of
+from fencepost.harness.tools.real_time.campaign.subject import RealSubject
+from fencepost.harness.tools.real_time.run.lifecycle import RealTarget, RunRequest
 from fencepost.histories.text.durations import clock
 
 

@@ -25,17 +25,17 @@ from fencepost.harness.cli.options import (
     typed_parameters,
 )
 from fencepost.harness.cli.values import FLAG, PATH, IntRange, Text
-from fencepost.harness.run_options.given import WorkloadOptions, reads
+from fencepost.harness.options.given import WorkloadOptions, reads
 from fencepost.harness.runtime.extras import install_hint
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.text.plurals import count
 
 if TYPE_CHECKING:
-    from fencepost.harness.real.run.cluster import RealCluster
-    from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
-    from fencepost.harness.real.run.spec import RealRunSpec
+    from fencepost.harness.engines.servers.cluster import RealCluster
+    from fencepost.harness.engines.servers.real_spec import RealRunSpec
     from fencepost.harness.results.terminal.screen import Screen
+    from fencepost.harness.tools.real_time.run.lifecycle import RealTarget, RunRequest
 
 #: The options that hold the user's commands. These may hold tokens, so stored runs have the placeholder instead.
 COMMANDS = ("kill", "stop", "start", "pause", "unpause")
@@ -101,10 +101,10 @@ def zookeeper(options: RealZooKeeperOptions) -> int:
     Updates must be linearizable, a session must never see older state than before, and locks must be exclusive. Plain
     reads may be stale.
     """
-    from fencepost.harness.cluster_files.reading.forms import Form
     from fencepost.harness.java.distributions import zookeeper_class_path
-    from fencepost.harness.run_options.configuration_files import properties_of
-    from fencepost.harness.simulation.spec.shape_checks import MAX_CLIENTS
+    from fencepost.harness.options.cluster_files.reading.forms import Form
+    from fencepost.harness.options.configuration_files import properties_of
+    from fencepost.harness.spec.shape_checks import MAX_CLIENTS
     from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
     from fencepost.model.configuration.shape import MAX_ZOOKEEPERS
 
@@ -124,7 +124,7 @@ def zookeeper(options: RealZooKeeperOptions) -> int:
     )
     read_zookeeper_properties(properties, str(options.zookeeper_properties))
     class_path = zookeeper_class_path(options.zookeeper_home, options.zookeeper_version)
-    from fencepost.harness.real.zookeeper.target import ZooKeeperTarget
+    from fencepost.harness.tools.real_time.zookeeper.target import ZooKeeperTarget
 
     own = {item.name: item.value for item in properties}
     return run_and_report(ZooKeeperTarget(options.nodes, options.clients, class_path, own, stored_setup()), options)
@@ -142,9 +142,9 @@ def request_of(options: WorkloadOptions, lines: Sequence[str] = ()) -> RunReques
 
     lines: the values of --fault.
     """
-    from fencepost.harness.real.run.lifecycle import requested
     from fencepost.harness.results.runs.store import check_store
-    from fencepost.harness.simulation.schedules.schedule_file import given_schedule, schedule_of
+    from fencepost.harness.spec.schedules.schedule_file import given_schedule, schedule_of
+    from fencepost.harness.tools.real_time.run.lifecycle import requested
 
     check_store(options.store)
     schedule = None
@@ -164,12 +164,12 @@ def run_and_report(target: RealTarget, options: WorkloadOptions, request: RunReq
 
     request: instead of the one that the options make.
     """
-    from fencepost.harness.real.run.lifecycle import real_run
     from fencepost.harness.results.runs.report import StoredAt
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
     from fencepost.harness.results.terminal.screen import Screen
     from fencepost.harness.results.terminal.summary import summary_of
+    from fencepost.harness.tools.real_time.run.lifecycle import real_run
 
     request = request or request_of(options)
     remove_junit(options.junit)
@@ -189,7 +189,7 @@ def run_and_report(target: RealTarget, options: WorkloadOptions, request: RunReq
 
 def stored_setup() -> dict[str, Any]:
     """Return the options that describe the target and differ from their defaults, by their flags' names."""
-    from fencepost.harness.real.run.spec import setup_name
+    from fencepost.harness.engines.servers.real_spec import setup_name
 
     context, setup = click.get_current_context(), dict[str, Any]()
     of_run = {option.name for option in (*REAL_RUN, shared.FAULT, *REAL_CAMPAIGN)} - {shared.STRICT.name}
@@ -209,7 +209,7 @@ def stored_setup() -> dict[str, Any]:
 
 def _without_secrets(arguments: Iterable[str]) -> list[str]:
     """Return the arguments with a placeholder for each of the user's commands, and without secret properties."""
-    from fencepost.harness.real.run.redaction import redacted, secrets_in
+    from fencepost.harness.engines.servers.redaction import redacted, secrets_in
 
     flags = [f"--{name}" for name in COMMANDS]
     words = [

@@ -7,7 +7,7 @@ import click
 from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.commands.real.command import require_packages
 from fencepost.harness.cli.options import chosen_run
-from fencepost.harness.run_options.given import VerdictOptions, reads
+from fencepost.harness.options.given import VerdictOptions, reads
 from fencepost.histories.errors import EXIT_CODES
 
 
@@ -34,12 +34,12 @@ def conform(options: ConformOptions) -> int:
     """
     require_packages("kafka-python", "kazoo")
     from fencepost.harness.cli.commands.real import conform_output
-    from fencepost.harness.real.conform.comparison import compare
-    from fencepost.harness.real.conform.facts import facts
-    from fencepost.harness.real.conform.real_run import read_real_run
-    from fencepost.harness.real.conform.simulation import simulate
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.tools.real_time.conform.comparison import compare
+    from fencepost.harness.tools.real_time.conform.facts import facts
+    from fencepost.harness.tools.real_time.conform.real_run import read_real_run
+    from fencepost.harness.tools.real_time.conform.simulation import simulate
 
     run_dir = chosen_run(options.run_dir, options.store)
     real = read_real_run(run_dir)

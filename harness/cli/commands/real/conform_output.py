@@ -5,10 +5,10 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.checkers.core.verdict import INVALID, VALID
-from fencepost.harness.real.conform.comparison import ERRORS, RECOVERIES, ROLES, ModelComparison
-from fencepost.harness.real.conform.real_run import RealRun
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import shape_words
+from fencepost.harness.tools.real_time.conform.comparison import ERRORS, RECOVERIES, ROLES, ModelComparison
+from fencepost.harness.tools.real_time.conform.real_run import RealRun
 from fencepost.histories.text.plurals import count
 
 _HEADS = {ERRORS: "responses", ROLES: "leader sequences", RECOVERIES: "recovery times"}

@@ -40,17 +40,17 @@ from fencepost.harness.cli.options import (
     refuse,
 )
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Text
-from fencepost.harness.run_options.given import DEFAULT_SEED, reads
-from fencepost.harness.run_options.real_releases import RELEASES, with_patch
+from fencepost.harness.options.given import DEFAULT_SEED, reads
+from fencepost.harness.options.real_releases import RELEASES, with_patch
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
     from fencepost.harness.cli.commands.real.written import WrittenSchedule
-    from fencepost.harness.real.kafka.clients.choice import ClientChoice
-    from fencepost.harness.real.run.lifecycle import RealTarget, RunRequest
-    from fencepost.harness.run_options.configuration_files import Configuration
+    from fencepost.harness.engines.servers.clients.choice import ClientChoice
+    from fencepost.harness.options.configuration_files import Configuration
+    from fencepost.harness.tools.real_time.run.lifecycle import RealTarget, RunRequest
 
 _FLAWS = (
     "late-end-txn",
@@ -213,12 +213,12 @@ def _planned(options: RealKafkaOptions) -> tuple[partial[Any], RunRequest]:
 def _written(options: RealKafkaOptions, schedule: WrittenSchedule) -> tuple[partial[Any], RunRequest]:
     """Like `_planned`, for a schedule with a workload."""
     from fencepost.harness.cli.commands.real.written import as_simulated
+    from fencepost.harness.engines.servers.clients.choice import require_librdkafka
     from fencepost.harness.java.class_paths import release_of
-    from fencepost.harness.real.kafka.clients.choice import require_librdkafka
-    from fencepost.harness.real.run.lifecycle import RunRequest
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.runtime.text.plain import remark
-    from fencepost.harness.simulation.spec.as_released import exact_release
+    from fencepost.harness.spec.as_released import exact_release
+    from fencepost.harness.tools.real_time.run.lifecycle import RunRequest
 
     schedule.check_options()
     refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
@@ -232,8 +232,8 @@ def _written(options: RealKafkaOptions, schedule: WrittenSchedule) -> tuple[part
     class_path = class_path_for(options, "kraft")
     spec = schedule.on_release(spec, release_of(class_path))
     require_librdkafka()
-    from fencepost.harness.real.kafka.written.rehearsal import rehearse
-    from fencepost.harness.real.kafka.written.target import WrittenTarget, fault_period_limit_us
+    from fencepost.harness.tools.real_time.kafka.written.rehearsal import rehearse
+    from fencepost.harness.tools.real_time.kafka.written.target import WrittenTarget, fault_period_limit_us
 
     failure = schedule.failure()
     rehearsal = rehearse(spec)
@@ -247,9 +247,9 @@ def _written(options: RealKafkaOptions, schedule: WrittenSchedule) -> tuple[part
 
 def _managed(options: RealKafkaOptions, cluster: DescribedCluster) -> tuple[partial[Any], int | None]:
     """Return a factory for the cluster that Fencepost starts, and the fault period. An upgrade has its own default."""
+    from fencepost.harness.engines.servers.connection.codecs import require_codec
     from fencepost.harness.java.class_paths import release_of
-    from fencepost.harness.real.kafka.connection.codecs import require_codec
-    from fencepost.harness.real.kafka.managed.target import KafkaTarget
+    from fencepost.harness.tools.real_time.kafka.managed.target import KafkaTarget
 
     spec, own = cluster.spec, cluster.own
     mode, shape, topics = spec.mode, spec.shape, {**spec.further.topics, **spec.topic_config}
@@ -297,9 +297,9 @@ def _upgrade(given: str, mode: Mode, class_path: str) -> str:
 
 
 def _existing(options: RealKafkaOptions, bootstrap_server: str) -> partial[Any]:
-    from fencepost.harness.cluster_files.described.description import Description
-    from fencepost.harness.real.kafka.connection.bootstrap import addresses
-    from fencepost.harness.run_options.configuration_files import read_configuration
+    from fencepost.harness.engines.servers.connection.bootstrap import addresses
+    from fencepost.harness.options.cluster_files.described.description import Description
+    from fencepost.harness.options.configuration_files import read_configuration
 
     refuse([option.name for option in _MANAGED], "cannot be used with --bootstrap-server, which starts no servers")
     refuse(["jobs"], "cannot be used with --bootstrap-server, because the faults of one run would hit the others")
@@ -320,9 +320,9 @@ def _existing(options: RealKafkaOptions, bootstrap_server: str) -> partial[Any]:
 
 def _existing_target(command_config: Path | None, commands: dict[str, str], **others: Any) -> RealTarget:
     """Build the target for an existing cluster. The run's own process does this, as security settings do not pickle."""
-    from fencepost.harness.cluster_files.reading.command_config import read_command_config
-    from fencepost.harness.real.kafka.existing.cluster import ExistingTarget
-    from fencepost.harness.real.kafka.existing.commands import Commands
+    from fencepost.harness.options.cluster_files.reading.command_config import read_command_config
+    from fencepost.harness.tools.real_time.kafka.existing.cluster import ExistingTarget
+    from fencepost.harness.tools.real_time.kafka.existing.commands import Commands
 
     own = Commands(commands)
     security = {} if command_config is None else read_command_config(command_config)
@@ -330,14 +330,14 @@ def _existing_target(command_config: Path | None, commands: dict[str, str], **ot
 
 
 def _reproduce(name: str, options: RealKafkaOptions) -> int:
-    from fencepost.harness.real.kafka.clients.choice import require_librdkafka
+    from fencepost.harness.engines.servers.clients.choice import require_librdkafka
 
     refuse(
         vars(options).keys() - _OF_FLAWS,
         "cannot be used with --flaw, which has its own cluster, clients and faults",
     )
     require_librdkafka()
-    from fencepost.harness.real.kafka.reproductions.target import LIMIT_US, ReproductionTarget
+    from fencepost.harness.tools.real_time.kafka.reproductions.target import LIMIT_US, ReproductionTarget
 
     target = ReproductionTarget(name, options.control, class_path_for(options, "kraft"), stored_setup())
     return run_and_report(target, replace(options, duration=LIMIT_US))
@@ -345,10 +345,10 @@ def _reproduce(name: str, options: RealKafkaOptions) -> int:
 
 def _clients(options: RealKafkaOptions, given: Configuration) -> tuple[dict[str, str], ClientChoice]:
     """Return the producers' settings, and the workload with the consumers' settings. Raises InputError."""
-    from fencepost.harness.real.kafka.clients.choice import choose_clients, choose_share_clients
-    from fencepost.harness.real.kafka.connection.codecs import require_codec
-    from fencepost.harness.real.kafka.connection.consumer_settings import SUPPORTED
-    from fencepost.harness.run_options.configuration_files import named
+    from fencepost.harness.engines.servers.clients.choice import choose_clients, choose_share_clients
+    from fencepost.harness.engines.servers.connection.codecs import require_codec
+    from fencepost.harness.engines.servers.connection.consumer_settings import SUPPORTED
+    from fencepost.harness.options.configuration_files import named
 
     remark(*given.producers.remarks, *given.consumers.remarks)
     if codec := given.producers.items.get("compression.type"):

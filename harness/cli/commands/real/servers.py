@@ -5,14 +5,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from fencepost.harness.run_options.given import ClusterOptions, CodeOptions, SearchOptions, WorkloadOptions
-from fencepost.harness.run_options.real_releases import RELEASES, with_patch
+from fencepost.harness.options.given import ClusterOptions, CodeOptions, SearchOptions, WorkloadOptions
+from fencepost.harness.options.real_releases import RELEASES, with_patch
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
-    from fencepost.harness.run_options.configuration_files import Configuration
-    from fencepost.harness.simulation.spec.spec import RunSpec
+    from fencepost.harness.options.configuration_files import Configuration
+    from fencepost.harness.spec.run_spec import RunSpec
 
 
 class RealKafkaOptions(SearchOptions, WorkloadOptions, ClusterOptions, CodeOptions):
@@ -49,14 +49,14 @@ class DescribedCluster(NamedTuple):
 def described_cluster(options: RealKafkaOptions) -> DescribedCluster:
     """Read the options that describe the servers. Raises InputError."""
     from fencepost.harness.cli.commands.real.written import as_simulated
-    from fencepost.harness.kafka_code.choice import is_version
-    from fencepost.harness.real.kafka.node_settings import given_settings, replaced_in
-    from fencepost.harness.real.kafka.servers import REPLACED_IN_REAL_TIME
-    from fencepost.harness.run_options.configuration_files import describe_cluster, mode_of
-    from fencepost.harness.run_options.further_settings import further_settings, refuse_missing_classes
-    from fencepost.harness.run_options.run_spec import build_spec
-    from fencepost.harness.simulation.schedules.schedule_file import given_schedule
-    from fencepost.harness.simulation.spec.further_settings import Reason
+    from fencepost.harness.engines.servers.kafka_servers import REPLACED_IN_REAL_TIME
+    from fencepost.harness.engines.servers.node_settings import given_settings, replaced_in
+    from fencepost.harness.java.kafka_code.choice import is_version
+    from fencepost.harness.options.configuration_files import describe_cluster, mode_of
+    from fencepost.harness.options.further_settings import further_settings, refuse_missing_classes
+    from fencepost.harness.options.run_spec import build_spec
+    from fencepost.harness.spec.further_settings import Reason
+    from fencepost.harness.spec.schedules.schedule_file import given_schedule
     from fencepost.model.configuration.checked import AboutOneValue
     from fencepost.model.configuration.known import LOG_DIRECTORIES
 

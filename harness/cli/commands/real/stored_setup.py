@@ -31,7 +31,7 @@ class RealCommand(GroupedCommand):
 
 def _inherited(run: Path, target: str, typed: dict[str, list[Any]]) -> list[str]:
     """Return the arguments that a stored run adds, and print what differs from it. Raises InputError."""
-    from fencepost.harness.real.run.redaction import HIDDEN
+    from fencepost.harness.engines.servers.redaction import HIDDEN
 
     arguments, changes = [], []
     for flag, values in _stored_options(run, target).items():
@@ -59,7 +59,7 @@ def _inherited(run: Path, target: str, typed: dict[str, list[Any]]) -> list[str]
 
 def _stored_options(run: Path, target: str) -> dict[str, list[Any]]:
     """Return the values of each option of a stored run on this target. Anything else has none."""
-    from fencepost.harness.real.run.spec import setup_flag
+    from fencepost.harness.engines.servers.real_spec import setup_flag
     from fencepost.histories.store import SPEC, read_json
 
     file = run / SPEC if run.is_dir() else run

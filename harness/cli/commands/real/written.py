@@ -9,21 +9,21 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.harness.cli.options import typed_parameters
-from fencepost.harness.real.run.spec import written_data
+from fencepost.harness.engines.servers.real_spec import written_data
+from fencepost.harness.options.configuration_files import Configuration, describe_cluster, named, read_configuration
+from fencepost.harness.options.given import DEFAULT_SEED, ClusterOptions, SimulationOptions, WorkloadOptions
+from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.options.stored_run import changes_from
 from fencepost.harness.results.runs.on_real_brokers import Failure, stored_rules
-from fencepost.harness.run_options.configuration_files import Configuration, describe_cluster, named, read_configuration
-from fencepost.harness.run_options.given import DEFAULT_SEED, ClusterOptions, SimulationOptions, WorkloadOptions
-from fencepost.harness.run_options.run_spec import build_spec
-from fencepost.harness.run_options.stored_run import changes_from
 from fencepost.harness.runtime.text.plain import remark
-from fencepost.harness.simulation.obstacles.real_obstacles import for_real_brokers, real_obstacles
-from fencepost.harness.simulation.obstacles.virtual_obstacles import some_of
-from fencepost.harness.simulation.schedules import bug_reproductions
-from fencepost.harness.simulation.schedules.schedule_file import examples, is_spec
-from fencepost.harness.simulation.spec.generated_cluster import given_producer_properties, given_properties
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.simulation.spec_validation import check_spec
+from fencepost.harness.spec.generated_cluster import given_producer_properties, given_properties
+from fencepost.harness.spec.obstacles.real_obstacles import for_real_brokers, real_obstacles
+from fencepost.harness.spec.obstacles.virtual_obstacles import some_of
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules import bug_reproductions
+from fencepost.harness.spec.schedules.schedule_file import examples, is_spec
+from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import RESULTS, SPEC, read_json, run_file
 from fencepost.model.bugs.catalogue import all_bugs

@@ -10,15 +10,15 @@ from fencepost.harness.cli.help import GroupedCommand
 from fencepost.harness.cli.options import (
     chosen_run,
 )
-from fencepost.harness.run_options.given import (
+from fencepost.harness.options.given import (
     CodeOptions,
     VerdictOptions,
     reads,
 )
 
 if TYPE_CHECKING:
-    from fencepost.harness.kafka_code.choice import KafkaCode
-    from fencepost.harness.simulation.plugins.plugin import Plugin
+    from fencepost.harness.java.kafka_code.choice import KafkaCode
+    from fencepost.harness.spec.plugins.plugin import Plugin
 
 
 class DebugOptions(VerdictOptions, CodeOptions):
@@ -65,7 +65,7 @@ def open_session(
         )
     reruns = None
     if is_of_whole_kafka(run_dir):
-        from fencepost.harness.checked_run.reruns import WholeKafkaReruns
+        from fencepost.harness.judging.reruns import WholeKafkaReruns
 
         reruns = WholeKafkaReruns(run_dir, run.events, plugins, kafka_code, home)
     session = Session(run, Printer(), ProgressDisplay, reruns)

@@ -6,12 +6,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.harness.cli.options import refuse
-from fencepost.harness.kafka_code.choice import KafkaCode
+from fencepost.harness.java.kafka_code.choice import KafkaCode
+from fencepost.harness.options.given import CodeOptions
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import is_of_whole_kafka, stored_spec
-from fencepost.harness.run_options.given import CodeOptions
 from fencepost.harness.runtime.text.plain import remark
-from fencepost.harness.simulation.spec.whole_kafka import Inspection
+from fencepost.harness.spec.whole_kafka import Inspection
 from fencepost.histories.errors import InputError
 
 _LOG_LEVEL = re.compile(r"([\w.$]+)=(trace|debug|info|warn|error)", re.IGNORECASE | re.ASCII)

@@ -12,11 +12,12 @@ from pathlib import Path
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.plugin_claims import NO_CHANGED_CODE, NO_DIFFERENCE
 from fencepost.checkers.core.verdict import VALID
-from fencepost.harness.checked_run.explanation import explain
-from fencepost.harness.checked_run.replay import with_kept_logs
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.checked_run.variants import inspected
-from fencepost.harness.kafka_code.choice import KafkaCode, other_build
+from fencepost.harness.java.kafka_code.choice import KafkaCode, other_build
+from fencepost.harness.judging.explanation import explain
+from fencepost.harness.judging.replay import with_kept_logs
+from fencepost.harness.judging.run import run
+from fencepost.harness.judging.variants import inspected
+from fencepost.harness.options.stored_run import with_missing_reads
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import CHANGED, replay, stored_spec
 from fencepost.harness.results.runs.report_json import report_to_data
@@ -27,17 +28,16 @@ from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.results.terminal.replay_output import replay_data
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.violations.reported import violations_of
-from fencepost.harness.run_options.stored_run import with_missing_reads
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.search.shrinking.attribution import name_flaws
-from fencepost.harness.simulation.plugins.plugin import (
+from fencepost.harness.spec.plugins.plugin import (
     Plugin,
     functions_in,
     other_code,
     plugin_options,
     waived_rules,
 )
-from fencepost.harness.simulation.spec.whole_kafka import Inspection
+from fencepost.harness.spec.whole_kafka import Inspection
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.user_rule import require_code
 

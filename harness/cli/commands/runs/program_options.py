@@ -2,7 +2,7 @@
 
 from fencepost.harness.cli.options import Option
 from fencepost.harness.cli.values import FLAG
-from fencepost.harness.run_options.given import Options
+from fencepost.harness.options.given import Options
 
 PROGRAM = (
     Option(

@@ -14,7 +14,7 @@ from fencepost.harness.cli.options import (
     declared,
 )
 from fencepost.harness.cli.values import FLAG, Name, Text
-from fencepost.harness.run_options.given import (
+from fencepost.harness.options.given import (
     CodeOptions,
     VerdictOptions,
     reads,
@@ -125,8 +125,8 @@ def replay(options: ReplayOptions) -> int:
         return EXIT_VALID
     with ProgressDisplay() as watch:
         if is_whole:
-            from fencepost.harness.checked_run.replay import replay_in_fresh_jvm
-            from fencepost.harness.checked_run.variants import inspected
+            from fencepost.harness.judging.replay import replay_in_fresh_jvm
+            from fencepost.harness.judging.variants import inspected
 
             spec = replays.stored_spec(run_dir).with_kafka_home(home).with_kafka_code(kafka_code)
             result = replay_in_fresh_jvm(run_dir, inspected(spec, inspection), watch)

@@ -12,7 +12,7 @@ from fencepost.harness.cli.options import (
     chosen_run,
 )
 from fencepost.harness.cli.values import PATH
-from fencepost.harness.run_options.given import (
+from fencepost.harness.options.given import (
     Options,
     reads,
 )

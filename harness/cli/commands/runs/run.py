@@ -16,7 +16,7 @@ from fencepost.harness.cli.options import (
     typed_command,
 )
 from fencepost.harness.cli.values import FLAG
-from fencepost.harness.run_options.given import (
+from fencepost.harness.options.given import (
     BESIDE_SCHEDULE,
     DEFAULT_SEED,
     SimulationOptions,
@@ -27,8 +27,8 @@ from fencepost.harness.runtime.signals import interruptible
 from fencepost.histories.errors import EXIT_CODES, EXIT_CRASH, StoreError
 
 if TYPE_CHECKING:
+    from fencepost.harness.options.run_spec import RunOptions
     from fencepost.harness.results.runs.result import RunResult
-    from fencepost.harness.run_options.run_spec import RunOptions
 
 
 @click.command(
@@ -56,15 +56,15 @@ def run(options: SimulationOptions) -> int:
 
 def run_once(options: SimulationOptions) -> int:
     """Perform the run that the options describe, and return the exit code. Raises InputError."""
+    from fencepost.harness.options.run_spec import build_spec
     from fencepost.harness.results.runs.store import check_store
-    from fencepost.harness.run_options.run_spec import build_spec
 
     seed = DEFAULT_SEED if options.seed is None else options.seed
     if options.schedule or options.fault:
         shared.refuse(["faults"], BESIDE_SCHEDULE)
     run_options = build_spec(seed, options, has_seed=options.seed is not None, is_single_run=True)
     if run_options.spec.followed is not None and options.seed is None and options.kafka_code is None:
-        from fencepost.harness.checked_run.confirmation import with_best_seed
+        from fencepost.harness.judging.confirmation import with_best_seed
         from fencepost.harness.results.terminal.progress import ProgressDisplay
 
         check_store(options.store)
@@ -76,9 +76,9 @@ def run_once(options: SimulationOptions) -> int:
 
 def run_and_print(run_options: RunOptions, options: VerdictOptions, coverage_folder: Path | None = None) -> int:
     """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
-    from fencepost.harness.checked_run import run as runs
-    from fencepost.harness.checked_run.explanation import explain
     from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
+    from fencepost.harness.judging import run as runs
+    from fencepost.harness.judging.explanation import explain
     from fencepost.harness.results.analysis.fault_effects import fault_effects
     from fencepost.harness.results.report.writing import report_failure
     from fencepost.harness.results.runs import run_report
@@ -92,8 +92,8 @@ def run_and_print(run_options: RunOptions, options: VerdictOptions, coverage_fol
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.results.terminal.summary import summary_of
     from fencepost.harness.search.shrinking.attribution import name_flaws
-    from fencepost.harness.simulation.plugins.interrupts import ignoring_breakpoints
-    from fencepost.harness.simulation.spec.generated_cluster import with_generated_cluster
+    from fencepost.harness.spec.generated_cluster import with_generated_cluster
+    from fencepost.harness.spec.plugins.interrupts import ignoring_breakpoints
 
     spec, not_modelled = run_options.spec, run_options.not_modelled
     check_store(options.store)
@@ -151,6 +151,6 @@ def _figures(result: RunResult) -> dict[str, list[str]]:
     if result.spec.whole_kafka is None:
         return {}
     from fencepost.harness.engines.kafka.following import compared
-    from fencepost.harness.real.kafka.observation.figures import figures
+    from fencepost.harness.tools.real_time.kafka.observation.figures import figures
 
     return compared(result) | figures(result.header, result.events)

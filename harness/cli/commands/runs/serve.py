@@ -9,7 +9,7 @@ from fencepost.harness.cli.options import (
     Option,
 )
 from fencepost.harness.cli.values import PATH, IntRange, Text
-from fencepost.harness.run_options.given import (
+from fencepost.harness.options.given import (
     DEFAULT_STORE,
     Options,
     reads,

@@ -16,7 +16,7 @@ from fencepost.harness.cli.options import (
     declared,
 )
 from fencepost.harness.cli.values import Name
-from fencepost.harness.run_options.given import (
+from fencepost.harness.options.given import (
     DEFAULT_STORE,
     CodeOptions,
     reads,
@@ -26,7 +26,7 @@ from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_VALID
 
 if TYPE_CHECKING:
-    from fencepost.harness.simulation.plugins.plugin import Plugin
+    from fencepost.harness.spec.plugins.plugin import Plugin
 
 
 class ShrinkOptions(CodeOptions, ProgramOptions):

@@ -19,15 +19,6 @@ from typing import Any
 import click
 
 from fencepost.checkers.kafka.application.header import ApplicationHeader
-from fencepost.harness.application.results import summary
-from fencepost.harness.application.results.verdict import ApplicationResult
-from fencepost.harness.application.running.plan import ApplicationPlan
-from fencepost.harness.application.shrinking.exact_shrinking import began_us
-from fencepost.harness.application.shrinking.reduction import ApplicationReducer, Failure
-from fencepost.harness.application.virtual.sources import is_description_hashed
-from fencepost.harness.application.virtual.stored_command import CommandLine, StoredCommand, read_command
-from fencepost.harness.application.virtual.supervisor import LeftDebugger
-from fencepost.harness.application.virtual.virtual_time import VirtualTime
 from fencepost.harness.cli.commands.common.reduced_output import print_shrunk
 from fencepost.harness.cli.commands.runs.program_options import ProgramOptions
 from fencepost.harness.cli.single_option import STORED_COMMAND
@@ -40,6 +31,15 @@ from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.runtime.signals import interruptible
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.tools.applications.results import summary
+from fencepost.harness.tools.applications.results.verdict import ApplicationResult
+from fencepost.harness.tools.applications.running.plan import ApplicationPlan
+from fencepost.harness.tools.applications.shrinking.exact_shrinking import began_us
+from fencepost.harness.tools.applications.shrinking.reduction import ApplicationReducer, Failure
+from fencepost.harness.tools.applications.virtual.sources import is_description_hashed
+from fencepost.harness.tools.applications.virtual.stored_command import CommandLine, StoredCommand, read_command
+from fencepost.harness.tools.applications.virtual.supervisor import LeftDebugger
+from fencepost.harness.tools.applications.virtual.virtual_time import VirtualTime
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.history import read_history
 from fencepost.histories.store import HISTORY, run_file

@@ -35,12 +35,12 @@ from fencepost.harness.engines.kafka.evidence.transactions import TransactionCoo
 from fencepost.harness.engines.kafka.evidence.wire_trace import MOST_MOMENTS, Seen, WireTrace
 from fencepost.harness.engines.kafka.evidence.zookeeper import Ensemble
 from fencepost.harness.engines.kafka.evidence.zookeeper_sessions import Session, ZooKeeperSessions
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import FileChange, FileChanged, VirtualJvm
 from fencepost.harness.engines.kafka.principals import CLIENTS_PORT
-from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged, VirtualJvm
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
-from fencepost.harness.real.kafka.servers import BROKER_PORT, CONTROLLER_PORT
-from fencepost.harness.real.run.recorder import RunRecorder
-from fencepost.harness.real.zookeeper.servers import CLIENT_PORT
+from fencepost.harness.engines.servers.kafka_servers import BROKER_PORT, CONTROLLER_PORT
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.recorder import RunRecorder
+from fencepost.harness.engines.servers.zookeeper_servers import CLIENT_PORT
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary.nodes import bytes_from

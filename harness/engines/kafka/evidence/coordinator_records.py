@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.harness.engines.kafka.evidence.log_files import SegmentBatch
-from fencepost.harness.real.kafka.observation.schemas import Schema, schemas_in, within
+from fencepost.harness.engines.servers.observation.schemas import Schema, schemas_in, within
 from fencepost.harness.wire.codec.batches import CONTROL
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, escaped
 

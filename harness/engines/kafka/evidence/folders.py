@@ -17,7 +17,7 @@ from fencepost.checkers.state.quorum_log import QUORUM_STATE
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.quorum import Quorum, RaftReplica
 from fencepost.harness.engines.kafka.evidence.replica_logs import Coordinator, Partition, Replica
-from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import FileChange, FileChanged
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import is_partition, is_stand_in_id, topic_of
 

@@ -11,7 +11,7 @@ from itertools import takewhile
 from operator import attrgetter
 from typing import NamedTuple, Protocol
 
-from fencepost.harness.jvm.virtual_jvm import FileChange
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import FileChange
 from fencepost.harness.wire.codec.batches import (
     HEADER_BYTES,
     LOG_OVERHEAD_BYTES,

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.quorum import Quorum
-from fencepost.harness.real.zookeeper.transaction_log import ZnodeChange
+from fencepost.harness.engines.servers.transaction_log import ZnodeChange
 from fencepost.histories import vocabulary as ev
 from fencepost.model.migration.driver import BECOME_CONTROLLER, DUAL_WRITE, INACTIVE, NO_EPOCH, STATE_POINTS
 from fencepost.model.zk_controller import znodes

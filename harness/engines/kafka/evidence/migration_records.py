@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from fencepost.harness.engines.kafka.evidence.log_files import SegmentBatch
-from fencepost.harness.real.kafka.observation.metadata_records import OF_CLUSTER, MetadataSchemas, RecordKinds
-from fencepost.harness.real.kafka.observation.metadata_znodes import quota_text
+from fencepost.harness.engines.servers.observation.metadata_records import OF_CLUSTER, MetadataSchemas, RecordKinds
+from fencepost.harness.engines.servers.observation.metadata_znodes import quota_text
 from fencepost.harness.wire.codec.batches import CONTROL
 from fencepost.histories.acl_patterns import PREFIXED
 from fencepost.histories.vocabulary import RecordFields

@@ -25,7 +25,7 @@ from fencepost.harness.engines.kafka.evidence.messages import (
 )
 from fencepost.harness.engines.kafka.evidence.migration_records import MigrationRecords
 from fencepost.harness.engines.kafka.evidence.watermarks import SentWatermarks
-from fencepost.harness.real.kafka.observation.metadata_records import OF_CLUSTER, MetadataSchemas, voters_in
+from fencepost.harness.engines.servers.observation.metadata_records import OF_CLUSTER, MetadataSchemas, voters_in
 from fencepost.harness.wire.codec.batches import CONTROL
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import in_base64

@@ -14,9 +14,9 @@ from typing import Any
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.migration import MigrationEvidence
-from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
-from fencepost.harness.real.kafka.observation.metadata_znodes import ZnodeRecords, partition_state
-from fencepost.harness.real.zookeeper.transaction_log import FILE_HEADER_BYTES, ZkLogEntry, transactions_in
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import FileChange, FileChanged
+from fencepost.harness.engines.servers.observation.metadata_znodes import ZnodeRecords, partition_state
+from fencepost.harness.engines.servers.transaction_log import FILE_HEADER_BYTES, ZkLogEntry, transactions_in
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import is_stand_in_id
 from fencepost.model.zk_controller import znodes

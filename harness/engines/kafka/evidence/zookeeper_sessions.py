@@ -6,7 +6,7 @@ from typing import NamedTuple
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.messages import Body, Exchange
 from fencepost.harness.engines.kafka.evidence.zookeeper import Ensemble
-from fencepost.harness.real.zookeeper.transaction_log import JuteReader
+from fencepost.harness.engines.servers.transaction_log import JuteReader
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.seen_epochs import FencedEpoch
 from fencepost.model.zk_controller import znodes

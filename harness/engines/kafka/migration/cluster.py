@@ -7,13 +7,13 @@ from typing import Any
 from fencepost.checkers.state.event_index import EventIndex
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
 from fencepost.harness.engines.kafka.evidence.migration import DRIVERS_HOST
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import VirtualJvm
 from fencepost.harness.engines.kafka.log_directories import LogDirectories
 from fencepost.harness.engines.kafka.migration.hosts import Server, ServerFiles
 from fencepost.harness.engines.kafka.migration.operator import KafkaOperator
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.jvm.virtual_jvm import VirtualJvm
-from fencepost.harness.real.kafka import servers
-from fencepost.harness.real.kafka.node_settings import AUTHORIZER, AUTHORIZERS
+from fencepost.harness.engines.servers import kafka_servers as servers
+from fencepost.harness.engines.servers.node_settings import AUTHORIZER, AUTHORIZERS
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.procedures.migration_plan import CHECKED_PHASES, MigrationPlan

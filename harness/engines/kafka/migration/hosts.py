@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from fencepost.harness.real.run.cluster import RealCluster
+from fencepost.harness.engines.servers.cluster import RealCluster
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.procedures.settings import NodeSettings, first_settings
 from fencepost.model.procedures.steps import Changes, Procedure

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Sequence
 
 from fencepost.checkers.core.findings import Result
-from fencepost.harness.kafka_code.findings import DifferentDecision
+from fencepost.harness.java.kafka_code.findings import DifferentDecision
 from fencepost.harness.results.violations.reported import ReportedViolation, Subject, violations_of
 from fencepost.histories.event import Event
 

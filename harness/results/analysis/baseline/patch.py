@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.kafka_code.findings import CodeFindings, JavaException
+from fencepost.harness.java.kafka_code.findings import CodeFindings, JavaException
 from fencepost.histories.text.plurals import count
 
 _MEANINGS = {

@@ -11,7 +11,7 @@ from array import array
 from bisect import bisect_left
 
 from fencepost.harness.results.analysis.causes.trace import Message, Trace
-from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution import Execution
 from fencepost.model.kernel.connection import Connection
 from fencepost.model.kernel.scheduler import ARGS, INCARNATION, NODE, SEQUENCE, Scheduler, Timer
 from fencepost.model.kernel.transport import TO_SERVER, Item, Transport

@@ -7,11 +7,11 @@ from typing import Any
 
 import networkx as nx
 import pytest
-from client_history import ClientHistory
-from examples_budget import examples
+from foreign.transaction_history import one_by_one
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from transaction_history import one_by_one
+from suite.examples_budget import examples
+from written.client_history import ClientHistory
 
 from fencepost.checkers.anomalies.transactions.consistency import (
     CYCLES,

@@ -6,7 +6,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from transaction_history import SerialStore, one_by_one, overlapping
+from foreign.transaction_history import SerialStore, one_by_one, overlapping
 
 from fencepost.checkers.anomalies.report import AnomalyReport
 from fencepost.checkers.anomalies.transactions import list_append, rw_register

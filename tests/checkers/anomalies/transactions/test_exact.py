@@ -9,10 +9,10 @@ from random import Random
 from typing import Any
 
 import pytest
-from client_history import ClientHistory
-from examples_budget import examples
+from foreign.transaction_history import one_by_one, overlapping
 from isolation_axioms import random_history
-from transaction_history import one_by_one, overlapping
+from suite.examples_budget import examples
+from written.client_history import ClientHistory
 
 from benchmarks.databases import Workload, history
 from fencepost.checkers.anomalies.transactions import list_append, rw_register

@@ -10,11 +10,11 @@ from typing import Any
 
 import networkx as nx
 import pytest
-from client_history import ClientHistory
-from command_line import in_process
+from foreign.transaction_history import SerialStore, one_by_one, overlapping
 from isolation_axioms import LEVELS, compared
-from locations import ROOT
-from transaction_history import SerialStore, one_by_one, overlapping
+from suite.command_line import in_process
+from suite.locations import ROOT
+from written.client_history import ClientHistory
 
 from fencepost.checkers.anomalies.transactions import graph, list_append, rw_register, visibility
 from fencepost.checkers.anomalies.transactions.completeness import not_looked_for

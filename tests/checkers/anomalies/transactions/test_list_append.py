@@ -3,10 +3,8 @@
 from typing import Any
 
 import pytest
-from anomaly_examples import example_texts
-from hypothesis import given, settings
-from hypothesis import strategies as st
-from transaction_history import (
+from foreign.anomaly_examples import example_texts
+from foreign.transaction_history import (
     SerialStore,
     SteppingStore,
     example,
@@ -15,6 +13,8 @@ from transaction_history import (
     one_by_one,
     overlapping,
 )
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.anomalies.transactions import LIST_APPEND

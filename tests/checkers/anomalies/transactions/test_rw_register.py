@@ -3,10 +3,10 @@
 from typing import Any
 
 import pytest
-from anomaly_examples import example_texts
+from foreign.anomaly_examples import example_texts
+from foreign.transaction_history import SerialStore, example, level_of, one_by_one, overlapping
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from transaction_history import SerialStore, example, level_of, one_by_one, overlapping
 
 from fencepost.checkers.anomalies.report import AnomalyReport
 from fencepost.checkers.anomalies.transactions import RW_REGISTER

@@ -1,7 +1,7 @@
 """Stalls that a shutdown ends, exits, identities, and the advice that each cause gets."""
 
 import pytest
-from application_history import HOST, Run, consumer, pipeline
+from written.application_history import HOST, Run, consumer, pipeline
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.application.effects import FoundEffects, PartialRequest

@@ -4,9 +4,9 @@ from dataclasses import dataclass, replace
 from random import Random
 
 import pytest
-from application_history import Run
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from written.application_history import Run
 
 from fencepost.histories.event import FAIL, INFO
 

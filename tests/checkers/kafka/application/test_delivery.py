@@ -1,7 +1,7 @@
 """Delivery and progress of consumers whose output is not known."""
 
 import pytest
-from application_history import HOST, SECOND_US, Run
+from written.application_history import HOST, SECOND_US, Run
 
 from fencepost.histories.vocabulary import DependencyCall
 from fencepost.nemesis.kinds.dependencies import RefuseCalls

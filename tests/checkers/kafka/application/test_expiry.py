@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from application_history import Run
+from written.application_history import Run
 
 from fencepost.checkers.core.claims import Count
 from fencepost.checkers.core.findings import Result

@@ -3,8 +3,8 @@
 from random import Random
 
 import pytest
-from application_history import Run, consumer
-from diagnosis_truth import CLAUSES, assert_is_true
+from oracles.diagnosis_truth import CLAUSES, assert_is_true
+from written.application_history import Run, consumer
 
 from fencepost.histories.event import FAIL, INFO, OK
 

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from application_history import HOST, Run, consumer, pipeline
+from written.application_history import HOST, Run, consumer, pipeline
 
 from fencepost.checkers.core.findings import Result
 from fencepost.histories.event import FAIL

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from application_history import Run, consumer
+from written.application_history import Run, consumer
 
 from fencepost.checkers.kafka.application.groups import lag_of
 from fencepost.checkers.kafka.application.queries import ApplicationReader

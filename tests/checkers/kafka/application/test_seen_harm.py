@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from application_history import Run, consumer, pipeline
+from written.application_history import Run, consumer, pipeline
 
 from fencepost.checkers.core.story import Act
 from fencepost.histories.event import FAIL, INFO

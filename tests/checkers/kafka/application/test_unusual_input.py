@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from application_history import Run, consumer, pipeline
+from written.application_history import Run, consumer, pipeline
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_SCENARIOS, Series

@@ -4,9 +4,9 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from application_history import HOST
-from checked_history import result_of
-from driver_history import LIMIT_S, DriverRun
+from written.application_history import HOST
+from written.checked_history import result_of
+from written.driver_history import LIMIT_S, DriverRun
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.application.checker import Application

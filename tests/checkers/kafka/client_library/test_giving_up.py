@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from driver_history import LIMIT_S, DriverRun
+from written.driver_history import LIMIT_S, DriverRun
 
 ROLES = ("producer", "consumer", "pipeline")
 CASE = {"is_case": True, "retriable_error": "EndTxn:NOT_COORDINATOR"}

@@ -1,8 +1,8 @@
 """Late closes, lost assignments, and commits that pass a record."""
 
 import pytest
-from application_history import HOST, SECOND_US
-from driver_history import DriverRun
+from written.application_history import HOST, SECOND_US
+from written.driver_history import DriverRun
 
 from fencepost.histories.event import INVOKE
 

@@ -4,8 +4,8 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from checked_history import result_of
-from written_history import WrittenHistory
+from written.checked_history import result_of
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.clients.consulted_acls import ConsultedAcls

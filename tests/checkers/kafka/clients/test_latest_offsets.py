@@ -1,8 +1,8 @@
 """ListOffsets returns the end of the committed records."""
 
 import pytest
-from checked_history import broken_rules
-from partition_history import KEY, PartitionHistory
+from written.checked_history import broken_rules
+from written.partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.kafka.clients.latest_offsets import LatestOffsets
 

@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from checked_history import result_of
-from partition_history import FAIL, INFO, INVOKE, OK, PartitionHistory
+from written.checked_history import result_of
+from written.partition_history import FAIL, INFO, INVOKE, OK, PartitionHistory
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.clients.metadata import ClientMetadata

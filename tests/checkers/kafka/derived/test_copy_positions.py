@@ -1,9 +1,9 @@
 """A copy of the metadata is no further and no less far than what its node has accepted."""
 
 import pytest
-from checked_history import broken_rules
-from written_history import WrittenHistory
-from written_metadata import partition, topic
+from written.checked_history import broken_rules
+from written.written_history import WrittenHistory
+from written.written_metadata import partition, topic
 
 from fencepost.checkers.kafka.derived.broker_caches import BrokerCaches
 from fencepost.checkers.kafka.metadata.stale_authority import StaleAuthority

@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from checked_history import broken_rules, result_of
-from partition_history import KEY, TOPIC_ID, PartitionHistory
+from written.checked_history import broken_rules, result_of
+from written.partition_history import KEY, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
 

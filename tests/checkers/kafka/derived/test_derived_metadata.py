@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from checked_history import broken_rules, result_of
-from written_history import WrittenHistory
+from written.checked_history import broken_rules, result_of
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.derived.metadata import Images
 from fencepost.checkers.kafka.derived.zk_caches import ZkCaches

@@ -1,8 +1,8 @@
 """Indexes are compared with a scan of their source, and sessions with the history."""
 
 import pytest
-from checked_history import broken_rules
-from written_history import WrittenHistory
+from written.checked_history import broken_rules
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.derived.rows import Indexes
 

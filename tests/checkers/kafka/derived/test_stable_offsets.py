@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from checked_history import broken_rules
-from partition_history import PartitionHistory
+from written.checked_history import broken_rules
+from written.partition_history import PartitionHistory
 
 from fencepost.checkers.kafka.derived.compaction import Compactions
 from fencepost.checkers.kafka.derived.stable_offsets import StableOffsets

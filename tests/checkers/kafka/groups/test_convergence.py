@@ -1,8 +1,8 @@
 """When GroupEventuallyConverges begins to count. The faults end at 10 s, and a group has 2 s to converge."""
 
 import pytest
-from checked_history import broken_rules, results_of
-from written_history import WrittenHistory
+from written.checked_history import broken_rules, results_of
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.groups.convergence import Convergence
 from fencepost.checkers.kafka.groups.told_assignments import ToldAssignments

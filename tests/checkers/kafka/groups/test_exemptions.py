@@ -3,8 +3,8 @@
 from collections.abc import Callable
 
 import pytest
-from checked_history import broken_rules, result_of
-from written_history import WrittenHistory
+from written.checked_history import broken_rules, result_of
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.groups.delivery import Delivery

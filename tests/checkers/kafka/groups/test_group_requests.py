@@ -3,15 +3,15 @@
 from functools import cache
 
 import pytest
-from checked_history import broken_rules, result_of, with_change
-from group_runs import group_run, member
+from small_runs.group_runs import group_run, member
+from written.checked_history import broken_rules, result_of, with_change
 
 from fencepost.checkers.kafka.groups.classic_requests import ClassicRequests
 from fencepost.checkers.kafka.groups.consumer_requests import ConsumerRequests
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.kafka.groups.sessions import Sessions
 from fencepost.checkers.kafka.offsets.commit_requests import CommitRequests
-from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import Event
 from fencepost.model.broker.groups.loader import GroupLoader
 

@@ -1,9 +1,9 @@
 """What Kafka's coordinator does, and the model's does not: batches, undone writes and groups that expire."""
 
 import pytest
-from checked_history import broken_rules
-from coordinator_history import PLACE, Coordinator
-from partition_history import KEY, PartitionHistory
+from written.checked_history import broken_rules
+from written.coordinator_history import PLACE, Coordinator
+from written.partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.kafka.groups.classic_requests import ClassicRequests
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from typing import Any
 
 import pytest
-from partition_history import KEY, TOPIC, TOPIC_ID
-from tolerance_pairs.offsets import HOME, TappedGroup
-from tolerated_history import OFFSETS
+from tolerances.tolerance_pairs.offsets import HOME, TappedGroup
+from written.partition_history import KEY, TOPIC, TOPIC_ID
+from written.tolerated_history import OFFSETS
 
 from fencepost.histories.event import FAULT, OBSERVE
 

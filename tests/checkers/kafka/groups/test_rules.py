@@ -4,15 +4,15 @@ from collections.abc import Callable
 from copy import deepcopy
 
 import pytest
-from checked_history import broken_rules
-from group_runs import group_run, member
+from small_runs.group_runs import group_run, member
+from written.checked_history import broken_rules
 
 from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
 from fencepost.checkers.kafka.groups.convergence import Convergence
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.kafka.groups.delivery import Delivery
 from fencepost.checkers.kafka.groups.ownership import Ownership
-from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import ConsumerEvent
 

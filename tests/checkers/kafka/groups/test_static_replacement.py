@@ -1,8 +1,8 @@
 """The write of a static member's replacement can end after a rebalance, and then answers a later JoinGroup."""
 
 import pytest
-from checked_history import broken_rules
-from written_history import WrittenHistory
+from written.checked_history import broken_rules
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.groups.classic_requests import ClassicRequests
 

@@ -1,8 +1,8 @@
 """The consumer protocol assigns partitions by topic id."""
 
 import pytest
-from partition_history import KEY, TOPIC, TOPIC_ID
-from tolerated_history import SECOND, Cluster, checked
+from written.partition_history import KEY, TOPIC, TOPIC_ID
+from written.tolerated_history import SECOND, Cluster, checked
 
 
 @pytest.mark.parametrize(("later_id", "broken"), [("new", []), (TOPIC_ID, ["NoDoubleClientAssignment"])])

@@ -1,8 +1,8 @@
 """A wrong state of a group is a loss by design only while compaction and a loss by design explain it."""
 
 import pytest
-from checked_history import results_of
-from partition_history import KEY, PartitionHistory
+from written.checked_history import results_of
+from written.partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.suite.registry import CHECKERS

@@ -1,7 +1,7 @@
 """ProducerOrder: the records of an idempotent producer keep the order in which it sent them."""
 
 import pytest
-from partition_history import INFO, INVOKE, KEY, OK, PartitionHistory
+from written.partition_history import INFO, INVOKE, KEY, OK, PartitionHistory
 
 RULE = "ProducerOrder"
 

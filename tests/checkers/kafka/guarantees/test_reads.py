@@ -1,7 +1,7 @@
 """An acknowledged record must be at its offset, as far as the log is known there."""
 
 import pytest
-from partition_history import KEY, PartitionHistory
+from written.partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.kafka.guarantees.reads import find_contradiction
 from fencepost.checkers.kafka.guarantees.simulation import SimulationReader

@@ -3,7 +3,7 @@
 from copy import deepcopy
 
 import pytest
-from partition_history import INFO, INVOKE, KEY, OK, TOPIC_ID, PartitionHistory
+from written.partition_history import INFO, INVOKE, KEY, OK, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.core.claims import Count
 

@@ -1,7 +1,7 @@
 """AclEnforced reports decisions that contradict the applied ACLs, and no others."""
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.metadata.authorisation import decide
 

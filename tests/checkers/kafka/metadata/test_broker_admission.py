@@ -1,7 +1,7 @@
 """The rules about unfencing, fencing and controlled shutdown, on small example histories."""
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 
 @pytest.mark.parametrize(

@@ -1,8 +1,8 @@
 """A broker remembers the newest controller, and asks it before it shuts down."""
 
 import pytest
-from checked_history import broken_rules
-from written_history import WrittenHistory
+from written.checked_history import broken_rules
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.metadata.broker_process import BrokerProcess
 

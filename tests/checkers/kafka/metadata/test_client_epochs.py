@@ -1,8 +1,8 @@
 """A write with an old producer epoch or generation is caught, even if the node reports nothing itself."""
 
 import pytest
-from checked_history import broken_rules
-from partition_history import KEY, PartitionHistory
+from written.checked_history import broken_rules
+from written.partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.kafka.metadata.client_epochs import ClientEpochs
 

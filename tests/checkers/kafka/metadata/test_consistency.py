@@ -1,8 +1,8 @@
 """The rules about committed metadata, each with a violating history and a valid one."""
 
 import pytest
-from written_history import WrittenHistory
-from written_metadata import claim, committed, partition, register, topic, unregister
+from written.written_history import WrittenHistory
+from written.written_metadata import claim, committed, partition, register, topic, unregister
 
 # --- StateMachineDeterminism, MetadataLogMatching ---------------------------------------------------------------------
 

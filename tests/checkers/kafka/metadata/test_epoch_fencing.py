@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from written_history import WrittenHistory
-from written_metadata import register, write
+from written.written_history import WrittenHistory
+from written.written_metadata import register, write
 
 
 @pytest.mark.parametrize(

@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from partition_history import KEY, TOPIC, TOPIC_ID, PartitionHistory
-from tolerated_history import checked
+from written.partition_history import KEY, TOPIC, TOPIC_ID, PartitionHistory
+from written.tolerated_history import checked
 
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.vocabulary import OBSERVATIONS

@@ -1,9 +1,9 @@
 """The rules of the single controller, each with a violating history and a valid one."""
 
 import pytest
-from checked_history import broken_rules, results_of
-from written_history import WrittenHistory
-from written_metadata import claim, write
+from written.checked_history import broken_rules, results_of
+from written.written_history import WrittenHistory
+from written.written_metadata import claim, write
 
 from fencepost.checkers.kafka.metadata.single_controller import ControllerState, SingleController
 

@@ -1,8 +1,8 @@
 """NoSplitBrain, in the quorum and on ZooKeeper."""
 
 import pytest
-from checked_history import broken_rules
-from written_history import WrittenHistory
+from written.checked_history import broken_rules
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.invariants import single_controller
 from fencepost.checkers.kafka.metadata.split_brain import SplitBrain

@@ -3,13 +3,13 @@
 from functools import partial
 
 import pytest
-from checked_history import broken_rules
-from partition_history import KEY, PartitionHistory
-from written_history import WrittenHistory
+from written.checked_history import broken_rules
+from written.partition_history import KEY, PartitionHistory
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.metadata.stale_authority import StaleAuthority
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.model.migration.migration_zk import MigrationZk
 from fencepost.model.protocol import data, raft

@@ -1,8 +1,8 @@
 """NoSupersededRole on whole Kafka, where a broker's heartbeat shows what it has applied."""
 
 import pytest
-from partition_history import PartitionHistory
-from tolerated_history import checked
+from written.partition_history import PartitionHistory
+from written.tolerated_history import checked
 
 from fencepost.histories.vocabulary import OBSERVATIONS
 

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from partition_history import FAIL, INFO, KEY, OK, TOPIC, PartitionHistory
+from written.partition_history import FAIL, INFO, KEY, OK, TOPIC, PartitionHistory
 
 GROUP, HOME = "g", "__consumer_offsets-1"
 

@@ -1,8 +1,8 @@
 """Deleted offsets stay deleted, and offsets are deleted only on request."""
 
 import pytest
-from checked_history import broken_rules, result_of
-from partition_history import KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
+from written.checked_history import broken_rules, result_of
+from written.partition_history import KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.kafka.offsets.deletions import REQUESTED, OffsetDeletions
 

@@ -1,9 +1,9 @@
 """A fetch without requireStable lacks a transaction's offset while the coordinator's log has no marker for it."""
 
 import pytest
-from partition_history import KEY
-from tolerance_pairs.offsets import HOME, Group
-from tolerated_history import OFFSETS
+from tolerances.tolerance_pairs.offsets import HOME, Group
+from written.partition_history import KEY
+from written.tolerated_history import OFFSETS
 
 from fencepost.checkers.core.claims import Count
 from fencepost.histories.event import INVOKE, OK

@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from checked_history import result_of
-from partition_history import INFO, KEY, OK, PartitionHistory
+from written.checked_history import result_of
+from written.partition_history import INFO, KEY, OK, PartitionHistory
 
 from fencepost.checkers.kafka.offsets import owners
 

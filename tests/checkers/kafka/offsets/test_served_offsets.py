@@ -1,8 +1,8 @@
 """The offsets that a coordinator of whole Kafka returns, against its own log."""
 
 import pytest
-from partition_history import KEY
-from tolerance_pairs.offsets import TappedGroup
+from tolerances.tolerance_pairs.offsets import TappedGroup
+from written.partition_history import KEY
 
 
 @pytest.mark.parametrize(

@@ -1,9 +1,9 @@
 """A node acts only on what a majority has decided."""
 
 import pytest
-from checked_history import broken_rules, result_of
-from partition_history import PartitionHistory
-from written_history import WrittenHistory
+from written.checked_history import broken_rules, result_of
+from written.partition_history import PartitionHistory
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.promises.decisions import Decisions
 

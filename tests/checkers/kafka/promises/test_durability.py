@@ -3,14 +3,14 @@
 from typing import Any
 
 import pytest
-from checked_history import broken_rules, result_of
-from written_history import WrittenHistory
+from written.checked_history import broken_rules, result_of
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.promises.durability import Promises
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.zookeeper.learner import Learner
 
 

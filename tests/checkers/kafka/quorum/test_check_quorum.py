@@ -1,7 +1,7 @@
 """StaleLeaderBoundedTime, with violating histories and valid ones."""
 
 import pytest
-from written_history import FETCH_TIMEOUT_US, WrittenHistory
+from written.written_history import FETCH_TIMEOUT_US, WrittenHistory
 
 MS = 1_000
 RULE = "StaleLeaderBoundedTime"

@@ -1,7 +1,7 @@
 """The rules about the quorum's elections, each with a violating history and a similar valid one."""
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 
 def test_two_leaders_of_one_epoch():

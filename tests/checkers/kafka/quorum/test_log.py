@@ -1,7 +1,7 @@
 """The rules about the quorum's log, each with a violating history and a similar valid one."""
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 
 def committed_by_leader_1(voters: int = 3, holders: tuple[int, ...] = (1, 2), **header) -> WrittenHistory:

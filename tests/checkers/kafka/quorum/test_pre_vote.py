@@ -1,6 +1,6 @@
 """LeaderStability, with violating histories and valid ones."""
 
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 
 def following_leader_1(**header: object) -> WrittenHistory:

@@ -1,7 +1,7 @@
 """The rules about snapshots, each with a violating history and a similar valid one."""
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 
 def created(history: WrittenHistory, node: int, end: int, digest: str, epoch: int = 1) -> None:

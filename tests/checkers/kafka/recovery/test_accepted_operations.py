@@ -2,9 +2,9 @@
 
 import pytest
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.workload.clients import new_topic
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.generators.clients import new_topic
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.workload import Op
 from fencepost.model.zk_controller.reassignment import PartitionReassignment
 from fencepost.model.zk_controller.topic_deletion import TopicDeletionManager

@@ -3,15 +3,15 @@
 from typing import Any
 
 import pytest
-from checked_history import result_of
-from stored_specs import spec_named
-from written_history import WrittenHistory
+from small_runs.stored_specs import spec_named
+from written.checked_history import result_of
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
 from fencepost.checkers.state.fault_windows import FOREVER_US, FaultWindows
 from fencepost.checkers.state.voters import VoterSets
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.histories.header import Header
 
 SECOND = 1_000_000

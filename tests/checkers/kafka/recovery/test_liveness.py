@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
 from fencepost.histories.group_partitions import group_partition
 

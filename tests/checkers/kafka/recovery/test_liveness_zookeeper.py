@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Any
 
 import pytest
-from checked_history import broken_rules, result_of
+from written.checked_history import broken_rules, result_of
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.recovery.liveness_zookeeper import ZkLiveness

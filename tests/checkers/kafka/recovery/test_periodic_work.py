@@ -4,8 +4,8 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from checked_history import broken_rules
-from partition_history import KEY, TOPIC, PartitionHistory
+from written.checked_history import broken_rules
+from written.partition_history import KEY, TOPIC, PartitionHistory
 
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.recovery.periodic_work import LaggingFollowers, PreferredLeaders

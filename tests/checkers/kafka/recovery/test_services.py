@@ -4,11 +4,11 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from source_edits import Edit
+from mistakes.source_edits import Edit
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.workload.clients import topic_creations
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.generators.clients import topic_creations
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.transaction_steps import Flush, Pause, Send
 from fencepost.histories.workload import Op
 from fencepost.model.broker.consumer_requests import ConsumerRequests

@@ -1,8 +1,8 @@
 """SettingsBoundedTime."""
 
 import pytest
-from checked_history import broken_rules
-from written_history import WrittenHistory
+from written.checked_history import broken_rules
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.recovery.settings_arrival import SettingsArrival
 from fencepost.histories.event import INFO, INVOKE, OK

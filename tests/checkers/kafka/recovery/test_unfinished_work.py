@@ -1,7 +1,7 @@
 """Reassignments, resignations of coordinators and rebalances finish by the end of the recovery period."""
 
 import pytest
-from partition_history import INFO, INVOKE, KEY, OK, TOPIC_ID, PartitionHistory
+from written.partition_history import INFO, INVOKE, KEY, OK, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.kafka.recovery.unfinished_work import UnfinishedWork
 from fencepost.checkers.suite.checker_set import run_checkers

@@ -3,9 +3,9 @@
 from typing import Any
 
 import pytest
-from late_history import LIST, POLL, Recovered
-from partition_history import FAIL, INFO, INVOKE, TOPIC
-from tolerated_history import SECOND
+from written.late_history import LIST, POLL, Recovered
+from written.partition_history import FAIL, INFO, INVOKE, TOPIC
+from written.tolerated_history import SECOND
 
 LIMITS = {"group.min.session.timeout.ms": "1000", "group.max.session.timeout.ms": "9000"}
 OLD, OWN = {"member": "a", "instance": "i"}, {"member": "b", "instance": "i"}

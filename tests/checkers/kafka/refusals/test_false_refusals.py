@@ -3,8 +3,8 @@
 from collections.abc import Callable
 
 import pytest
-from checked_history import broken_rules, result_of
-from partition_history import FAIL, INFO, INVOKE, KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
+from written.checked_history import broken_rules, result_of
+from written.partition_history import FAIL, INFO, INVOKE, KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.histories.event import FAULT

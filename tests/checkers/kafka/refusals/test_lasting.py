@@ -1,7 +1,7 @@
 """A timeout or a retriable error is a finding only if it lasts."""
 
 import pytest
-from late_history import LIST, POLL, Recovered
+from written.late_history import LIST, POLL, Recovered
 
 LASTS = ["NoLastingFailure"]
 

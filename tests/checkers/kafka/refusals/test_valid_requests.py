@@ -3,12 +3,12 @@
 from functools import cache
 
 import pytest
-from checked_history import broken_rules
+from written.checked_history import broken_rules
 
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import INFO, OK
 from fencepost.model.configuration.shape import Shape
 

@@ -3,9 +3,9 @@
 from typing import Any
 
 import pytest
-from checked_history import broken_rules
-from written_history import WrittenHistory
-from written_metadata import partition
+from written.checked_history import broken_rules
+from written.written_history import WrittenHistory
+from written.written_metadata import partition
 
 from fencepost.checkers.kafka.registers.reads import MetadataReads, ZooKeeperReads
 from fencepost.checkers.kafka.registers.writes import MetadataEntries

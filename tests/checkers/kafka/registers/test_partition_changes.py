@@ -3,14 +3,14 @@
 from contextlib import nullcontext
 
 import pytest
-from checked_history import broken_rules, result_of
-from copy_mistakes.scenarios import fault
-from partition_history import TOPIC, PartitionHistory
-from source_edits import Edit
+from mistakes.copy_mistakes.scenarios import fault
+from mistakes.source_edits import Edit
+from written.checked_history import broken_rules, result_of
+from written.partition_history import TOPIC, PartitionHistory
 
 from fencepost.checkers.kafka.registers.records import RequestedRecords
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.model.configuration.shape import Shape
 

@@ -4,9 +4,9 @@ import itertools
 from typing import Any
 
 import pytest
-from checked_history import broken_rules, results_of
-from written_history import WrittenHistory
-from written_metadata import partition, register, topic, unregister
+from written.checked_history import broken_rules, results_of
+from written.written_history import WrittenHistory
+from written.written_metadata import partition, register, topic, unregister
 
 from fencepost.checkers.kafka.registers.writes import MetadataEntries
 from fencepost.histories.vocabulary import OBSERVATIONS

@@ -1,8 +1,8 @@
 """Nothing is acknowledged or read before it is committed, and a high watermark stays within its log."""
 
 import pytest
-from checked_history import broken_rules
-from partition_history import KEY, PartitionHistory
+from written.checked_history import broken_rules
+from written.partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.kafka.replication import commitment
 

@@ -1,7 +1,7 @@
 """Committed records and their loss: each rule, and each cause of a loss by design, with and without a violation."""
 
 import pytest
-from partition_history import FAIL, INFO, KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
+from written.partition_history import FAIL, INFO, KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState

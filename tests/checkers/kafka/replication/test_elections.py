@@ -1,8 +1,8 @@
 """A new leader comes from the ISR, unless an unclean election was allowed."""
 
 import pytest
-from checked_history import broken_rules
-from partition_history import KEY, TOPIC, TOPIC_ID, PartitionHistory
+from written.checked_history import broken_rules
+from written.partition_history import KEY, TOPIC, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.kafka.replication.elections import Elections
 from fencepost.histories.event import FAIL, INFO, OK

@@ -1,7 +1,7 @@
 """The rules for replicas' logs and ISRs: each with a history that violates it, and a similar one that does not."""
 
 import pytest
-from partition_history import KEY, PartitionHistory
+from written.partition_history import KEY, PartitionHistory
 
 
 def led(**header: object) -> PartitionHistory:

@@ -1,8 +1,8 @@
 """The min.insync.replicas rules: each with a history that violates it, and a similar one that does not."""
 
 import pytest
-from partition_history import INVOKE, KEY, OK, PartitionHistory
-from tolerated_history import forked
+from written.partition_history import INVOKE, KEY, OK, PartitionHistory
+from written.tolerated_history import forked
 
 ACKS, HIGH_WATERMARK = "AcksAllNeedsMinIsr", "HighWatermarkNeedsMinIsr"
 

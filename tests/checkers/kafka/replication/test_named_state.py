@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from checked_history import broken_rules
-from partition_history import FAIL, INFO, KEY, TOPIC, TOPIC_ID, PartitionHistory
+from written.checked_history import broken_rules
+from written.partition_history import FAIL, INFO, KEY, TOPIC, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.kafka.replication.named_state import NamedState
 from fencepost.histories.event import FAULT

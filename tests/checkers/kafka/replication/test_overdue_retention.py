@@ -2,9 +2,9 @@
 
 import pytest
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.workload.clients import one_write, topic_creations
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.generators.clients import one_write, topic_creations
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.workload import Op
 from fencepost.model.broker.log_retention import LogRetention
 

@@ -1,8 +1,8 @@
 """A reassignment adds first, and removes afterwards."""
 
 import pytest
-from checked_history import broken_rules
-from partition_history import PartitionHistory
+from written.checked_history import broken_rules
+from written.partition_history import PartitionHistory
 
 from fencepost.checkers.kafka.replication.reassignments import Reassignments
 

@@ -5,14 +5,14 @@ from itertools import count
 from typing import Any
 
 import pytest
-from checked_history import broken_rules
-from partition_history import PartitionHistory
+from written.checked_history import broken_rules
+from written.partition_history import PartitionHistory
 
 from fencepost.checkers.kafka.replication.retention import Retention
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.violations.reported import violations_of
-from fencepost.harness.simulation.spec.features import Feature, features_of
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.features import Feature, features_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import FAULT
 from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.broker.log_retention import LogRetention

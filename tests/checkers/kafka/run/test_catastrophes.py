@@ -5,15 +5,15 @@ from functools import partial
 from typing import Any
 
 import pytest
-from partition_history import KEY, PartitionHistory
-from written_history import WrittenHistory
+from written.partition_history import KEY, PartitionHistory
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.client_library.rules import GUARANTEES
 from fencepost.checkers.suite.checker_set import CheckerSet, run_checkers
 from fencepost.checkers.suite.registry import RULES
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.randomness import Stream

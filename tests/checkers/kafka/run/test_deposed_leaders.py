@@ -5,12 +5,12 @@ from typing import Any
 import pytest
 
 from fencepost.checkers.core.claims import ClaimKind, ClaimOutcome
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.terminal.guarantees import claim_words
-from fencepost.harness.simulation.schedules.schedule_file import asked, read_schedule
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.workload.clients import one_write
-from fencepost.harness.simulation.workload.framing import framed_from
+from fencepost.harness.spec.generators.clients import one_write
+from fencepost.harness.spec.generators.framing import framed_from
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.schedule_file import asked, read_schedule
 from fencepost.histories.workload import Op
 
 #: The leader is replaced at about 3 s, and learns it at 4.5 s.

@@ -1,8 +1,8 @@
 """An operation of which the history has only one half was not checked."""
 
 import pytest
-from checked_history import result_of
-from written_history import WrittenHistory
+from written.checked_history import result_of
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.run.paired_operations import PairedOperations
 from fencepost.histories.vocabulary import OBSERVATIONS

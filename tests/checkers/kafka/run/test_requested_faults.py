@@ -5,12 +5,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import Command, in_process
-from fake_cluster import FakeCluster
+from model_parts.fake_cluster import FakeCluster
+from suite.command_line import Command, in_process
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.simulation.schedules.schedule_file import asked
+from fencepost.harness.spec.schedules.schedule_file import asked
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.schedule.injector import Injector

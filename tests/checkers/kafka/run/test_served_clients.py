@@ -1,9 +1,9 @@
 """A verdict needs evidence: a run in which no request succeeded, or nothing was observed, is not valid."""
 
 import pytest
-from checked_history import result_of
-from partition_history import KEY, PartitionHistory
-from written_history import WrittenHistory
+from written.checked_history import result_of
+from written.partition_history import KEY, PartitionHistory
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
@@ -11,8 +11,8 @@ from fencepost.checkers.core.verdict import NOT_APPLICABLE, UNKNOWN, VALID
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.settlement import conclude
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 
 
 def checked(history: WrittenHistory) -> dict[str, Result]:

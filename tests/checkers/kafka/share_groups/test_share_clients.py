@@ -1,7 +1,7 @@
 """The rules of share groups on real brokers."""
 
 import pytest
-from share_history import ShareHistory
+from written.share_history import ShareHistory
 
 
 @pytest.mark.parametrize(

@@ -1,8 +1,8 @@
 """Each rule of simulated share groups holds in a run, and breaks if one guard of the model or one event is wrong."""
 
 import pytest
-from checked_history import broken_rules, with_change
-from share_history import OF_SIMULATION, at, simulated
+from written.checked_history import broken_rules, with_change
+from written.share_history import OF_SIMULATION, at, simulated
 
 from fencepost.model.broker.share.coordinator import ShareCoordinator
 from fencepost.model.broker.share.partition import SharePartition

@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from checked_history import result_of
-from real_history import ClientHistory
+from written.checked_history import result_of
+from written.real_history import ClientHistory
 
 from fencepost.checkers.core.claims import Count
 from fencepost.checkers.kafka.specification.access import Access

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from real_history import KEY, ClientHistory
+from written.real_history import KEY, ClientHistory
 
 from fencepost.histories.event import FAIL, INFO, INVOKE
 

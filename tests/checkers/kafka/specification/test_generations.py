@@ -1,8 +1,8 @@
 """A commit does not succeed with a generation that a client has seen replaced."""
 
 import pytest
-from checked_history import broken_rules
-from partition_history import KEY, PartitionHistory
+from written.checked_history import broken_rules
+from written.partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.kafka.specification.generations import KeptGenerations
 from fencepost.histories.event import INVOKE, OK

@@ -1,10 +1,10 @@
 """A listed end offset lies between the writes before it and those after it."""
 
 import pytest
-from checked_history import results_of
-from real_history import KEY, ClientHistory
-from tolerance_pairs.records import Log
-from tolerated_history import OFFSETS, STATES
+from tolerances.tolerance_pairs.records import Log
+from written.checked_history import results_of
+from written.real_history import KEY, ClientHistory
+from written.tolerated_history import OFFSETS, STATES
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.specification.explanations import Explanations

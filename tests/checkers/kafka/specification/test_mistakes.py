@@ -3,11 +3,11 @@
 from typing import Any
 
 import pytest
-from source_edits import Edit, returns
+from mistakes.source_edits import Edit, returns
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.simulation.schedules.bug_reproductions import scenario_from_data
+from fencepost.harness.spec.schedules.bug_reproductions import scenario_from_data
 
 pytestmark = pytest.mark.slow
 Data = dict[str, Any]

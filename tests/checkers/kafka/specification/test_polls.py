@@ -1,7 +1,7 @@
 """A poll continues at its consumer's position, or at the group's offset."""
 
 import pytest
-from real_history import KEY, ClientHistory
+from written.real_history import KEY, ClientHistory
 
 CONTINUES, READABLE = ["PollContinuesAtPosition"], ["CommittedOffsetReadable"]
 RECORDS = "abcde"

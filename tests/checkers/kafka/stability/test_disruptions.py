@@ -4,12 +4,12 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from checked_history import broken_rules, result_of
-from written_history import WrittenHistory
+from written.checked_history import broken_rules, result_of
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 
 BROKER = {"broker_id": 1, "broker_epoch": 0, "incarnation_id": "i", "fenced": False}
 PARTITION = {

@@ -1,9 +1,9 @@
 """The deletion of a topic explains only what happens to that topic, and only until its successor is in use."""
 
 import pytest
-from checked_history import broken_rules, result_of
-from partition_history import KEY, TOPIC_ID, PartitionHistory
-from producer_history import ProducerHistory
+from written.checked_history import broken_rules, result_of
+from written.partition_history import KEY, TOPIC_ID, PartitionHistory
+from written.producer_history import ProducerHistory
 
 from fencepost.checkers.kafka.transactions.markers import Markers
 from fencepost.checkers.kafka.transactions.reads import TransactionReads

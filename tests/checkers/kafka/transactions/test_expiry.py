@@ -1,9 +1,9 @@
 """What the expiry of producers and of ids may do to a producer, and what it may not."""
 
 import pytest
-from checked_history import broken_rules
-from partition_history import KEY, PartitionHistory
-from producer_history import EXPIRATION_US, ProducerHistory
+from written.checked_history import broken_rules
+from written.partition_history import KEY, PartitionHistory
+from written.producer_history import EXPIRATION_US, ProducerHistory
 
 from fencepost.checkers.kafka.replication.producer_expiry import ProducerExpiry
 from fencepost.checkers.kafka.transactions.markers import Markers

@@ -1,9 +1,9 @@
 """A leader that loses data and restarts unnoticed forks the transaction log. Later states still reach all replicas."""
 
 import pytest
-from stored_specs import spec_named
+from small_runs.stored_specs import spec_named
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 
 
 @pytest.mark.soak

@@ -1,9 +1,9 @@
 """How long a transaction may stay open."""
 
 import pytest
-from checked_history import broken_rules, result_of
-from partition_history import KEY
-from producer_history import HOME, ProducerHistory
+from written.checked_history import broken_rules, result_of
+from written.partition_history import KEY
+from written.producer_history import HOME, ProducerHistory
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.transactions.progress import TransactionProgress

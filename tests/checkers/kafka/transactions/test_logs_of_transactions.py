@@ -3,15 +3,15 @@
 from collections.abc import Callable
 
 import pytest
-from checked_history import broken_rules, result_of
-from producer_history import KEY, ProducerHistory
-from stored_specs import spec_named
-from transactional_run import transactional_run
+from small_runs.stored_specs import spec_named
+from small_runs.transactional_run import transactional_run
+from written.checked_history import broken_rules, result_of
+from written.producer_history import KEY, ProducerHistory
 
 from fencepost.checkers.kafka.transactions.markers import Markers
 from fencepost.checkers.kafka.transactions.offsets import TransactionalOffsets
 from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
-from fencepost.harness.checked_run.run import run as simulate
+from fencepost.harness.judging.run import run as simulate
 from fencepost.histories.event import Event
 
 

@@ -1,8 +1,8 @@
 """A loss by design explains only the findings that rest on something that it took."""
 
 import pytest
-from checked_history import result_of
-from partition_history import KEY, PartitionHistory
+from written.checked_history import result_of
+from written.partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.recovery.remaining_faults import blocked_by_transaction

@@ -1,9 +1,9 @@
 """A coordinator is compared with the requests that it got. Each test changes one event of a correct run."""
 
 import pytest
-from checked_history import broken_rules, result_of, with_change
-from producer_history import HOME, ProducerHistory
-from transactional_run import transactional_run
+from small_runs.transactional_run import transactional_run
+from written.checked_history import broken_rules, result_of, with_change
+from written.producer_history import HOME, ProducerHistory
 
 from fencepost.checkers.kafka.offsets.commit_requests import CommitRequests
 from fencepost.checkers.kafka.transactions.requests import TransactionRequests

@@ -1,8 +1,8 @@
 """A violation names KAFKA-17754 only if a delayed request of protocol version 1 explains it."""
 
 import pytest
-from checked_history import broken_rules
-from producer_history import HOME, ProducerHistory
+from written.checked_history import broken_rules
+from written.producer_history import HOME, ProducerHistory
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.transaction_flaw import known_flaw
@@ -10,9 +10,9 @@ from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_losses import FindingBasis
-from fencepost.harness.checked_run.questions import known_flaws
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.judging.questions import known_flaws
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 
 
 @pytest.mark.parametrize(

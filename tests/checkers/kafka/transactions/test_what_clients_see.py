@@ -1,8 +1,8 @@
 """The rules of transactions that need only the clients' history, as on a real cluster."""
 
 import pytest
-from checked_history import broken_rules, result_of, results_of
-from kafka_transactions import REAL, TransactionHistory
+from written.checked_history import broken_rules, result_of, results_of
+from written.kafka_transactions import REAL, TransactionHistory
 
 from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
 from fencepost.checkers.kafka.run.served_clients import ServedClients

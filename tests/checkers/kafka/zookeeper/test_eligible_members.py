@@ -1,10 +1,10 @@
 """IneligibleReplicaRefused, on histories as ZooKeeper-mode controllers write them."""
 
 import pytest
-from written_history import WrittenHistory
+from written.written_history import WrittenHistory
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.zk_controller.isr_events import IsrEvents
 

@@ -1,12 +1,12 @@
 """A new controller removes its dead predecessor from the ISRs."""
 
 import pytest
-from checked_history import broken_rules
-from written_history import WrittenHistory
+from written.checked_history import broken_rules
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.zookeeper.failover import Failover
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.zk_controller.replica_states import ReplicaStateMachine
 
 

@@ -1,7 +1,7 @@
 """The rules about ZooKeeper's log, each with a violating history and a valid one."""
 
 import pytest
-from written_zookeeper_history import E1, E2, ZooKeeperHistory
+from written.written_zookeeper_history import E1, E2, ZooKeeperHistory
 
 from fencepost.checkers.core.verdict import NOT_APPLICABLE
 

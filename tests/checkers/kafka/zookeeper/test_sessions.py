@@ -1,8 +1,8 @@
 """The rules about ZooKeeper's sessions and watches, each with a violating history and a valid one."""
 
 import pytest
-from checked_history import broken_rules
-from written_zookeeper_history import E1, E2, ZooKeeperHistory
+from written.checked_history import broken_rules
+from written.written_zookeeper_history import E1, E2, ZooKeeperHistory
 
 from fencepost.checkers.kafka.zookeeper.sessions import ZooKeeperSessions
 from fencepost.histories.vocabulary import OBSERVATIONS

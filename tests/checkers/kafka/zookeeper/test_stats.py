@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from checked_history import broken_rules
-from written_history import WrittenHistory
+from written.checked_history import broken_rules
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.zookeeper.stats import ZooKeeperStats
 

@@ -1,9 +1,9 @@
 """Fencing of ZooKeeper-mode controllers, on example histories and on histories from the model."""
 
 import pytest
-from checked_history import broken_rules
-from written_history import WrittenHistory
-from zk_brokers import ZkWorld
+from model_parts.zk_brokers import ZkWorld
+from written.checked_history import broken_rules
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.metadata.single_controller import SingleController
 from fencepost.checkers.kafka.zookeeper.write_fencing import ZkWriteFencing

@@ -1,11 +1,11 @@
 """A ZooKeeper server goes on taking snapshots."""
 
 import pytest
-from checked_history import broken_rules
+from written.checked_history import broken_rules
 
 from fencepost.checkers.kafka.zookeeper.snapshots import ZooKeeperSnapshots
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.zookeeper.storage import Storage
 
 

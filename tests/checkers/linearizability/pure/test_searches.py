@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
-from linearizability_cases import (
+from foreign.linearizability_cases import (
     CASES,
     HintedRegister,
     brute_force,

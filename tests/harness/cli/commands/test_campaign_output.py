@@ -13,8 +13,8 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.search.summary import store_campaign
-from fencepost.harness.simulation.plugins.plugin import load_plugins
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.plugins.plugin import load_plugins
+from fencepost.harness.spec.run_spec import RunSpec
 
 FIRST = ReportedViolation("MetadataMatchesRecords", "", "an entry is wrong", 1)
 SOUGHT = ReportedViolation("StateMachineDeterminism", "", "two images differ", 2)

@@ -4,7 +4,7 @@ import io
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
 from fencepost.histories.formats import read_operations, write_edn, write_json_lines
 from fencepost.histories.formats.in_order import as_in_jepsen, in_order

@@ -6,10 +6,10 @@ import runpy
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
 from fencepost.harness.results.report.regression_test import write_regression_test
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 
 RUN = "store/zk-ZOMBIE-CTRL-1"

@@ -12,20 +12,20 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
-from command_line import Command, in_process
-from documents import DOCS
-from prerequisites import providing
+from suite.command_line import Command, in_process
+from suite.documents import DOCS
+from suite.prerequisites import providing
 
 from fencepost.checkers.suite.registry import WHOLE_KAFKA_RULES
-from fencepost.harness.checked_run import explanation
-from fencepost.harness.checked_run.questions import determinism
 from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.harness.judging import explanation
+from fencepost.harness.judging.questions import determinism
 from fencepost.harness.results.runs.on_real_brokers import release_for
-from fencepost.harness.simulation.obstacles.virtual_obstacles import virtual_obstacles
-from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER, bug_reproduction
-from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
+from fencepost.harness.spec.obstacles.virtual_obstacles import virtual_obstacles
+from fencepost.harness.spec.schedules.bug_reproductions import FOLDER, bug_reproduction
+from fencepost.harness.spec.whole_kafka import WholeKafka
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history

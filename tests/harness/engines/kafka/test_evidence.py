@@ -12,12 +12,12 @@ import pytest
 from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
 from fencepost.harness.engines.kafka.evidence.coordinator_records import CoordinatorSchemas
 from fencepost.harness.engines.kafka.evidence.messages import METADATA_TOPIC, Moment
-from fencepost.harness.jvm.virtual_jvm import FileChange, FileChanged
-from fencepost.harness.real.kafka.observation.metadata_records import MetadataSchemas
-from fencepost.harness.real.kafka.observation.metadata_znodes import ZnodeRecords
-from fencepost.harness.real.run.clock import RunClock
-from fencepost.harness.real.run.recorder import RunRecorder
-from fencepost.harness.real.zookeeper.transaction_log import ZkLogEntry, ZnodeChange
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import FileChange, FileChanged
+from fencepost.harness.engines.servers.clock import RunClock
+from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
+from fencepost.harness.engines.servers.observation.metadata_znodes import ZnodeRecords
+from fencepost.harness.engines.servers.recorder import RunRecorder
+from fencepost.harness.engines.servers.transaction_log import ZkLogEntry, ZnodeChange
 from fencepost.harness.results.analysis.causes.messages import error_of, words_of
 from fencepost.harness.results.analysis.sentences import records_words
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded

@@ -7,15 +7,15 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import Command, in_process
-from prerequisites import providing
+from suite.command_line import Command, in_process
+from suite.prerequisites import providing
 
 from fencepost import user_rule
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.engines.kafka.engine import KafkaEngine
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.simulation.spec.operations.reading import read_written
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.operations.reading import read_written
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.history import read_history

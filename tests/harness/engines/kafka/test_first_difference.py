@@ -1,7 +1,7 @@
 """How the first difference of a patch is described."""
 
 from fencepost.harness.engines.kafka.first_difference import Side, different_decision
-from fencepost.harness.jvm.trace import Difference, Output
+from fencepost.harness.engines.kafka.jvm.trace import Difference, Output
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.wire_messages import WireMessage
 from fencepost.histories.header import Header

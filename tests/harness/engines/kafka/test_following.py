@@ -11,7 +11,7 @@ import pytest
 from fencepost.checkers.core.findings import Violation
 from fencepost.harness.engines.kafka.following import agreement, following, harm
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.kafka_code.choice import Build, KafkaCode
+from fencepost.harness.java.kafka_code.choice import Build, KafkaCode
 from fencepost.harness.results.report.regression_test import write_regression_test
 from fencepost.harness.results.runs.on_real_brokers import (
     Failure,
@@ -20,11 +20,11 @@ from fencepost.harness.results.runs.on_real_brokers import (
     release_for,
     simulated_failure,
 )
-from fencepost.harness.simulation.obstacles.virtual_obstacles import virtual_obstacles
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.simulation.spec.spec import RunSpec
-from fencepost.harness.simulation.spec.whole_kafka import Followed, WholeKafka
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.spec.obstacles.virtual_obstacles import virtual_obstacles
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.spec.whole_kafka import Followed, WholeKafka
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, OK
 from fencepost.histories.workload import Op

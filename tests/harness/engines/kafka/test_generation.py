@@ -15,20 +15,20 @@ from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.obstacles.virtual_obstacles import (
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.features import Feature, features_of
+from fencepost.harness.spec.generators.abilities import fitted_operations
+from fencepost.harness.spec.generators.generation import complete
+from fencepost.harness.spec.generators.invalid_requests import about_missing_nodes
+from fencepost.harness.spec.obstacles.virtual_obstacles import (
     operation_obstacles,
     virtual_obstacles,
     within_range,
 )
-from fencepost.harness.simulation.spec.features import Feature, features_of
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of, uses_share_groups
-from fencepost.harness.simulation.spec.whole_kafka import WholeKafka
-from fencepost.harness.simulation.spec_reading import spec_from_data
-from fencepost.harness.simulation.spec_validation import check_spec
-from fencepost.harness.simulation.workload.abilities import fitted_operations
-from fencepost.harness.simulation.workload.generation import complete
-from fencepost.harness.simulation.workload.invalid_requests import about_missing_nodes
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec, config_of, uses_share_groups
+from fencepost.harness.spec.validation import check_spec
+from fencepost.harness.spec.whole_kafka import WholeKafka
 from fencepost.histories.modes import Mode
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.faults import Fault

@@ -9,16 +9,16 @@ from typing import Any
 from unittest.mock import Mock
 
 import pytest
-from command_line import Command, in_process
-from documents import DOCS
-from kafka_patches import build
-from prerequisites import providing
+from mistakes.kafka_patches import build
+from suite.command_line import Command, in_process
+from suite.documents import DOCS
+from suite.prerequisites import providing
 
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.engines.kafka.hangs import Examination
+from fencepost.harness.engines.kafka.jvm.threads import Activity, JavaThread
 from fencepost.harness.engines.kafka.observer import CONTROLLER_PROBES
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.jvm.threads import Activity, JavaThread
 from fencepost.model.configuration.shape import Shape
 
 REAL = "real", "kafka", "--virtual-time"

@@ -7,16 +7,16 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import Command, in_process
-from documents import DOCS
-from prerequisites import providing
+from suite.command_line import Command, in_process
+from suite.documents import DOCS
+from suite.prerequisites import providing
 
-from fencepost.harness.checked_run import explanation
-from fencepost.harness.checked_run.questions import determinism
 from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
-from fencepost.harness.simulation.schedules.bug_reproductions import FOLDER
+from fencepost.harness.judging import explanation
+from fencepost.harness.judging.questions import determinism
+from fencepost.harness.spec.schedules.bug_reproductions import FOLDER
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.history import read_history
 from fencepost.model.migration.rollback import QuorumRemoval

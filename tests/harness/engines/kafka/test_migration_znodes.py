@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from fencepost.checkers.kafka.migration.tables import MetadataTables
-from fencepost.harness.real.kafka.observation.metadata_znodes import ZnodeRecords
-from fencepost.harness.real.zookeeper.transaction_log import ZnodeChange
+from fencepost.harness.engines.servers.observation.metadata_znodes import ZnodeRecords
+from fencepost.harness.engines.servers.transaction_log import ZnodeChange
 
 ACLS = {"acls": [{"principal": "User:a", "permissionType": "Deny", "operation": "DescribeConfigs", "host": "*"}]}
 DENIAL = "acl", "User:a", "DESCRIBE_CONFIGS", "DENY"

@@ -9,17 +9,17 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
-from documents import DOCS, assert_as_shown, examples
-from kafka_patches import build
+from mistakes.kafka_patches import build
+from suite.command_line import Command, in_process
+from suite.documents import DOCS, assert_as_shown, examples
 
 from docs.transcripts import follow
 from fencepost.checkers.core.plugin_claims import plugin_claims
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.engines.kafka.exceptions import logged_exceptions, new_exceptions
-from fencepost.harness.jvm.trace import first_difference
-from fencepost.harness.kafka_code.coverage.changes import ChangedCode
-from fencepost.harness.kafka_code.coverage.hits import Place
+from fencepost.harness.engines.kafka.jvm.trace import first_difference
+from fencepost.harness.java.kafka_code.coverage.changes import ChangedCode
+from fencepost.harness.java.kafka_code.coverage.hits import Place
 from fencepost.histories.header import Header
 
 needs_java = pytest.mark.needs("java", "maven")

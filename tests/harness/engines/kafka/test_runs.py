@@ -9,16 +9,16 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import Command, in_process
-from documents import DOCS, assert_as_shown
-from prerequisites import providing
+from suite.command_line import Command, in_process
+from suite.documents import DOCS, assert_as_shown
+from suite.prerequisites import providing
 
 from docs.transcripts import follow
-from fencepost.harness.checked_run.questions import determinism
 from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.engines.kafka.engine import KafkaEngine
 from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.harness.judging.questions import determinism
 from fencepost.harness.results.report.writing import run_picture, stored_run
 from fencepost.harness.results.runs.server_logs import stored_lines
 from fencepost.harness.runtime import pool

@@ -4,15 +4,15 @@ import re
 from pathlib import Path
 
 import pytest
-from documents import DOCS
+from suite.documents import DOCS
 
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.run_options.given import SimulationOptions
-from fencepost.harness.run_options.run_spec import build_spec
-from fencepost.harness.simulation.spec.further_settings import Reason
-from fencepost.harness.simulation.spec.spec import RunSpec, config_of
-from fencepost.harness.simulation.spec_reading import spec_from_data
+from fencepost.harness.options.given import SimulationOptions
+from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.spec.further_settings import Reason
+from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.run_spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.key_settings import KEY_SETTINGS
 from fencepost.model.configuration.known import definitions

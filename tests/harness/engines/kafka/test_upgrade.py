@@ -6,10 +6,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from command_line import in_process
-from documents import DOCS
-from partition_history import PartitionHistory
-from prerequisites import providing
+from suite.command_line import in_process
+from suite.documents import DOCS
+from suite.prerequisites import providing
+from written.partition_history import PartitionHistory
 
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.kafka import jvms
@@ -17,9 +17,9 @@ from fencepost.harness.engines.kafka.generation import completed
 from fencepost.harness.engines.kafka.upgrade import raised_levels, uncommitted_levels
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.simulation.obstacles.virtual_obstacles import NOT_IN_UPGRADES
-from fencepost.harness.simulation.spec.spec import SHARE, RunSpec
-from fencepost.harness.simulation.spec.whole_kafka import Inspection, WholeKafka
+from fencepost.harness.spec.obstacles.virtual_obstacles import NOT_IN_UPGRADES
+from fencepost.harness.spec.run_spec import SHARE, RunSpec
+from fencepost.harness.spec.whole_kafka import Inspection, WholeKafka
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK
 

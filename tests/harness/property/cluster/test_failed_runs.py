@@ -6,8 +6,8 @@ import shlex
 from pathlib import Path
 
 import pytest
-from plugged_pytest import run_pytest
-from soak_cases import soak_after
+from suite.plugged_pytest import run_pytest
+from suite.soak_cases import soak_after
 
 from fencepost.harness.property.cluster.failed_runs import _name
 from fencepost.histories.store import read_json

@@ -5,11 +5,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import Command, in_process
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis.errors import UnsatisfiedAssumption
 from hypothesis.stateful import invariant, run_state_machine_as_test
-from plugged_pytest import run_pytest
+from suite.command_line import Command, in_process
+from suite.plugged_pytest import run_pytest
 
 from fencepost.harness.property.cluster.fixture import ClusterFailure
 from fencepost.harness.property.context import context

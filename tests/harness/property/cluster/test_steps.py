@@ -5,8 +5,8 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
-from locations import ROOT
-from plugged_pytest import run_pytest
+from suite.locations import ROOT
+from suite.plugged_pytest import run_pytest
 
 from fencepost import ClusterState
 from fencepost.harness.property.cluster import steps

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 from hypothesis import find, settings
 from hypothesis import strategies as st
-from locations import ROOT
-from plugged_pytest import draw_less, run_pytest
+from suite.locations import ROOT
+from suite.plugged_pytest import draw_less, run_pytest
 
 from fencepost.histories.errors import InputError
 from fencepost.testing import (

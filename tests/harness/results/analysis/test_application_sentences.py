@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from reported import reported
+from reports.reported import reported
 
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.history_index import HistoryIndex

@@ -1,6 +1,6 @@
 """The coverage of a run, as data and as text."""
 
-from summaries import faulty_history
+from reports.summaries import faulty_history
 
 from fencepost.harness.results.analysis.coverage import coverage, coverage_words, never_reached
 

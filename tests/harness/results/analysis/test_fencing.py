@@ -1,6 +1,6 @@
 """The list of fenced control requests."""
 
-from summaries import HEADER
+from reports.summaries import HEADER
 
 from fencepost.harness.results.analysis.sentences import fenced_requests
 from fencepost.histories.recorder import Recorder

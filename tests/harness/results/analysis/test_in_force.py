@@ -1,4 +1,4 @@
-from reported import reported
+from reports.reported import reported
 
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.histories.header import Header

@@ -4,9 +4,9 @@ import pytest
 
 from fencepost.harness.results.analysis.fault_effects import fault_effects
 from fencepost.harness.results.analysis.outages.measurement import CLIENTS, outages
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.schedules.schedule_file import schedule_of, with_own_workload
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.schedule_file import schedule_of, with_own_workload
 
 CREATE = {"f": "create-topic", "key": "orders", "assignments": [[1, 2, 3]], "partitions": 1, "replication_factor": 3}
 WRITE = {"f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1, "idempotent": False}

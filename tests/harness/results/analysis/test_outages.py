@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from partition_history import PartitionHistory
+from written.partition_history import PartitionHistory
 
 from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.results.analysis.outages.totals import Downtime, OutageStats

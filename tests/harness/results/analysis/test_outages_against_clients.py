@@ -7,13 +7,13 @@ import os
 from dataclasses import replace
 
 import pytest
-from steady_workload import example_spec, with_steady_workload
+from oracles.served import served_in_outages
+from small_runs.steady_workload import example_spec, with_steady_workload
 
 from fencepost.harness.results.analysis.outages.measurement import outages
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.modes import MODES
-from tests.support.served import served_in_outages
 
 SOAK_SEEDS = int(os.environ.get("FENCEPOST_SOAK_OUTAGE_SEEDS", "0"))
 

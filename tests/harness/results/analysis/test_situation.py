@@ -1,11 +1,11 @@
 """An explanation shows its subject just before the wrong decision, and what was in progress."""
 
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.run_report import report_of
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 
 
 @pytest.mark.parametrize(

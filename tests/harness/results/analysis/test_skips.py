@@ -5,7 +5,7 @@ import pickle
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
 from fencepost.harness.results.analysis.coverage import coverage
 from fencepost.harness.results.analysis.skips import skip_counts, skipped_faults

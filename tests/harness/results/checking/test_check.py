@@ -6,9 +6,9 @@ import sys
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
-from peers import HISTORIES, MODEL_ARGUMENTS, Expected, expected, needs_histories
-from soak_cases import soak_after
+from foreign.peers import HISTORIES, MODEL_ARGUMENTS, Expected, expected, needs_histories
+from suite.command_line import Command, in_process
+from suite.soak_cases import soak_after
 
 from fencepost.checkers.core.budget import Exhausted, WorkBudget
 from fencepost.checkers.linearizability import compiled

@@ -6,10 +6,10 @@ from pathlib import Path
 from random import Random
 
 import pytest
-import register_files
-from compiler import run_with_sanitizers
+from foreign import register_files
+from foreign.register_files import causal_rows, compare_engines, json_text
 from isolation_axioms import random_history, satisfied
-from register_files import causal_rows, compare_engines, json_text
+from suite.compiler import run_with_sanitizers
 
 from fencepost import check_history
 from fencepost.checkers.anomalies.transactions import columns, rw_register

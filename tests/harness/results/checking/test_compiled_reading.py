@@ -4,9 +4,9 @@ import os
 from pathlib import Path
 from unittest import mock
 
-import event_files
 import pytest
-from compiler import installed_with_compiler, run_with_sanitizers
+from foreign import event_files
+from suite.compiler import installed_with_compiler, run_with_sanitizers
 
 from benchmarks.ported_histories import PortedHistory
 from fencepost import check_history

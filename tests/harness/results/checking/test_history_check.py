@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import in_process
-from history_files import op, write_lines
+from foreign.history_files import op, write_lines
+from suite.command_line import in_process
 
 from fencepost import check_history
 from fencepost.checkers.linearizability import Operation, linearizable

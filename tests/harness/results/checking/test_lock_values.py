@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from history_files import write_lines
+from foreign.history_files import write_lines
 
 from fencepost import check_history
 

@@ -1,7 +1,7 @@
 """A null where a model computes with a number has a default, or is refused with its line."""
 
 import pytest
-from history_files import op, write_lines
+from foreign.history_files import op, write_lines
 
 from fencepost import check_history
 from fencepost.histories.errors import InputError

@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
 
 WRITE_SKEW = [
     ("txn", [["w", 1, 1], ["w", 2, 1]]),

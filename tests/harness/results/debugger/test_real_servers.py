@@ -5,7 +5,7 @@ from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
-from locations import FORMAT_1
+from suite.locations import FORMAT_1
 
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.quotes import quotes, statement_counts

@@ -9,17 +9,17 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
-from power_loss import SMALL_SPEC
 from prompt_toolkit.application import create_app_session
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
 from prompt_toolkit.input import create_pipe_input
 from prompt_toolkit.output import DummyOutput
-from zombie_controller import zombie_run
+from small_runs.power_loss import SMALL_SPEC
+from small_runs.zombie_controller import zombie_run
+from suite.command_line import Command, in_process
 
 import fencepost
-from fencepost.harness.checked_run import run as runs
+from fencepost.harness.judging import run as runs
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.debugger import terminal

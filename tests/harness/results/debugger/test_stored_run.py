@@ -6,18 +6,18 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from power_loss import SMALL_SPEC
-from zombie_controller import zombie_run
+from small_runs.power_loss import SMALL_SPEC
+from small_runs.zombie_controller import zombie_run
 
 import fencepost
-from fencepost.harness.checked_run import run as runs
+from fencepost.harness.judging import run as runs
 from fencepost.harness.results.debugger import checkpoints
 from fencepost.harness.results.debugger.stored_run import StoredRun
 from fencepost.harness.results.runs.replay import moment
 from fencepost.harness.results.runs.run_report import store_run
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.features import features_of
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.features import features_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.recorder import digest
 from fencepost.histories.store import read_json

@@ -3,7 +3,7 @@
 import io
 
 import pytest
-from transactional_run import transactional_run
+from small_runs.transactional_run import transactional_run
 
 import fencepost
 from fencepost.harness.results.analysis.history_index import HistoryIndex

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from browser import tab
-from command_line import in_process
-from locations import FORMAT_1, ROOT
+from suite.browser import tab
+from suite.command_line import in_process
+from suite.locations import FORMAT_1, ROOT
 
 from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Count
 from fencepost.harness.results.report.campaign.fencing_checks import UNKNOWN_CHECK, describe_check

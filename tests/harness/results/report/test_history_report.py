@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from browser import opened
-from command_line import Command, in_process
-from locations import FORMAT_1
+from suite.browser import opened
+from suite.command_line import Command, in_process
+from suite.locations import FORMAT_1
 
 from fencepost import check_history
 from fencepost.checkers.linearizability.models import Register

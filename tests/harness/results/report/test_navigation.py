@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from browser import Tab, tab
+from suite.browser import Tab, tab
 
 from fencepost.harness.results.report.store_server import StoreServer
 

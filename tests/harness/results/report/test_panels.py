@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from browser import opened
-from reported import reported
+from reports.reported import reported
+from suite.browser import opened
 
 from fencepost.harness.results.report.picture import explained_violations
 from fencepost.harness.results.report.writing import CheckedRun, write_report

@@ -1,12 +1,12 @@
 """Linearizability in the results of simulated runs: its line, and the drawing of a violation."""
 
 import pytest
-from browser import tab
-from command_line import in_process
+from suite.browser import tab
+from suite.command_line import in_process
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.terminal.guarantees import linearizability
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 
 BUG = "ZK-LOST-SETTING"
 DRAWN = """new Promise(done => setInterval(() => {

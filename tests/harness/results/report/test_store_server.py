@@ -11,9 +11,9 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
-from browser import opened
-from command_line import in_process
-from locations import FORMAT_1
+from suite.browser import opened
+from suite.command_line import in_process
+from suite.locations import FORMAT_1
 
 from fencepost.checkers.core.claims import Checks, Claim, ClaimKind
 from fencepost.harness.results.report.store_server import StoreServer

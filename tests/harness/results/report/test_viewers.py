@@ -5,8 +5,8 @@ import re
 from pathlib import Path
 
 import pytest
-from command_line import Command, in_process
-from locations import FORMAT_1
+from suite.command_line import Command, in_process
+from suite.locations import FORMAT_1
 
 
 @pytest.fixture

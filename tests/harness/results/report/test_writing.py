@@ -9,9 +9,9 @@ from typing import Any
 from urllib.parse import parse_qs
 
 import pytest
-from browser import opened
-from command_line import Command, in_process
-from locations import FORMAT_1
+from suite.browser import opened
+from suite.command_line import Command, in_process
+from suite.locations import FORMAT_1
 
 from fencepost.harness.results.report import writing
 from fencepost.harness.results.report.picture import explained_violations, picture

@@ -19,8 +19,8 @@ opened = set()
 sys.addaudithook(lambda event, arguments: opened.add(str(arguments[0])) if event == "open" else None)
 
 import importlib, pkgutil
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.run_spec import RunSpec
 
 for fields in (
     {"mode": "kraft", "bugs": ("KAFKA-14616",), "properties": {"min.insync.replicas": "2"}},

@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from command_line import Command, in_process
-from power_loss import SMALL_SPEC
+from small_runs.power_loss import SMALL_SPEC
+from suite.command_line import Command, in_process
 
 import fencepost
-from fencepost.harness.checked_run import run as runs
+from fencepost.harness.judging import run as runs
 from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.histories.store import read_json

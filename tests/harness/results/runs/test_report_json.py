@@ -9,7 +9,7 @@ from fencepost.harness.results.runs.application_facts import ApplicationFacts, D
 from fencepost.harness.results.runs.report import StoredAt
 from fencepost.harness.results.runs.report_json import report_from_data, report_to_data
 from fencepost.harness.results.runs.run_report import report_of
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 
 
 def as_json(report):

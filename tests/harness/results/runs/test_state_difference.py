@@ -7,17 +7,17 @@ from functools import cache, partial
 from pathlib import Path
 
 import pytest
-from command_line import in_process
-from documents import words
+from suite.command_line import in_process
+from suite.documents import words
 
-from fencepost.harness.checked_run.run import run
+from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.node_metadata import differing_entries, overlap
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.runs.state_difference import add_state_differences
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
-from fencepost.harness.simulation.execution.execution import Execution
-from fencepost.harness.simulation.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from command_line import in_process
+from suite.command_line import in_process
 
 from fencepost.checkers.core.claims import Claim, ClaimKind, Count
 from fencepost.checkers.suite.registry import find_rule

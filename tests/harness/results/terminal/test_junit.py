@@ -4,9 +4,9 @@ from dataclasses import replace
 from pathlib import Path
 from xml.etree import ElementTree
 
-import pool_tasks
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
+from workers import pool_tasks
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED
@@ -17,7 +17,7 @@ from fencepost.harness.results.violations.reported import ReportedLoss, Reported
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec
 
 
 @pytest.fixture
@@ -111,7 +111,7 @@ def test_a_refused_command_changes_no_file(fencepost: Command, arguments: tuple[
 
 
 @pytest.mark.parametrize(
-    ("command", "work"), [("run", "checked_run.run.run"), ("campaign", "search.campaign.run_campaign")]
+    ("command", "work"), [("run", "judging.run.run"), ("campaign", "search.campaign.run_campaign")]
 )
 def test_a_command_that_crashes_leaves_no_earlier_results(
     fencepost: Command, monkeypatch: pytest.MonkeyPatch, command: str, work: str

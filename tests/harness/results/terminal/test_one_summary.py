@@ -6,7 +6,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
-from command_line import Command, in_process
+from suite.command_line import Command, in_process
 
 from fencepost.checkers.core.claims import Claim
 from fencepost.harness.cli.commands.campaign import output as campaign_output

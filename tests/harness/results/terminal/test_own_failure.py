@@ -4,8 +4,8 @@ import re
 from pathlib import Path
 
 import pytest
-from command_line import in_process
-from source_edits import Edit
+from mistakes.source_edits import Edit
+from suite.command_line import in_process
 
 from fencepost import RunSpec
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test

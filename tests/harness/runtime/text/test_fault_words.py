@@ -8,8 +8,8 @@ import pytest
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.terminal.replay_output import print_moment
 from fencepost.harness.runtime.text.fault_words import scheduled_fault_words
-from fencepost.harness.simulation.spec.generated_cluster import release_of
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.spec.generated_cluster import release_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.header import Header
 from fencepost.histories.recorder import Recorder
 from fencepost.nemesis.core.faults import Fault

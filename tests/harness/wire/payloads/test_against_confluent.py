@@ -19,7 +19,7 @@ from confluent_kafka.serialization import SerializationContext
 from google.protobuf import descriptor_pool, message_factory
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
-from fencepost.harness.application.registry.client import Registry
+from fencepost.harness.tools.applications.registry.client import Registry
 from fencepost.harness.wire.payloads.coding import Encoder, decode
 from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, PayloadSchema
 

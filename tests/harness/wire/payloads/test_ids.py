@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from fencepost.harness.application.cluster.topic_access import new_record
+from fencepost.harness.tools.applications.cluster.topic_access import new_record
 from fencepost.harness.wire.payloads.coding import Encoder
 from fencepost.harness.wire.payloads.ids import read_place
 from fencepost.harness.wire.payloads.schemas import Format, KnownSchemas, PayloadError, PayloadSchema

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from live_cluster import MS, LiveCluster
+from model_parts.live_cluster import MS, LiveCluster
 
 from fencepost.model.protocol import errors, group
 from fencepost.model.protocol.controller import AdminRequest

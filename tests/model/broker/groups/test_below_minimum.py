@@ -4,11 +4,11 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from group_broker import CONFIG, loaded_broker
+from model_parts.group_broker import CONFIG, loaded_broker
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.schedules.bug_reproductions import reproduction_from_data
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.bug_reproductions import reproduction_from_data
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK
 from fencepost.model.broker.partition import Partition

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from live_cluster import MS, SECOND, LiveCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
 
 from fencepost.histories.group_partitions import group_partition, java_hash
 from fencepost.model.broker.coordinator_loads import Unloading

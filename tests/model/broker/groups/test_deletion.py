@@ -1,7 +1,7 @@
 """OffsetDelete and DeleteGroups remove what they name, durably, and nothing that is in use."""
 
 import pytest
-from group_broker import CLICKS, ORDERS, Answer, loaded_broker
+from model_parts.group_broker import CLICKS, ORDERS, Answer, loaded_broker
 
 from fencepost.model.broker.groups.classic_state import DEAD
 from fencepost.model.broker.groups.state_rows import coordinator_rows

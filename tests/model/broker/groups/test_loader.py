@@ -1,7 +1,7 @@
 """Which partitions a coordinator serves: elections, resignations, loading, in and out of order."""
 
 import pytest
-from group_broker import A_WHILE_US, CLICKS, ORDERS, Answer, GroupBroker, group_broker, loaded_broker
+from model_parts.group_broker import A_WHILE_US, CLICKS, ORDERS, Answer, GroupBroker, group_broker, loaded_broker
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition, java_hash
 from fencepost.model.broker.coordinator_loads import Unloading

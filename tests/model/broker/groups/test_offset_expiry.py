@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 import pytest
-from group_broker import CLICKS, CONFIG, ORDERS, Answer, loaded_broker
-from steady_workload import with_steady_workload
+from model_parts.group_broker import CLICKS, CONFIG, ORDERS, Answer, loaded_broker
+from small_runs.steady_workload import with_steady_workload
 
-from fencepost.harness.checked_run.run import run
-from fencepost.harness.simulation.spec.spec import RunSpec
+from fencepost.harness.judging.run import run
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.broker.groups.offset_expiry import OffsetExpiry
 from fencepost.model.configuration.effective import SHORTENED
 from fencepost.model.protocol.group import OffsetCommitRequest

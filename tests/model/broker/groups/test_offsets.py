@@ -1,7 +1,16 @@
 """Committed offsets: the validation of commits, their responses, and their visibility to fetches."""
 
 import pytest
-from group_broker import A_WHILE_US, CLICKS, CONFIG, ORDERS, Answer, GroupBroker, group_broker, loaded_broker
+from model_parts.group_broker import (
+    A_WHILE_US,
+    CLICKS,
+    CONFIG,
+    ORDERS,
+    Answer,
+    GroupBroker,
+    group_broker,
+    loaded_broker,
+)
 
 from fencepost.histories.event import Event
 from fencepost.model.broker.groups.records import OffsetKey, OffsetValue

@@ -3,7 +3,7 @@
 from typing import Any
 
 import pytest
-from transactional_cluster import GROUP, ID, ORDERS, Producer, TransactionalCluster
+from model_parts.transactional_cluster import GROUP, ID, ORDERS, Producer, TransactionalCluster
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import OffsetCommitRequest, OffsetFetchRequest

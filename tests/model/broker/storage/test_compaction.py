@@ -1,7 +1,7 @@
 """What one pass of compaction keeps."""
 
-from kernel_nodes import two_nodes
-from record_batches import batch, marker, transactional
+from model_parts.kernel_nodes import two_nodes
+from model_parts.record_batches import batch, marker, transactional
 
 from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.log_directory import LogDirectory

@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 import pytest
-from kernel_nodes import two_nodes
-from record_batches import batch, marker, transactional
+from model_parts.kernel_nodes import two_nodes
+from model_parts.record_batches import batch, marker, transactional
 
 from fencepost.model.broker.storage.batch_file import BatchFile
 from fencepost.model.broker.storage.log_directory import LogDirectory

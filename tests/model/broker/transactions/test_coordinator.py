@@ -1,8 +1,8 @@
 """Epochs, fencing, and the partitions of a transaction."""
 
 import pytest
-from live_cluster import SECOND
-from transactional_cluster import ID, ORDERS, TransactionalCluster
+from model_parts.live_cluster import SECOND
+from model_parts.transactional_cluster import ID, ORDERS, TransactionalCluster
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest

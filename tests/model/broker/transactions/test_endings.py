@@ -1,8 +1,8 @@
 """EndTxn in both protocols, timeouts, expiry, and the end of a producer id's epochs."""
 
 import pytest
-from live_cluster import SECOND
-from transactional_cluster import TransactionalCluster
+from model_parts.live_cluster import SECOND
+from model_parts.transactional_cluster import TransactionalCluster
 
 from fencepost.model.protocol import errors
 

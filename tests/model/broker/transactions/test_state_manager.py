@@ -1,7 +1,7 @@
 """Failovers of the coordinator, failed appends, and markers that must be sent again."""
 
-from live_cluster import MS, SECOND, LiveCluster
-from transactional_cluster import ID, ORDERS, TransactionalCluster
+from model_parts.live_cluster import MS, SECOND, LiveCluster
+from model_parts.transactional_cluster import ID, ORDERS, TransactionalCluster
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import FindCoordinatorRequest

@@ -1,10 +1,10 @@
 """How consumers give up and take partitions, with each protocol and assignor."""
 
 import pytest
-from group_runs import group_run, member
+from small_runs.group_runs import group_run, member
 
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.harness.simulation.execution.execution import Execution
+from fencepost.harness.simulation.execution import Execution
 
 NEW, AUTO_COMMIT = {"group.protocol": "consumer"}, {"enable.auto.commit": "true"}
 STRATEGY = "partition.assignment.strategy"

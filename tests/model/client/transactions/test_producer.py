@@ -4,8 +4,8 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from live_cluster import MS, SECOND
-from transactional_cluster import GROUP, ID, ORDERS, TransactionalCluster
+from model_parts.live_cluster import MS, SECOND
+from model_parts.transactional_cluster import GROUP, ID, ORDERS, TransactionalCluster
 
 from fencepost.model.client.transactions.failures import ABORTABLE, FATAL, TIMEOUT, TransactionError
 from fencepost.model.protocol import errors

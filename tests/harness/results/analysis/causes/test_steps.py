@@ -1,7 +1,7 @@
 """The steps to a violation, from the history alone: which events it selects, and how it describes them."""
 
 import pytest
-from summaries import HEADER, because, faulty_history
+from reports.summaries import HEADER, because, faulty_history
 
 from fencepost.histories.recorder import Recorder
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 import pytest
-from group_broker import CONFIG, REBALANCE_US, SESSION_US, loaded_broker
+from model_parts.group_broker import CONFIG, REBALANCE_US, SESSION_US, loaded_broker
 
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.broker.groups.records import GroupKey, GroupValue

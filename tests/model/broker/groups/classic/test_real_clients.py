@@ -1,6 +1,6 @@
 """What real clients need from a classic group, and the simulated ones do not use."""
 
-from group_broker import CLICKS, ORDERS, REBALANCE_US, SESSION_US, Answer, GroupBroker, loaded_broker
+from model_parts.group_broker import CLICKS, ORDERS, REBALANCE_US, SESSION_US, Answer, GroupBroker, loaded_broker
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.consumer_group import DescribeGroupRequest

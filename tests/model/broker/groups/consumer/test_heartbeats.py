@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from group_broker import A_WHILE_US, CONFIG, Answer, GroupBroker, loaded_broker
+from model_parts.group_broker import A_WHILE_US, CONFIG, Answer, GroupBroker, loaded_broker
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.consumer_group import CONSUMER, ConsumerGroupHeartbeatRequest, DescribeGroupRequest

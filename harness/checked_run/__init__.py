@@ -1,4 +1,0 @@
-"""The fourth stage of a run: executes a spec with the checkers, and makes the extra runs that its verdict needs.
-
-Start with `run.py`.
-"""

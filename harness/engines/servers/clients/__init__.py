@@ -1,0 +1,1 @@
+"""What the clients of real servers do and record, whichever library they use."""

@@ -1,0 +1,107 @@
+"""Decides whether `--accept` covers a failing run as released: only if accepted flaws explain all of its violations.
+
+With a patch, `--accept known` also covers the violations that belong to its baseline.
+"""
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.verdict import INVALID
+from fencepost.checkers.suite.settlement import DOUBTED
+from fencepost.harness.judging.extra_runs import ExtraRuns
+from fencepost.harness.judging.questions.known_flaws import recognised_in
+from fencepost.harness.judging.variants import with_flaws, without_any_change, without_flaws, without_patch
+from fencepost.harness.results.runs.extra_run import Answer
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.violations.reported import Subject, subjects_of
+from fencepost.harness.runtime.text.words import joined
+from fencepost.harness.spec.as_released import exact_release
+from fencepost.harness.spec.run_spec import RunSpec, is_own_build
+from fencepost.histories.errors import InputError
+from fencepost.histories.text.suggestions import did_you_mean
+from fencepost.model.bugs.released import client_flaws_of, flaws_of
+
+#: As a value of `--accept`: every flaw of the release.
+KNOWN = "known"
+#: A failure can leave these behind, as when a hanging transaction blocks the final reads.
+_AFTER_FAILURE = (GapKind.NOT_CHECKED, GapKind.UNFINISHED, GapKind.UNSETTLED, GapKind.IDLE_WORKLOAD)
+
+
+def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:
+    """Return the ids that the values of `--accept` stand for, and with a patch `KNOWN` itself. Raises InputError."""
+    if not names:
+        return ()
+    is_whole = spec.whole_kafka is not None
+    if is_own_build(spec) and not spec.has_patch:
+        raise InputError("--accept: the flaws of your own build are not known; use --kafka-code with --kafka-baseline")
+    if spec.flaws is None and spec.kafka_code is None and not is_whole:
+        raise InputError("--accept: the repaired model has no flaws to accept; add --as-released")
+    release = exact_release(spec)
+    simulated = [flaw.bug.bug_id for flaw in flaws_of(release, spec.mode) if flaw.is_simulated or is_whole]
+    simulated += [flaw.bug.bug_id for flaw in client_flaws_of(release, spec.mode) if is_whole]
+    ids = [name.strip().upper() for value in names for name in value.split(",")]
+    for name in ids:
+        if name not in (*simulated, KNOWN.upper()):
+            hint = did_you_mean(name, [*simulated, KNOWN], listed_by=f"fencepost bugs --kafka-version {release}")
+            raise InputError(f"--accept {name!r:.60}: Kafka {release} as released has no such flaw; {hint}")
+    if KNOWN.upper() in ids:
+        return (*simulated, KNOWN) if spec.has_patch else tuple(simulated)
+    return tuple(flaw for flaw in simulated if flaw in ids)
+
+
+def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
+    """Return the gap that sets the run aside, or None if it still fails. Call `name_flaws` first, without reuse.
+
+    With Kafka's own code, a failure whose cause is open gets a gap that makes the campaign UNKNOWN.
+    """
+    has_failed = result.verdict == INVALID or result.header.doubted_rules
+    if not accepted or not has_failed or result.stopped_at is not None:
+        return None
+    if any(one.crashed for one in result.results):
+        return None  # it may have missed another failure, also in the baseline
+    inherited = result.inherited if KNOWN in accepted else set()
+    subjects, has_code = set(subjects_of(result.results)) - inherited, result.header.kafka_code is not None
+    of_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}
+    traced = [of_code.get(subject, result.flaws_by_subject.get(subject) or ()) for subject in subjects]
+    # On whole Kafka, no second run can show whether a flaw is the only cause.
+    is_whole = result.spec.whole_kafka is not None
+    if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in traced):
+        return None
+    if is_whole and subjects and any(sum(one.counts.values()) > len(one.violations) for one in result.results):
+        return None  # a checker keeps only its first violations, and the others may have another cause
+    gaps = [gap for gap in result.gaps if gap != DOUBTED]
+    if not subjects and result.header.different_decisions == 0:  # the baseline's run is the same, with the same gaps
+        gaps = [gap for gap in gaps if gap.kind not in _AFTER_FAILURE or list(gap) in result.header.plugin_gaps]
+    if gaps:
+        return Gap(GapKind.NOT_CHECKED, gaps[0].message) if has_code else None
+    if None not in traced and (
+        not subjects or is_whole or _has_no_other_cause(result, subjects - of_code.keys(), accepted)
+    ):
+        named = sorted({flaw for flaws in traced for flaw in flaws or ()}) + (["its baseline"] if inherited else [])
+        return Gap(GapKind.ACCEPTED_FLAW, f"it failed only because of {joined(named)}, which --accept covers")
+    rules = joined(sorted({rule for rule, _ in subjects}))
+    why = f"it broke {rules}, and further runs did not show whether a known flaw is the only cause; shrink it"
+    return Gap(GapKind.NOT_CHECKED, why) if has_code else None
+
+
+def _has_no_other_cause(result: RunResult, of_model: set[Subject], accepted: Collection[str]) -> bool:
+    """Return whether nothing else in the run breaks the same rules: another flaw, a bug, a change or a setting.
+
+    Attribution does not tell apart two violations on one object, or a cause from a shift in timing.
+    of_model: the violations that it has traced, as opposed to those of Kafka's own code.
+    """
+    spec, extra_runs = result.spec, ExtraRuns.after(result)
+    released = with_flaws(replace(without_any_change(spec), bugs=()), accepted)
+    if not set(subjects_of(result.results)) <= set(extra_runs.of(released).subjects):
+        return False
+    patch_differs = of_model and result.header.different_decisions
+    if patch_differs and not of_model <= set(extra_runs.of(without_patch(released)).subjects):
+        return False
+    # The repaired model has the flaws that checkers recognise, so their violations would recur.
+    rules = sorted({rule for rule, _ in of_model - recognised_in(result)})
+    return all(
+        extra_runs.answer(without_flaws(spec, accepted), rule) is Answer.HELD
+        and extra_runs.in_any_timing(with_flaws(spec, ()), rule) is Answer.HELD
+        for rule in rules
+    )

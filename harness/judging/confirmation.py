@@ -1,0 +1,40 @@
+"""Looks for a seed with which whole Kafka shows a simulated failure. Each times threads and packets anew."""
+
+from dataclasses import replace
+from itertools import product
+from operator import itemgetter
+
+from fencepost.harness.engines.choice import engine_of
+from fencepost.harness.engines.kafka.following import agreement, is_same_harm
+from fencepost.harness.results.violations.reported import violations_of
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.histories.text.plurals import count
+
+#: Fewer seeds would miss failures that need one timing. Each further one costs a whole run if Kafka lacks the flaw.
+SEEDS = 6
+
+
+def with_best_seed(spec: RunSpec, watch: ProgressListener) -> tuple[RunSpec, list[str]]:
+    """Try `SEEDS` seeds from the spec's on. Return the spec to report, with a note if that is not the first.
+
+    It is the first with the simulation's harm, or else the first with any, or else the one that agrees longest.
+    Each seed is tried with both forms of the faults. Raises FencepostError if the servers do not start.
+    """
+    followed = spec.followed
+    if followed is None or (not followed.pinned and spec.schedule):  # a stored run has had its search
+        return spec, []
+    forms = [spec, *([spec.with_schedule(followed.pinned)] if tuple(followed.pinned) != spec.schedule else [])]
+    ranked: list[tuple[tuple[bool, bool, int], RunSpec]] = []
+    for seed, form in product(range(spec.seed, spec.seed + SEEDS), forms):
+        run = engine_of(spec).begin(attempt := replace(form, seed=seed), watch=watch)
+        run.advance()
+        broken = [violation.rule for violation in violations_of(run.results)] if run.is_finished else []
+        is_same = is_same_harm(followed, broken)
+        ranked.append(((is_same, bool(broken), agreement(followed, run.events, spec.shape)[0]), attempt))
+        if is_same:
+            break
+    best = max(ranked, key=itemgetter(0))[1]
+    tried = f"{count(ranked[-1][1].seed - spec.seed + 1, 'seed')} tried from {spec.seed} on; this is seed {best.seed}"
+    tried += "" if best.faults == spec.faults else ", with each fault at its time and node in the simulation"
+    return best, [tried] if len(ranked) > 1 else []

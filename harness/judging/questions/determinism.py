@@ -1,0 +1,64 @@
+"""Is a run with a plugin or with Kafka's code a function of its spec? Replaying and shrinking rely on that."""
+
+from collections.abc import Callable
+
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.harness.engines.engine import EngineRun, Repetition
+from fencepost.harness.java.kafka_code.choice import Experiment
+from fencepost.harness.judging.extra_runs import ExtraRuns
+from fencepost.harness.judging.variants import in_experiment
+from fencepost.harness.results.runs.replay import DETERMINISM_ADVICE
+from fencepost.harness.simulation.plugin_use import acts_during_run
+from fencepost.histories.text.durations import seconds
+
+#: A campaign repeats its first run, and then one in so many. It also repeats each failure.
+_RUNS_PER_REPETITION = 8
+#: Whole Kafka repeats each failure that counts, and the other runs of the seeds that are multiples of this.
+_SEEDS_PER_FRESH_JVM = 10
+_JAVA_ADVICE = "use Kafka's Time, and no thread, unseeded Random or static state"
+
+
+def check_shared_state(run: EngineRun) -> None:
+    """Leave the run open if a change has kept state in its module or its class."""
+    advice = "keep it in `self` or in `self.host.state`, and use `self.host.send` between nodes"
+    for plugin in run.spec.plugins:
+        if plugin.changes and (name := plugin.contents.state.check()):
+            why = f"{plugin.file} has changed {name}, which all nodes share; {advice}"
+            run.leave_open(GapKind.UNREALISTIC_CHANGE, why)
+
+
+def ask_about_determinism(
+    run: EngineRun, extra_runs: ExtraRuns, position: int, is_accepted: Callable[[], bool]
+) -> Repetition:
+    """Repeat a run that depends on foreign code, and leave it open if the histories differ.
+
+    position: the run's number in its campaign, from 0.
+    is_accepted: whether its campaign does not count the run's failure. It is asked only of whole Kafka.
+    Returns the repetition, which traces the known flaws or the messages of a failure; an empty one if there was none.
+    """
+    spec, code = run.spec, run.spec.kafka_code
+    if spec.whole_kafka is not None:
+        is_due = spec.seed % _SEEDS_PER_FRESH_JVM == 0 or (run.has_failed and not is_accepted())
+        return _in_fresh_jvm(run, extra_runs) if run.is_finished and is_due else Repetition(())
+    advice = {" or ".join(plugin.file for plugin in spec.plugins): DETERMINISM_ADVICE} if acts_during_run(spec) else {}
+    if code is not None and (spec.has_patch or run.has_failed):
+        advice[code.build.words] = _JAVA_ADVICE
+        spec = in_experiment(spec, Experiment(traces=run.has_failed))
+    if not advice or run.crash or (position % _RUNS_PER_REPETITION and not run.has_failed):
+        return Repetition(())
+    missing, again = extra_runs.repeat(spec)
+    if missing is not None:
+        course = f"failed: {again.crash}" if again.crash else f"differs from {seconds(missing.time_us)} on"
+        why = f"{' or '.join(advice)} is not deterministic: a second run {course}; {'; '.join(advice.values())}"
+        run.leave_open(GapKind.NOT_DETERMINISTIC, why)
+    return again
+
+
+def _in_fresh_jvm(run: EngineRun, extra_runs: ExtraRuns) -> Repetition:
+    """If the run does not repeat, something that virtual time does not control has decided it, so nothing counts."""
+    missing, again = extra_runs.repeat(run.spec)
+    if missing is None:
+        return again
+    course = f"it failed: {again.crash}" if again.crash else f"it differs from event {missing.index} on"
+    run.header.doubts = [f"the run is not deterministic: in a fresh JVM, {course}"]
+    return Repetition(())

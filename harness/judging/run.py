@@ -1,0 +1,93 @@
+"""One run: spec -> cluster -> history -> checkers -> verdict. The result is a pure function of the spec.
+
+The spec describes the cluster, its faults and its workload, and names its engine. `examined` completes that engine's
+run, for a single run, a campaign and a test alike. `run` is the public function around it.
+"""
+
+from typing import TYPE_CHECKING
+
+from fencepost.checkers.kafka.run.requested_faults import injected_faults
+from fencepost.harness.engines.choice import engine_of
+from fencepost.harness.engines.engine import EngineRun
+from fencepost.harness.judging.explanation import explain_by_messages
+from fencepost.harness.judging.extra_runs import ExtraRuns
+from fencepost.harness.judging.questions.baseline import add_baseline, ask_for_baseline
+from fencepost.harness.judging.questions.determinism import ask_about_determinism, check_shared_state
+from fencepost.harness.judging.questions.kafka_code import ask_about_kafka_code, note_code_activity
+from fencepost.harness.judging.questions.known_flaws import ask_about_doubted_flaws, ask_about_late_end
+from fencepost.harness.judging.questions.repairs import ask_about_repairs
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.crash import drive
+from fencepost.harness.simulation.execution import Execution
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection
+
+    from fencepost.harness.spec.run_spec import RunSpec
+
+#: The interval, in virtual time, at which `injects_no_fault` inspects the history.
+_STEP_US = 500_000
+
+
+def run(
+    spec: RunSpec,
+    *,
+    until_failure: bool = False,
+    until_rules: Collection[str] = (),
+    watch: ProgressListener = NO_PROGRESS,
+    is_one_of_many: bool = False,
+) -> RunResult:
+    """Run a spec and check its history.
+
+    until_failure: stop at the first violation that a checker detects during the run.
+    until_rules: stop only at a violation of one of these rules.
+    watch: receives progress reports.
+    is_one_of_many: the run need not inject each kind of fault that `draw_from` names, because other runs may.
+    Raises InputError if the spec cannot be run, and FencepostError if whole Kafka does not start.
+    An exception in the model is returned in `crash`, not raised.
+    """
+    with infrequent_gc():
+        stops_at = until_rules if until_failure or until_rules else None
+        return examined(engine_of(spec).begin(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch), watch=watch)
+
+
+def examined(
+    run: EngineRun,
+    position: int = 0,
+    watch: ProgressListener = NO_PROGRESS,
+    is_accepted: Callable[[], bool] = lambda: False,
+) -> RunResult:
+    """Run to the end, ask each question that applies, and return the result. Call it once.
+
+    position: the run's number in its campaign, from 0. A campaign checks determinism only in a sample.
+    is_accepted: whether the campaign does not count the run's failure. Whole Kafka then samples it like a pass.
+    """
+    run.advance()
+    extra_runs = ExtraRuns(run.events, watch=watch)
+    note_code_activity(run)
+    check_shared_state(run)
+    again = ask_about_determinism(run, extra_runs, position, is_accepted)
+    baseline = ask_for_baseline(run, extra_runs)
+    controller_flaws = ask_about_kafka_code(run, extra_runs, again.acts)
+    if run.spec.whole_kafka is None:  # nothing can repair Kafka itself
+        ask_about_repairs(run, extra_runs)
+        ask_about_late_end(run, extra_runs)
+        ask_about_doubted_flaws(run, extra_runs)
+    result = run.concluded()
+    result.controller_flaws = controller_flaws
+    add_baseline(result, baseline)
+    extra_runs.hand_over(run, result)
+    if again.trace_for is not None:
+        explain_by_messages(result, again.trace_for)
+    return result
+
+
+def injects_no_fault(spec: RunSpec) -> bool:
+    """Return whether every fault of the spec is skipped; False if the model crashes. Runs up to the first fault."""
+    execution = Execution(spec)
+    for until_us in range(_STEP_US, execution.phases.heal_us + _STEP_US, _STEP_US):
+        if drive(execution, until_us) is not None or injected_faults(execution.recorder.events):
+            return False
+    return True

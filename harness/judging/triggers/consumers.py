@@ -1,0 +1,45 @@
+"""Finds the triggers of the flaws of the Java consumer, and of those that stall it."""
+
+from collections.abc import Iterator
+
+from fencepost.harness.java.kafka_code.part import Act
+from fencepost.harness.judging.triggers.history import History, finds, name_of, only
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import FAIL, INVOKE, OK
+
+
+@finds("KAFKA-20321")
+def _losses_inside_polls(history: History) -> Iterator[Act]:
+    began: dict[int, int] = {}
+    for poll in history.all(ev.Poll):
+        if poll.type == INVOKE:
+            began[poll.process] = poll.index
+        if poll.type != OK or poll.group is None or poll.process not in began:
+            continue
+        for loss in history.later(began[poll.process], ev.ConsumerRebalanced, key=poll.group):
+            if loss.index > poll.index:
+                break
+            if (loss.consumer, loss.how) == (poll.consumer, "lost") and _has_consumer_protocol(history, loss):
+                for key in loss.partitions:
+                    yield Act(poll.time_us, "KAFKA-20321", key, poll.time_us, events=only(poll))
+
+
+def _has_consumer_protocol(history: History, event: ev.ConsumerEvent) -> bool:
+    requests = history.earlier(event.index, ev.GroupRequest, key=event.key)
+    return any(one.api == "consumer-heartbeat" and one.member == event.member for one in requests)
+
+
+@finds("COMPACTED-TAIL")
+def _reads_before_compacted_tails(history: History) -> Iterator[Act]:
+    """An empty response does not move a consumer's position, so that never reaches the partition's end offset."""
+    for read in (one for one in history.all(ev.FinalRead) if (one.type, one.error) == (FAIL, "TIMED_OUT")):
+        if (start := history.last(read.index, ev.LeaderStart, key=read.key)) is None:
+            continue
+        # The leader's last offset was written before it started, and was compacted after that write.
+        appends = history.earlier(read.index, ev.LogAppend, node=start.node, key=read.key)
+        written = next((one for one in appends if one.index > start.index or one.base_offset < start.end_offset), None)
+        if written is None or written.index > start.index or name_of(written) != name_of(start):
+            continue
+        compactions = history.later(written.index, ev.LogCompacted, node=start.node, key=read.key)
+        if any(one.index < read.index and start.end_offset - 1 in one.removed for one in compactions):
+            yield Act(read.time_us, "COMPACTED-TAIL", read.key, events=only(read), rules=("EventuallyReadable",))

@@ -1,0 +1,408 @@
+"""Finds the triggers of the flaws in how a controller registers brokers, elects leaders and reassigns replicas."""
+
+from collections.abc import Iterator
+from functools import partial
+from itertools import takewhile
+
+from fencepost.checkers.kafka.migration.tables import takes_over
+from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
+from fencepost.harness.java.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
+from fencepost.harness.judging.triggers.history import (
+    HANDLING_US,
+    History,
+    Update,
+    finds,
+    index_of,
+    name_of,
+    only,
+    time_of,
+)
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK, Event
+from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.model.bugs.harms import OFFLINE_PARTITION
+from fencepost.model.protocol import errors
+
+_VERSION = "metadata.version"
+
+# --- late requests --------------------------------------------------------------------------------------------------
+
+
+def _late_request(history: History, api: str, commit: Event, key: str | None, sender: int | None = None) -> bool:
+    """Return whether a controller has read such a late request just before a commit."""
+    recent = takewhile(
+        lambda late: commit.time_us <= late.time_us + HANDLING_US, history.earlier(commit.index, ev.LateRequest)
+    )
+    return any((late.api, late.key) == (api, key) and sender in (None, late.from_) for late in recent)
+
+
+@finds("LATE-FORWARDED-REQUEST")
+def _late_deletions(history: History) -> Iterator[Act]:
+    for event, _, _, fields in history.records("RemoveTopicRecord"):
+        is_recreated = fields["topic_id"] in history.metadata.view.ids_of(fields["topic_name"])[1:]
+        if is_recreated and _late_request(history, "Envelope", event, None):
+            keys = [key_of(name) for name in history.metadata.updates if name.endswith(fields["topic_id"])]
+            yield from (Act(event.time_us, "LATE-FORWARDED-REQUEST", key) for key in (fields["topic_name"], *keys))
+
+
+@finds("LATE-ALTER-PARTITION")
+def _late_proposals(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        for node in sorted({*after.isr} - {*before.isr}):
+            if _late_request(history, "AlterPartition", update.event, update.key):
+                yield from history.on_candidate("LATE-ALTER-PARTITION", update, node)
+
+
+@finds("LATE-REGISTRATION")
+def _late_registrations(history: History) -> Iterator[Act]:
+    for event, change in history.metadata.registrations:
+        if not (change.after and _late_request(history, "BrokerRegistration", event, None, change.broker)):
+            continue
+        start = history.last(event.index, ev.NodeStarted, node=change.broker)
+        requests = history.later(start.index if start else -1, ev.ControllerRequest)
+        earlier = (one for one in requests if one.index < event.index)
+        running = {one.incarnation_id for one in earlier if (one.api, one.from_) == ("register-broker", change.broker)}
+        if change.is_new_incarnation and running - {change.after.incarnation}:
+            end = history.registration_after(change.broker, event.index)
+            yield from history.on_broker("LATE-REGISTRATION", change.broker, event, end)
+
+
+@finds("LATE-HEARTBEAT")
+def _late_heartbeats(history: History) -> Iterator[Act]:
+    for event, change in history.metadata.registrations:
+        before, after = change.before, change.after
+        if not (before and after and before.fenced and after.in_controlled_shutdown and not after.fenced):
+            continue
+        heartbeats = [
+            one.want_shut_down
+            for one in history.earlier(event.index, ev.ControllerRequest)
+            if (one.api, one.from_, one.broker_epoch) == ("heartbeat", change.broker, after.broker_epoch)
+        ]
+        if any(heartbeats) and not heartbeats[0]:
+            later = (one for one, its in history.metadata.registrations if its.broker == change.broker)
+            end = next((one for one in later if one.index > event.index), None)
+            yield Act(event.time_us, "LATE-HEARTBEAT", WHOLE_CLUSTER, time_of(end), node=change.broker)
+
+
+@finds("FETCH-BEFORE-REGISTRATION")
+def _proposals_without_broker_epoch(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        for node in sorted({*after.isr} - {*before.isr}):
+            proposals = history.earlier(update.event.index, ev.IsrProposed, key=update.key)
+            own = (
+                one
+                for one in proposals
+                if name_of(one) == update.name and one.partition_epoch == before.partition_epoch
+            )
+            is_unchecked = any((node, -1) in zip(one.isr, one.broker_epochs or (), strict=False) for one in own)
+            if is_unchecked and history.last(update.event.index, ev.DiskLost, node=node, key=update.name):
+                yield from history.on_candidate("FETCH-BEFORE-REGISTRATION", update, node)
+
+
+@finds("ISR-EQUAL-EPOCH")
+def _proposals_before_metadata(history: History) -> Iterator[Act]:
+    """The metadata of that epoch follows the response, and can find the next proposal pending."""
+    for proposal in history.all(ev.IsrProposed):
+        leader, key, name = proposal.node, proposal.key, name_of(proposal)
+        answer = history.last(proposal.index, ev.IsrChanged, node=leader, key=key)
+        if answer is None or answer.why != "answer" or answer.partition_epoch != proposal.partition_epoch:
+            continue
+        mark = history.last(answer.index, ev.HighWatermark, node=leader, key=key)
+        if mark is None or proposal.time_us > answer.time_us + HANDLING_US:
+            continue
+        for node in sorted({*proposal.isr} - {*answer.isr}):
+            append = history.last(proposal.index, ev.LogAppend, node=node, key=key)
+            end_offset = append.base_offset + len(append.records) if append else 0
+            passed = history.later(answer.index, ev.HighWatermark, node=leader, key=key)
+            is_passed = any(one.index < proposal.index and one.high_watermark > end_offset for one in passed)
+            if mark.high_watermark <= end_offset and is_passed:
+                yield Act(proposal.time_us, "ISR-EQUAL-EPOCH", key, events=only(proposal))
+                for update in history.metadata.updates[name]:
+                    if update.before and update.before.partition_epoch == proposal.partition_epoch:
+                        yield from history.on_candidate("ISR-EQUAL-EPOCH", update, node)
+
+
+@finds("KAFKA-18106")
+def _new_incarnations_in_isr(history: History) -> Iterator[Act]:
+    # At a migration's copy, the quorum's registrations replace ZooKeeper's without a restart.
+    copies = {one.event.index for one in history.records("ZkMigrationStateRecord") if takes_over(one.kind, one.fields)}
+    previous: dict[int, int] = {}
+    # The brokers that only their new registration has fenced. Any other fencing should have shrunk the ISRs itself.
+    replaced: set[int] = set()
+    for event, change in history.metadata.registrations:
+        if change.after is None or not change.after.fenced:
+            replaced.discard(change.broker)
+        if not change.is_new_incarnation or event.index in copies:
+            continue
+        node, since = change.broker, previous.get(change.broker)
+        previous[node] = event.index
+        if since is None or event.node in history.header.zookeepers:
+            continue
+        if change.before is not None and not change.before.fenced:
+            replaced.add(node)
+        for name in list(history.metadata.updates):
+            if (state := history.state_at(name, event.index)) is None or node not in state.isr or len(state.isr) == 1:
+                continue
+            if node in replaced:
+                rules = ("NoFencedBrokerInIsr",)
+                yield Act(event.time_us, "KAFKA-18106", key_of(name), events=only(event), rules=rules)
+            if (loss := history.last(event.index, ev.DiskLost, node=node, key=name)) and loss.index > since:
+                yield from history.on_candidate("KAFKA-18106", Update(event, name, state, state, 0), node)
+
+
+@finds("ZK-UNSEEN-RESTART")
+def _restarts_before_failover(history: History) -> Iterator[Act]:
+    claims = [one for one in history.all(ev.ControllerClaimed) if one.node not in history.header.controllers]
+    if not claims:
+        return
+    for start in history.all(ev.LeaderStart):
+        name = name_of(start)
+        loss = history.last(start.index, ev.DiskLost, node=start.node, key=name)
+        if loss is None or (registration := history.registration_after(start.node, loss.index)) is None:
+            continue
+        before = history.state_at(name, loss.index)
+        if before is None or (before.leader, before.leader_epoch) != (start.node, start.leader_epoch):
+            continue
+        # A new controller reads the brokers just after its claim.
+        later = (one for one in claims if loss.index < one.index < start.index)
+        if any(registration.time_us <= claim.time_us + HANDLING_US for claim in later):
+            deletion = history.until(name, start.index, lambda _: False)
+            yield from history.on_partition("ZK-UNSEEN-RESTART", start.key, start, deletion)
+
+
+# --- eligible leader replicas ---------------------------------------------------------------------------------------
+
+
+def _has_leader(state: PartitionMetadata) -> bool:
+    return state.leader >= 0
+
+
+def _clearings(history: History) -> Iterator[tuple[Update, PartitionMetadata, PartitionMetadata]]:
+    """Yield the changes in which a write of min.insync.replicas has emptied the eligible leader replicas."""
+    writes = (one for one in history.records("ConfigRecord") if one.fields["name"] == "min.insync.replicas")
+    batches = {record.event.index for record in (*writes, *history.records("ClearElrRecord"))}
+    for update, before, after in history.changes():
+        if update.event.index in batches and before.eligible_leader_replicas and not after.eligible_leader_replicas:
+            yield update, before, after
+
+
+@finds("ELR-CLEARED")
+def _cleared_while_offline(history: History) -> Iterator[Act]:
+    for update, _, after in _clearings(history):
+        if not _has_leader(after) and not after.isr:
+            end = history.until(update.name, update.event.index, _has_leader)
+            yield from history.on_partition("ELR-CLEARED", update.key, update.event, end)
+
+
+@finds("ELR-STALE-INDEX")
+def _stale_indexes(history: History) -> Iterator[Act]:
+    removed = history.metadata.view.removed
+    stale = {
+        (broker, removed[before.topic_id].event)
+        for _, before, _ in _clearings(history)
+        if before.topic_id in removed
+        for broker in before.eligible_leader_replicas
+    }
+    failures = {
+        (one.node, one.request): one
+        for one in history.all(ev.ControllerResponse)
+        if one.error == errors.UNKNOWN_SERVER_ERROR
+    }
+    for broker, since in sorted(stale):
+        requests = history.later(since, ev.ControllerRequest)
+        own = (one for one in requests if (one.api, one.from_) == ("register-broker", broker))
+        failed = [(one, failures[one.node, one.request]) for one in own if (one.node, one.request) in failures]
+        if not failed:
+            continue
+        first = failed[0][0]
+        yield from history.on_broker("ELR-STALE-INDEX", broker, first, history.registration_after(broker, first.index))
+        for fault in history.all(ev.ServerFault):
+            if any(fault.node == one.node and one.time_us <= fault.at_us <= end.time_us for one, end in failed):
+                yield Act(fault.time_us, "ELR-STALE-INDEX", WHOLE_CLUSTER, events=only(fault))
+        for request, response in failed:
+            yield Act(request.time_us, "ELR-STALE-INDEX", QUORUM, response.time_us, rules=("NoNeedlessDisruption",))
+
+
+@finds("ELR-REMOVED-REPLICA")
+def _removed_candidates(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        eligible = set(after.eligible_leader_replicas)
+        if eligible and eligible.isdisjoint(after.replicas) and not _has_leader(after) and not after.isr:
+            end = history.until(update.name, update.event.index, _has_leader)
+            acts = history.on_partition("ELR-REMOVED-REPLICA", update.key, update.event, end)
+            yield from (act._replace(rules=OFFLINE_PARTITION) for act in acts)
+        for node in sorted({*before.eligible_leader_replicas} & {*after.replicas} - {*before.replicas}):
+            yield from history.on_candidate("ELR-REMOVED-REPLICA", update, node)
+
+
+@finds("ELR-RAISED-MINIMUM")
+def _raised_minimums(history: History) -> Iterator[Act]:
+    """No message shows when a leader applies a setting. With the new minimum, it would acknowledge no write."""
+    for update, before, after in history.changes():
+        earlier = [one for one in history.metadata.updates[update.name] if one.event.index < update.event.index]
+        if not any(one.min_isr <= len(after.isr) < update.min_isr for one in earlier[-1:]):
+            continue
+        for node in sorted({*after.eligible_leader_replicas} & {*before.isr}):
+            yield from history.on_candidate("ELR-RAISED-MINIMUM", update, node)
+
+
+@finds("ELR-PARTITION-ZERO")
+def _minimums_of_first_partition(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        first = history.state_at(identity(f"{topic_of(update.key)}-0", after.topic_id), update.event.index)
+        minimum = min(update.min_isr, len(after.replicas))
+        left_out = [node for node in before.isr if node in after.replicas and not after.may_elect(node)]
+        if not (first and left_out and len(first.replicas) <= len(after.isr) < minimum):
+            continue
+        end = history.until(update.name, update.event.index, partial(_has_isr_of, minimum))
+        for later in history.metadata.updates[update.name]:
+            is_exposed = update.event.index < later.event.index < index_of(end)
+            if is_exposed and later.before and later.after and _is_last_known(later.before, later.after.leader):
+                yield from history.on_candidate("ELR-PARTITION-ZERO", later, later.after.leader)
+
+
+def _has_isr_of(members: int, state: PartitionMetadata) -> bool:
+    return len(state.isr) >= members
+
+
+def _is_out_of_isr(node: int, state: PartitionMetadata) -> bool:
+    return node not in state.isr
+
+
+def _is_last_known(before: PartitionMetadata, leader: int) -> bool:
+    """Return whether a leader is elected only because it is the last known one."""
+    return not before.may_elect(leader) and (leader in before.last_known_elr or 0 <= leader == before.leader)
+
+
+@finds("DROPPED-DIRECTORY")
+def _dropped_directories(history: History) -> Iterator[Act]:
+    for failure in history.all(ev.Injected):
+        if not (failure.f == "log-directory-failure" and failure.removed) or failure.node is None:
+            continue
+        node, stop = failure.node, history.following(failure, ev.NodeStopped)
+        if stop is None or stop.how != "shutdown" or not (registered := history.registration_after(node, stop.index)):
+            continue
+        for loss in history.later(failure.index, ev.DiskLost, node=node):
+            state = history.state_at(loss.key, registered.index) if loss.index < registered.index else None
+            if loss.wiped and state and state.may_elect(node):
+                yield from history.on_candidate(
+                    "DROPPED-DIRECTORY", Update(registered, loss.key, state, state, 0), node
+                )
+
+
+@finds("KAFKA-19522")
+def _fenced_last_leaders(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        if before.isr or after.leader not in before.last_known_elr[:1]:
+            continue
+        changes = (its for event, its in history.metadata.registrations if event.index <= update.event.index)
+        own = [change.after for change in changes if change.broker == after.leader]
+        if own and not (own[-1] and own[-1].eligible):
+            end = history.until(update.name, update.event.index, partial(_is_out_of_isr, after.leader))
+            yield Act(update.event.time_us, "KAFKA-19522", update.key, time_of(end), node=after.leader)
+
+
+# --- reassignments --------------------------------------------------------------------------------------------------
+
+
+def _is_contradictory(state: PartitionMetadata) -> bool:
+    return not set(state.adding).isdisjoint(state.removing)
+
+
+@finds("REASSIGNMENT-STUCK")
+def _contradictory_reassignments(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        if _is_contradictory(after) and not _is_contradictory(before):
+            end = history.until(update.name, update.event.index, lambda state: not _is_contradictory(state))
+            yield Act(update.event.time_us, "REASSIGNMENT-STUCK", update.key, time_of(end))
+
+
+@finds("REASSIGNMENT-AFTER-ELECTION")
+def _elections_of_only_target(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        targets = [node for node in after.replicas if node not in after.removing]
+        if after.removing and not _has_leader(before) and targets == [after.leader]:
+            end = history.until(update.name, update.event.index, lambda _: True)
+            yield Act(update.event.time_us, "REASSIGNMENT-AFTER-ELECTION", update.key, time_of(end))
+
+
+def _keeps_all(replicas: set[int], state: PartitionMetadata) -> bool:
+    return not state.removing and replicas <= {*state.replicas}
+
+
+@finds("REASSIGNMENT-CHANGED")
+def _kept_removals(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        listed = set(before.replicas) | set(after.replicas)
+        requests = history.earlier(update.event.index, ev.Reassign, key=update.key)
+        # Several requests can be under way. The controller stores the replicas in the order of this one.
+        is_asked = any(
+            {*replicas} >= listed and (place == 0 or tuple(replicas) == after.replicas)
+            for place, replicas in enumerate(one.replicas or () for one in requests)
+        )
+        is_removed = listed & {*before.removing} & ({*after.removing} | {*before.replicas} - {*after.replicas})
+        if is_removed and is_asked:
+            end = history.until(update.name, update.event.index, partial(_keeps_all, listed))
+            yield Act(update.event.time_us, "REASSIGNMENT-CHANGED", update.key, time_of(end))
+            # That the request had no effect shows only at the end of the run.
+            answers = history.later(update.event.index, ev.Reassign, key=update.key)
+            own = (one for one in answers if one.type == OK and tuple(one.replicas or ()) == after.replicas)
+            if (answer := next(own, None)) is not None:
+                rules = ("ReassignmentTakesEffect",)
+                yield Act(update.event.time_us, "REASSIGNMENT-CHANGED", update.key, rules=rules, events=only(answer))
+
+
+@finds("ZK-REASSIGNMENT-CHANGED")
+def _stopped_leaders(history: History) -> Iterator[Act]:
+    for updates in list(history.metadata.updates.values()):
+        for place, update in enumerate(updates):
+            before, after = update.before, update.after
+            if not (before and after and _has_leader(before)) or _has_leader(after):
+                continue
+            # The controller writes the leader and the replicas separately, in either order.
+            near = [one.after for one in updates[max(place - 2, 0) : place + 2] if one.after]
+            is_dropped = before.leader not in after.replicas or before.leader not in near[-1].replicas
+            if is_dropped and any(before.leader in one.adding for one in near):
+                end = history.until(update.name, update.event.index, _has_leader)
+                offline = history.on_partition("ZK-REASSIGNMENT-CHANGED", update.key, update.event, end)
+                yield from (act._replace(rules=OFFLINE_PARTITION) for act in offline)
+                if after.isr == (before.leader,):
+                    yield from history.on_candidate("ZK-REASSIGNMENT-CHANGED", update, before.leader)
+
+
+def _lacks(node: int, state: PartitionMetadata) -> bool:
+    return node not in state.isr
+
+
+@finds("ZK-REASSIGNMENT-END")
+def _departing_members(history: History) -> Iterator[Act]:
+    for update, _, after in history.changes():
+        if update.event.node in history.header.zookeepers and {*after.replicas} - {*after.removing} <= {*after.isr}:
+            for node in (node for node in after.removing if node in after.isr):
+                end = history.until(update.name, update.event.index, partial(_lacks, node))
+                yield from history.on_replica("ZK-REASSIGNMENT-END", update.name, node, update.event, end)
+                yield from _answers_without(history, update, end)
+
+
+def _answers_without(history: History, update: Update, end: Event | None) -> Iterator[Act]:
+    """Yield a trigger on each response with which a transaction coordinator acknowledges a write in this time."""
+    for promise in history.later(update.event.index, ev.ProduceAnswered, key=update.key):
+        response = history.following(promise, ev.TxnResponse)
+        if response and response.index == promise.index + 1 < index_of(end):
+            act = Act(update.event.time_us, "ZK-REASSIGNMENT-END", response.key, through=update.key)
+            yield act._replace(rules=("TxnResponseIsTrue",), events=only(response))
+
+
+# --- a new cluster --------------------------------------------------------------------------------------------------
+
+
+@finds("KAFKA-20839")
+def _skipped_bootstraps(history: History) -> Iterator[Act]:
+    if any(record.fields["name"] == _VERSION for record in history.records("FeatureLevelRecord")):
+        return
+    for claim in history.all(ev.ControllerClaimed):
+        own = history.earlier(claim.index, ev.MetadataWrite, ev.NodeStarted, node=claim.node)
+        writes = takewhile(lambda one: isinstance(one, ev.MetadataWrite), own)
+        records = (record for write in writes if isinstance(write, ev.MetadataWrite) for record in write.records)
+        if any(fields.get("name") == _VERSION for _, fields in records):
+            yield Act(claim.time_us, "KAFKA-20839", WHOLE_CLUSTER)

@@ -1,0 +1,339 @@
+"""Finds in a history what sets off the known flaws of Kafka's group coordinator.
+
+A trigger is about one group, or one partition of __consumer_offsets. It lasts only as long as the flaw's harm can.
+"""
+
+from collections.abc import Iterator
+from itertools import islice
+
+from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
+from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.exchanges import Exchanges
+from fencepost.harness.java.kafka_code.part import WHOLE_CLUSTER, Act
+from fencepost.harness.judging.triggers.history import HANDLING_US, History, finds, index_of, only
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK, Event
+from fencepost.model.protocol import errors
+
+_JOIN = "consumer-heartbeat", ev.JOIN_EPOCH
+#: The logs of a test are short enough to be loaded within this time.
+_LOAD_US = 2_000_000
+
+
+def _consumer_group(history: History, event: Event) -> ev.ConsumerGroupChanged | None:
+    """Return the event's consumer group as its coordinator had it just before."""
+    group = history.last(event.index, ev.ConsumerGroupChanged, node=event.node, key=event.key)
+    return None if group is None or group.is_dropped else group
+
+
+def _member(history: History, event: Event, member_id: str | None) -> ev.GroupMember | None:
+    group = _consumer_group(history, event)
+    return None if group is None else group.members.get(member_id or "")
+
+
+def _until_known(history: History, refusal: ev.MemberRefused, flaw: str) -> Act:
+    """Return a trigger that ends when the consumer next changes its state. The refusal may never reach it."""
+    states = history.later(refusal.index, ev.ConsumerState, node=refusal.from_, key=refusal.key)
+    return Act(refusal.time_us, flaw, refusal.key, next(states, refusal).time_us)
+
+
+def _until_new_assignment(history: History, event: Event, flaw: str, group: str, epoch: int) -> Act:
+    """Return a trigger that ends when the group gets an assignment after that epoch."""
+    later = history.later(event.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group)
+    ends = (one for one in later if not isinstance(one, ev.ConsumerGroupChanged) or one.assignment_epoch > epoch)
+    return Act(event.time_us, flaw, group, next((one.time_us for one in ends), None))
+
+
+def _at_once(event: ev.KeyedObservation, flaw: str) -> Act:
+    return Act(event.time_us, flaw, event.key, event.time_us)
+
+
+@finds("GROUP-ELECTED-TWICE")
+def _second_elections(history: History) -> Iterator[Act]:
+    """A load ends before it has read its log, and the load before it was cut off by a resignation."""
+    yield from _second_elections_of_whole_kafka(history) if not history.all(ev.CoordinatorLoading) else ()
+    kinds = ev.CoordinatorLoading, ev.CoordinatorLoaded
+    for end in history.all(ev.CoordinatorLoaded):
+        if end.loaded_to < end.log_end_offset:
+            own = history.earlier(end.index, *kinds, node=end.node, key=end.key)
+            if [type(one) for one, _ in zip(own, range(2), strict=False)] == [ev.CoordinatorLoading] * 2:
+                yield from history.on_partition("GROUP-ELECTED-TWICE", end.key, end)
+
+
+def _second_elections_of_whole_kafka(history: History) -> Iterator[Act]:
+    """Messages do not show a load, but they show that a coordinator has not served between two quick elections.
+
+    That is weaker evidence, so it counts only while the second load can last.
+    """
+    for first in history.all(ev.CoordinatorLoaded):
+        node, key = first.node, first.key
+        roles = history.earlier(first.index, ev.LeaderStart, ev.CoordinatorLoaded, ev.NodeStarted, node=node)
+        own = list(islice((one for one in roles if one.key in (key, None)), 2))
+        if [type(one) for one in own] == [ev.LeaderStart] * 2 and first.time_us <= own[1].time_us + _LOAD_US:
+            acts = history.on_partition("GROUP-ELECTED-TWICE", key, first)
+            yield from (act._replace(until_us=own[0].time_us + _LOAD_US) for act in acts)
+
+
+@finds("KAFKA-19862")
+def _compactions_during_loads(history: History) -> Iterator[Act]:
+    for failure in history.all(ev.CoordinatorUnloaded):
+        if failure.error is not None:
+            last = history.last(
+                failure.index, ev.CoordinatorLoading, ev.LogCompacted, node=failure.node, key=failure.key
+            )
+            if isinstance(last, ev.LogCompacted):
+                yield from history.on_partition("KAFKA-19862", failure.key, failure)
+
+
+@finds("KAFKA-20601", "KAFKA-19233", "STATIC-SELF-FENCE")
+def _refusals(history: History) -> Iterator[Act]:
+    """A member that the group knows joins again."""
+    for refusal in history.all(ev.MemberRefused):
+        group, member = _consumer_group(history, refusal), _member(history, refusal, refusal.member)
+        if group is None or refusal.member_epoch != ev.JOIN_EPOCH:
+            continue
+        is_held = any(refusal.instance and one["instance"] == refusal.instance for one in group.members.values())
+        if refusal.error == errors.GROUP_MAX_SIZE_REACHED and is_held:
+            yield _until_known(history, refusal, "KAFKA-20601")
+        elif refusal.error == errors.FENCED_MEMBER_EPOCH and member is not None:
+            yield _until_known(history, refusal, "KAFKA-19233")
+        elif refusal.error == errors.UNRELEASED_INSTANCE_ID and member and member["instance"] == refusal.instance:
+            yield _until_known(history, refusal, "STATIC-SELF-FENCE")
+
+
+@finds("STATIC-LEAVE-REVOKING")
+def _timeouts_after_leaving(history: History) -> Iterator[Act]:
+    for removal in history.all(ev.GroupMemberRemoved):
+        member = _member(history, removal, removal.member) if removal.why == "rebalance-timeout" else None
+        if member is not None and (member["epoch"], member["state"]) == (ev.STATIC_LEAVE_EPOCH, "UNREVOKED_PARTITIONS"):
+            yield _at_once(removal, "STATIC-LEAVE-REVOKING")
+
+
+@finds("UPGRADE-BEFORE-PROTOCOL")
+def _early_upgrades(history: History) -> Iterator[Act]:
+    """A member of the consumer protocol joins while a classic group rebalances. That lasts until the rebalance ends."""
+    exchanges, rebalancing = Exchanges(), set[tuple[int, str]]()
+    for event in history.all(ev.GroupRequest, ev.GroupResponse, ev.GroupGeneration, ev.NodeStopped):
+        exchanges.feed(event)
+        if isinstance(event, ev.GroupRequest) and event.api == "join":
+            rebalancing.add((event.node, event.key))
+        elif isinstance(event, ev.GroupGeneration):
+            rebalancing.discard((event.node, event.key))
+        elif isinstance(event, ev.GroupResponse) and event.error == errors.UNKNOWN_SERVER_ERROR:
+            request = exchanges.answered
+            is_upgrade = (request.api, request.generation) == _JOIN and _consumer_group(history, request) is None
+            if is_upgrade and (event.node, event.key) in rebalancing:
+                yield Act(event.time_us, "UPGRADE-BEFORE-PROTOCOL", event.key, _end_of_failed_upgrade(history, event))
+                for fault in history.all(ev.ServerFault, node=event.node):
+                    if 0 <= event.time_us - fault.at_us <= HANDLING_US and f"groupId='{event.key}'" in fault.lines[0]:
+                        yield Act(fault.time_us, "UPGRADE-BEFORE-PROTOCOL", WHOLE_CLUSTER, events=only(fault))
+
+
+def _end_of_failed_upgrade(history: History, response: ev.GroupResponse) -> int | None:
+    """The rule blames the consumer's operation, which can fail a little after the rebalance has ended."""
+    failures = (one for one in history.later(response.index, ev.KafkaOperation) if _fails_with(one, response))
+    end = next(history.later(response.index, ev.GroupGeneration, ev.ConsumerGroupChanged, key=response.key), None)
+    return None if end is None else max(end.time_us, next(failures, response).time_us)
+
+
+def _fails_with(operation: ev.KafkaOperation, response: ev.GroupResponse) -> bool:
+    group = operation.group if isinstance(operation, ev.Poll) else operation.key
+    return (group, operation.error) == (response.key, response.error)
+
+
+@finds("UPGRADE-KEEPS-ASSIGNMENT", "KAFKA-19546", "DOWNGRADE-FORGETS-REBALANCE")
+def _conversions(history: History) -> Iterator[Act]:
+    """A group changes its protocol, and keeps an assignment that is out of date."""
+    for change in history.all(ev.ConsumerGroupChanged):
+        group, epoch = change.key, change.group_epoch
+        if change.why not in ("upgrade", "downgrade"):
+            continue
+        removals = history.all(ev.GroupMemberRemoved, node=change.node, key=group)
+        is_replacement = any((one.why, one.time_us) == ("replaced", change.time_us) for one in removals)
+        if change.why == "upgrade" and is_replacement:
+            yield _until_new_assignment(history, change, "UPGRADE-KEEPS-ASSIGNMENT", group, epoch)
+        elif change.why == "downgrade" and is_replacement and change.state == "Stable":
+            yield _until_new_assignment(history, change, "KAFKA-19546", group, epoch)
+        elif change.why == "downgrade":
+            yield from _loads_after_downgrade(history, change)
+
+
+def _loads_after_downgrade(history: History, downgrade: ev.ConsumerGroupChanged) -> Iterator[Act]:
+    group, epoch = downgrade.key, downgrade.group_epoch
+    for report in history.later(downgrade.index, ev.DerivedState, key=downgrade.partition):
+        loaded = loaded_groups(report).get(group)
+        if loaded is not None and loaded.generation == epoch:
+            yield _until_new_assignment(history, report, "DOWNGRADE-FORGETS-REBALANCE", group, epoch)
+
+
+@finds("JOIN-WITHOUT-SESSION")
+def _failed_joins(history: History) -> Iterator[Act]:
+    """A classic member is added to a consumer group, and its join fails. That lasts until its removal or a load."""
+    for change in history.all(ev.ConsumerGroupChanged):
+        joiner = change.members.get(change.member or "")
+        is_join = change.why == "join" or (change.why == "write" and joiner and joiner["protocol"] == "classic")
+        if not is_join or _member(history, change, change.member) is not None:
+            continue
+        node, group = change.node, change.key
+        join = history.last(change.index, ev.GroupRequest, node=node, key=group)
+        responses = history.later(change.index, ev.GroupResponse, node=node, key=group)
+        response = next((one for one in responses if join and one.request == join.request), None)
+        if response is not None and response.error is not None:
+            later = history.later(response.index, ev.ConsumerGroupChanged, node=node, key=group)
+            ends = (one.time_us for one in later if one.why == "load" or change.member not in one.members)
+            yield Act(response.time_us, "JOIN-WITHOUT-SESSION", group, next(ends, None))
+
+
+@finds("LOAD-CHANGES-SESSION")
+def _silence_after_loads(history: History) -> Iterator[Act]:
+    """A classic member of a consumer group is loaded, and sends nothing until it is removed."""
+    for load in (one for one in history.all(ev.ConsumerGroupChanged) if one.why == "load"):
+        for member_id in (name for name, member in load.members.items() if member["protocol"] == "classic"):
+            later = history.later(load.index, ev.GroupRequest, ev.GroupMemberRemoved, node=load.node, key=load.key)
+            first = next((one for one in later if getattr(one, "member", None) == member_id), None)
+            if isinstance(first, ev.GroupMemberRemoved) and first.why == "session-timeout":
+                yield Act(load.time_us, "LOAD-CHANGES-SESSION", load.key, first.time_us)
+
+
+@finds("DOWNGRADE-KEEPS-TIMER")
+def _timers_of_former_groups(history: History) -> Iterator[Act]:
+    """A classic member's timer expires in a consumer group that was downgraded while the timer ran."""
+    for expiry in history.all(ev.GroupMemberExpired):
+        if expiry.timer == "rebalance" and _consumer_group(history, expiry) is not None:
+            changes = history.earlier(expiry.index, ev.ConsumerGroupChanged, node=expiry.node, key=expiry.key)
+            downgrade = next((one for one in changes if one.why == "downgrade"), None)
+            if (
+                downgrade
+                and expiry.member in downgrade.members
+                and expiry.time_us - downgrade.time_us < expiry.waited_us
+            ):
+                yield _at_once(expiry, "DOWNGRADE-KEEPS-TIMER")
+
+
+@finds("REGEX-MATCHES-NOTHING")
+def _empty_matches(history: History) -> Iterator[Act]:
+    """A member's regular expression is resolved to no topic, and the group stays in its epoch."""
+    for change in history.all(ev.ConsumerGroupChanged):
+        before = _consumer_group(history, change)
+        if before is None or before.group_epoch != change.group_epoch:
+            continue
+        resolved = (one for name, one in change.members.items() if _awaits(before, name) and not _awaits(change, name))
+        if any(not member["topics"] for member in resolved):
+            yield _until_new_assignment(history, change, "REGEX-MATCHES-NOTHING", change.key, change.group_epoch)
+
+
+def _awaits(group: ev.ConsumerGroupChanged, member_id: str) -> bool:
+    return member_id in group.members and group.members[member_id].get("awaits_matches", False)
+
+
+@finds("KAFKA-19720", "STATIC-KEEPS-REGEX")
+def _inherited_regexes(history: History) -> Iterator[Act]:
+    """A static member joins without a regular expression, which its predecessor had.
+
+    That lasts until it sends one, or is removed.
+    """
+    last_sent: dict[tuple[str, str | None], ev.GroupRequest] = {}
+    for request in (one for one in history.all(ev.GroupRequest) if one.instance is not None):
+        instance = request.key, request.instance
+        is_join = request.api == "join" or (request.api, request.generation) == _JOIN
+        if request.regex is not None:
+            last_sent[instance] = request
+        elif is_join and (former := last_sent.pop(instance, None)) and former.regex:
+            removals = history.later(former.index, ev.GroupMemberRemoved, key=request.key)
+            requests = history.later(request.index, ev.GroupRequest, key=request.key)
+            ends = [
+                *(one.time_us for one in removals if one.instance == request.instance and one.why != "replaced"),
+                *(one.time_us for one in requests if one.instance == request.instance and one.regex is not None),
+            ]
+            flaw = "KAFKA-19720" if request.api == "join" else "STATIC-KEEPS-REGEX"
+            yield Act(request.time_us, flaw, request.key, min(ends, default=None))
+
+
+@finds("LATE-GROUP-HEARTBEAT")
+def _late_heartbeats(history: History) -> Iterator[Act]:
+    """A request that a newer one of its member has overtaken changes the group, until that member revokes."""
+    newest: dict[tuple[str, str], int] = {}
+    for request in history.all(ev.GroupRequest):
+        if request.sequence is None or not request.member:
+            continue
+        if request.sequence > newest.get((request.key, request.member), -1):
+            newest[request.key, request.member] = request.sequence
+            continue
+        effect = history.following(request, ev.ConsumerGroupChanged, ev.MemberRefused, key=request.key)
+        if effect is not None and effect.time_us == request.time_us:
+            later = history.later(effect.index, ev.ConsumerRebalanced, key=request.key)
+            ends = (one.time_us for one in later if one.member == request.member and one.how != "assigned")
+            yield Act(request.time_us, "LATE-GROUP-HEARTBEAT", request.key, next(ends, None))
+
+
+@finds("LATE-GROUP-COMMIT")
+def _late_commits(history: History) -> Iterator[Act]:
+    """A commit has its member's epoch, and a partition that the member no longer holds."""
+    for commit in history.all(ev.OffsetsAccepted):
+        group = _consumer_group(history, commit) if commit.protocol else None
+        member = group and group.members.get(commit.member or "")
+        if group and member and commit.generation == member["epoch"]:
+            held = {*member["assigned"], *member["revoking"]}
+            if not held.issuperset(map(group.by_id, commit.offsets)):
+                yield _at_once(commit, "LATE-GROUP-COMMIT")
+
+
+@finds("TXN-DEPOSED-OFFSET-FETCH")
+def _deposed_coordinators(history: History) -> Iterator[Act]:
+    """A coordinator still serves a group for which its successor takes offsets. A pipeline's fetch is not recorded."""
+    serving: dict[tuple[int, str | None], int] = {}
+    for event in history.all(ev.CoordinatorLoaded, ev.CoordinatorUnloaded, ev.NodeStopped, ev.TxnOffsetsAccepted):
+        if isinstance(event, ev.CoordinatorLoaded):
+            serving[event.node, event.key] = event.coordinator_epoch
+        elif not isinstance(event, ev.TxnOffsetsAccepted):
+            serving = {
+                one: epoch for one, epoch in serving.items() if one[0] != event.node or event.key not in (None, one[1])
+            }
+        elif any(key == event.partition and epoch < event.coordinator_epoch for (_, key), epoch in serving.items()):
+            yield Act(event.time_us, "TXN-DEPOSED-OFFSET-FETCH", event.key)
+
+
+@finds("KAFKA-19163")
+def _expiries_in_transactions(history: History) -> Iterator[Act]:
+    """A group expires after a transaction has sent offsets for it, and before that transaction's marker."""
+    for expiry in history.all(ev.OffsetExpired):
+        commit = history.last(expiry.index, ev.TxnOffsetsAccepted, key=expiry.key) if expiry.of is None else None
+        if commit is not None:
+            appends = history.later(commit.index, ev.LogAppend, node=expiry.node, key=expiry.partition)
+            markers = (one for one in appends if one.marker and one.producer and one.producer[0] == commit.producer[0])
+            if next((one.index for one in markers), NOW) > expiry.index:
+                yield Act(expiry.time_us, "KAFKA-19163", expiry.key)
+
+
+@finds("REFUSED-JOIN-HIDES-OFFSETS")
+def _refused_joins(history: History) -> Iterator[Act]:
+    for response in (one for one in history.all(ev.GroupResponse) if one.error == errors.UNKNOWN_MEMBER_ID):
+        node, key, group = response.node, response.key, _consumer_group(history, response)
+        requests = history.earlier(response.index, ev.GroupRequest, node=node, key=key)
+        request = next((one for one in requests if one.request == response.request), None)
+        if request is None or request.api != "join" or group is None or group.members:
+            continue
+        end = history.following(response, ev.ConsumerGroupChanged, ev.GroupGeneration, key=key)
+        for served in history.later(response.index, ev.OffsetsServed, node=node, key=key):
+            if served.index < index_of(end) and all(offset < 0 for offset in served.offsets.values()):
+                fetches = (one for one in history.later(served.index, ev.OffsetFetch, key=key) if one.type == OK)
+                fetch = next((one for one in fetches if one.offsets == served.offsets), served)
+                for event in (served, fetch):
+                    yield Act(response.time_us, "REFUSED-JOIN-HIDES-OFFSETS", key, event.time_us, events=only(event))
+
+
+@finds("LATE-SYNC-GROUP")
+def _late_assignments(history: History) -> Iterator[Act]:
+    for sync in (one for one in history.all(ev.GroupRequest) if one.api == "sync" and one.assignment):
+        generations = history.earlier(sync.index, ev.GroupGeneration, key=sync.key)
+        present, *former = [set(one.members) for one in generations if one.generation == sync.generation] or [set()]
+        if set(sync.assignment) in former:
+            thrown = (one for one in history.later(sync.index, ev.Poll, ev.Subscribe, ev.Txn) if _throws(one, sync.key))
+            for failure in islice(thrown, len(present.difference(sync.assignment))):
+                yield Act(sync.time_us, "LATE-SYNC-GROUP", sync.key, events=only(failure))
+
+
+def _throws(answer: Event, group: str) -> bool:
+    error = answer.poll_error if isinstance(answer, ev.Txn) else answer.error
+    own = answer.group if isinstance(answer, ev.Poll | ev.Txn) else answer.key
+    return (error, own) == ("IllegalStateException", group)

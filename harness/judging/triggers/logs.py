@@ -1,0 +1,296 @@
+"""Finds the triggers of the flaws that leave a replica with a wrong log."""
+
+from collections import Counter
+from collections.abc import Iterator
+
+from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_PERIOD, FLUSH_TIME, NO_FLUSH
+from fencepost.harness.java.kafka_code.part import Act
+from fencepost.harness.judging.triggers.history import History, finds, index_of, name_of, only, time_of
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK, Event
+from fencepost.histories.partition_names import topic_of
+from fencepost.model.bugs.catalogue import rules_of
+from fencepost.model.migration.mixed_cluster import KRAFT
+from fencepost.model.protocol.errors import TIMED_OUT
+from fencepost.model.raft.metadata_log import LOG_FILE
+
+_LIFE = ev.NodeStarted, ev.NodeStopped
+#: Linux has written a changed page back by then.
+_WRITE_BACK_US = 35_000_000
+
+
+def _repair(history: History, name: str, node: int, after: Event, offset: int) -> Event | None:
+    """Return the event in which a replica drops its log from an offset on, and so fetches it again."""
+    kinds = ev.LogTruncate, ev.LogReset, ev.ReplicaStopped, ev.DiskLost
+    for event in history.later(after.index, *kinds, node=node):
+        if isinstance(event, ev.DiskLost):
+            if event.key == name and event.from_offset <= offset:
+                return event
+        elif isinstance(event, ev.ReplicaEvent) and name_of(event) == name:
+            is_kept = isinstance(event, ev.ReplicaStopped) and not event.deleted
+            if not is_kept and not (isinstance(event, ev.LogTruncate) and event.end_offset > offset):
+                return event
+    return None
+
+
+@finds("GAP-AFTER-ROLL")
+def _gaps_after_power_loss(history: History) -> Iterator[Act]:
+    for opened in history.all(ev.LogOpened):
+        name, node = name_of(opened), opened.node
+        loss = history.last(opened.index, ev.DiskLost, node=node, key=name)
+        if opened.gap_end is None or loss is None or loss.from_offset != opened.end_offset:
+            continue
+        # Recovery drops the later segment if the closed one ends with invalid bytes.
+        append = history.following(opened, ev.LogAppend, key=opened.key)
+        is_closed = append is not None and append.base_offset < opened.gap_end and not _is_gap(append)
+        end = append if is_closed else _repair(history, name, node, opened, loss.from_offset)
+        yield from history.on_replica("GAP-AFTER-ROLL", name, node, opened, end)
+    for examined in (one for one in history.all(ev.ServerExamined) if one.stuck_in == "loop"):
+        last = history.last(examined.index, ev.RaftAppend, ev.NodeStarted, node=examined.node)
+        loss = history.last(examined.index, ev.DiskLost, node=examined.node, key=LOG_FILE)
+        is_loading = isinstance(last, ev.NodeStarted) and "maybeLoadLog" in examined.place
+        if loss and is_loading and history.following(loss, ev.RaftAppend) is None:
+            yield from history.on_broker("GAP-AFTER-ROLL", examined.node, loss, None)
+
+
+def _is_gap(append: ev.LogAppend) -> bool:
+    return ev.NO_RECORD in append.records[:1]
+
+
+@finds("UNSYNCED-TIME-INDEX")
+def _deletions_after_power_loss(history: History) -> Iterator[Act]:
+    """The history has no rolls. A segment began with the append at the new log start offset."""
+    for loss in (one for one in history.all(ev.NodeStopped) if one.how == "power-loss"):
+        recent = {
+            (name_of(one), one.base_offset)
+            for one in history.all(ev.LogAppend, node=loss.node)
+            if one.index < loss.index and loss.time_us - one.time_us <= _WRITE_BACK_US
+        }
+        for raised in history.later(loss.index, ev.LogStart, node=loss.node):
+            name = name_of(raised)
+            if (name, raised.log_start_offset) in recent and _is_flushed(history, topic_of(raised.key)):
+                end = history.until(name, raised.index, lambda _: False)
+                yield from history.on_partition("UNSYNCED-TIME-INDEX", raised.key, raised, end)
+
+
+def _is_flushed(history: History, topic: str) -> bool:
+    """Return whether the topic has ever had flush.messages or flush.ms, or the brokers a default for them."""
+    of_topic = {(one.name, topic) for one in (FLUSH_MESSAGES, FLUSH_TIME)}
+    of_brokers = FLUSH_MESSAGES.of_brokers, FLUSH_TIME.of_brokers, FLUSH_PERIOD
+    values = [history.header.properties.get(name) for name in of_brokers]
+    for fields in (record.fields for record in history.records("ConfigRecord")):
+        if fields["name"] in of_brokers or (fields["name"], fields["resource_name"]) in of_topic:
+            values.append(fields["value"])
+    return any(value not in NO_FLUSH for value in values)
+
+
+def _leaders_before_registration(history: History) -> Iterator[tuple[ev.NodeStarted, ev.DiskLost, ev.LeaderStart]]:
+    """Yield each leadership that a process takes from before its registration, with its last loss of that log."""
+    for start in history.all(ev.NodeStarted):
+        node, stop = start.node, history.following(start, ev.NodeStopped)
+        registered = index_of(history.registration_after(node, start.index))
+        for led in history.later(start.index, ev.LeaderStart, node=node):
+            if led.index > index_of(stop):
+                break
+            # A leadership shows only with its first message or write. One that had ended by the registration is older.
+            state = history.state_at(name_of(led), registered)
+            if led.index > registered and (state is None or state.leader_epoch <= led.leader_epoch):
+                continue
+            if (loss := history.last(led.index, ev.DiskLost, node=node, key=name_of(led))) is not None:
+                yield start, loss, led
+
+
+def _is_in_kraft_mode(history: History, start: ev.NodeStarted) -> bool:
+    steps = (one.step for one in history.earlier(start.index, ev.MigrationStep) if one.node_ == start.node)
+    return history.header.mode != "migration" or next(steps, None) == KRAFT
+
+
+@finds("UNREGISTERED-LEADER")
+def _leaderships_from_metadata_log(history: History) -> Iterator[Act]:
+    for start, loss, led in _leaders_before_registration(history):
+        if not _is_in_kraft_mode(history, start):
+            continue
+        node, name = start.node, name_of(led)
+        former = history.last(start.index, ev.LeaderStart, node=node, key=led.key)
+        if not (former and former.index < loss.index and former.leader_epoch == led.leader_epoch):
+            if led.end_offset < loss.end_offset and _has_kept_loss(history, loss, led):
+                deletion = history.until(name, led.index, lambda _: False)
+                yield from history.on_partition("UNREGISTERED-LEADER", led.key, led, deletion)
+            continue
+        append = history.following(led, ev.LogAppend, key=led.key)
+        is_written = append is not None and append.role == "leader" and append.leader_epoch == led.leader_epoch
+        # The rules see the shortened log of a leader even if its coordinators write nothing.
+        yield Act(led.time_us, "UNREGISTERED-LEADER", led.key, led.time_us, node=node, events=only(led))
+        if append is not None and is_written:
+            end = _repair(history, name, node, append, append.base_offset - _is_cut_inside(history, append))
+            yield from history.on_replica("UNREGISTERED-LEADER", name, node, append, end)
+
+
+@finds("MIG-EARLY-OBEDIENCE")
+def _leaderships_from_late_requests(history: History) -> Iterator[Act]:
+    """Such a broker serves clients and followers, unlike one in KRaft mode."""
+    for start, loss, led in _leaders_before_registration(history):
+        is_hybrid = history.last(led.index, ev.MigrationClaimed) and not _is_in_kraft_mode(history, start)
+        if not (is_hybrid and led.end_offset < loss.end_offset and _has_kept_loss(history, loss, led)):
+            continue
+        appends = history.later(led.index, ev.LogAppend, node=led.node, key=led.key)
+        own = {record for one in appends if one.leader_epoch == led.leader_epoch for record in one.records}
+        has_others = any(topic == topic_of(led.key) and record not in own for topic, record in _duplicates(history))
+        deletion = history.until(name_of(led), led.index, lambda _: False)
+        rules = tuple(rule for rule in rules_of("MIG-EARLY-OBEDIENCE") if not (has_others and rule == "duplicate"))
+        for act in history.on_partition("MIG-EARLY-OBEDIENCE", led.key, led, deletion):
+            yield act._replace(rules=rules)
+
+
+def _duplicates(history: History) -> Iterator[tuple[str, str]]:
+    """Yield each record that a final read has got twice, after its topic."""
+    for read in (one for one in history.all(ev.FinalRead) if one.type == OK):
+        copies = Counter(record for _, record in read.records)
+        yield from ((topic_of(read.key), record) for record in copies if copies[record] > 1)
+
+
+def _has_kept_loss(history: History, loss: ev.DiskLost, led: ev.LeaderStart) -> bool:
+    """Return whether a new leader has appended nothing since the loss."""
+    append = history.last(led.index, ev.LogAppend, node=led.node, key=led.key)
+    return append is None or append.index < loss.index
+
+
+def _is_cut_inside(history: History, append: ev.LogAppend) -> bool:
+    """Return whether a follower drops this batch, and then fetches from an offset inside it."""
+    cut = history.following(append, ev.LogTruncate, key=append.key)
+    resumed = cut and history.following(cut, ev.LogAppend, key=append.key)
+    return resumed is not None and _is_gap(resumed)
+
+
+@finds("COMPACTED-EPOCH-START")
+def _compacted_epoch_starts(history: History) -> Iterator[Act]:
+    for append in history.all(ev.LogAppend):
+        if append.compacted_by is None:
+            continue
+        name, node = name_of(append), append.node
+        before = history.last(append.index, ev.LogAppend, node=node, key=append.key)
+        starts = (one for one in history.all(ev.LeaderStart, key=append.key) if name_of(one) == name)
+        first = next((one for one in starts if one.leader_epoch == append.leader_epoch), None)
+        is_new_epoch = before is None or name_of(before) != name or before.leader_epoch < append.leader_epoch
+        if is_new_epoch and first is not None and first.epoch_start_offset < append.base_offset:
+            end = _repair(history, name, node, append, append.base_offset)
+            yield from history.on_replica("COMPACTED-EPOCH-START", name, node, append, end)
+
+
+@finds("INHERITED-LOG-START")
+def _inherited_log_starts(history: History) -> Iterator[Act]:
+    for old in history.all(ev.LogStart):
+        node, key, removal = old.node, old.key, history.metadata.view.removed.get(old.topic_id)
+        if removal is None or not isinstance(history.last(removal.event, *_LIFE, node=node), ev.NodeStopped):
+            continue
+        later = history.later(old.index, ev.LogOpened, ev.LogStart, node=node, key=key)
+        new = [one for one in later if isinstance(one, ev.LogOpened | ev.LogStart) and one.topic_id != old.topic_id]
+        raised = next((one for one in new if one.log_start_offset), None)
+        openings = [one for one in new if isinstance(one, ev.LogOpened) and one.index <= index_of(raised)]
+        if raised and openings[1:] and raised.log_start_offset == min(old.log_start_offset, openings[1].end_offset):
+            yield from history.on_partition("INHERITED-LOG-START", key, raised)
+
+
+@finds("KAFKA-9199", "KAFKA-14397")
+def _resent_batches(history: History) -> Iterator[Act]:
+    """One violation stands for all duplicates of a topic, so each of them must be such a batch."""
+    resent, first = dict[str, Act](), dict[str, ev.LogAppend]()
+    expired = {
+        record: set(one.records) for one in history.all(ev.Produce) if one.error == TIMED_OUT for record in one.records
+    }
+    for append in (one for one in history.all(ev.LogAppend) if one.role == "leader" and not one.is_of_transaction):
+        for record in append.records:
+            if not _is_in_later_epoch(first.setdefault(record, append), append):
+                continue
+            rebuilt = history.last(append.index, ev.LogOpened, ev.LogTruncate, node=append.node, key=append.key)
+            if rebuilt is not None and rebuilt.index > first[record].index:
+                resent[record] = Act(append.time_us, "KAFKA-9199", append.key)
+            elif expired.get(record, set()).difference(append.records):
+                resent[record] = Act(first[record].time_us, "KAFKA-14397", append.key)  # the write may end first
+    others = {topic for topic, record in _duplicates(history) if record not in resent}
+    yield from (act for act in resent.values() if topic_of(act.object) not in others)
+
+
+def _is_in_later_epoch(first: ev.LogAppend, again: ev.LogAppend) -> bool:
+    """Return whether both batches are of one producer, which has bumped its epoch between them."""
+    if not (first.producer and again.producer and first.producer[0] == again.producer[0]):
+        return False
+    return first.producer[1] < again.producer[1]
+
+
+@finds("GROUP-UNREPLICATED-DELETION")
+def _lost_tombstones(history: History) -> Iterator[Act]:
+    for deleted in (one for one in history.all(ev.OffsetDeleted) if one.why != "topic"):
+        successor = next(history.later(deleted.index, ev.LeaderStart, key=deleted.partition), None)
+        if successor is None or successor.end_offset > deleted.record_offset:
+            continue
+        promises = history.later(deleted.index, ev.ProduceAnswered, node=deleted.node, key=deleted.partition)
+        if any(one.base_offset <= deleted.record_offset < one.end_offset for one in promises):
+            continue
+        answers = history.later(deleted.index, ev.DeleteOffsets, ev.DeleteGroup, key=deleted.key)
+        if (answer := next((one for one in answers if one.type == OK), None)) is not None:
+            events = range(deleted.index, answer.index + 1)
+            yield Act(successor.time_us, "GROUP-UNREPLICATED-DELETION", deleted.key, events=events)
+
+
+@finds("GROUP-PENDING-DELETION")
+def _missing_tombstones(history: History) -> Iterator[Act]:
+    for answer in (one for one in history.all(ev.DeleteOffsets) if one.type == OK):
+        requests = history.earlier(answer.index, ev.GroupRequest, key=answer.key)
+        if (request := next((one for one in requests if one.api == "delete-offsets"), None)) is None:
+            continue
+        tombstones = history.later(request.index, ev.OffsetDeleted, key=answer.key)
+        unwritten = {*answer.partitions} - {one.of for one in tombstones if one.index < answer.index}
+        for accepted in history.earlier(request.index, ev.TxnOffsetsAccepted, key=answer.key):
+            if not unwritten.isdisjoint(accepted.offsets) and index_of(_next_marker(history, accepted)) > request.index:
+                yield Act(answer.time_us, "GROUP-PENDING-DELETION", accepted.key, events=only(accepted))
+
+
+def _next_marker(history: History, accepted: ev.TxnOffsetsAccepted) -> Event | None:
+    """Return the first append, on any replica, that ends the transaction of these offsets."""
+    markers = (one for one in history.later(accepted.index, ev.LogAppend, key=accepted.partition) if one.marker)
+    return next((one for one in markers if one.producer and one.producer[0] == accepted.producer[0]), None)
+
+
+@finds("COMPACTED-TAIL")
+def _members_before_compacted_tails(history: History) -> Iterator[Act]:
+    for proposal in history.all(ev.IsrProposed):
+        name, key, leader = name_of(proposal), proposal.key, proposal.node
+        start = history.last(proposal.index, ev.LeaderStart, node=leader, key=key)
+        if start is None or index_of(history.following(start, ev.LogAppend, key=key)) < proposal.index:
+            continue
+        compactions = history.earlier(proposal.index, ev.LogCompacted, node=leader, key=key)
+        removed = {offset for one in compactions if name_of(one) == name for offset in one.removed}
+        for member in proposal.isr:
+            if member == leader or not (last := history.last(proposal.index, ev.LogAppend, node=member, key=key)):
+                continue
+            if (lacking := range(last.base_offset + len(last.records), start.end_offset)) and removed >= {*lacking}:
+                end = history.following(last, ev.LogAppend, key=key)
+                yield from history.on_replica("COMPACTED-TAIL", name, member, proposal, end)
+
+
+@finds("MOVED-IN-SNAPSHOT")
+def _replicas_moved_in_snapshots(history: History) -> Iterator[Act]:
+    for update, before, after in history.changes():
+        for node in sorted({*before.replicas} - {*after.replicas}):
+            for jump in history.later(update.event.index, ev.RaftLogStart, node=node):
+                last = history.last(jump.index, ev.RaftAppend, ev.MetadataApplied, node=node)
+                if last is not None and _end_offset(last) < _end_offset(update.event) <= jump.log_start_offset:
+                    stop = history.following(last, ev.NodeStopped)
+                    if jump.index < index_of(stop):
+                        yield Act(jump.time_us, "MOVED-IN-SNAPSHOT", update.key, time_of(stop), node=node)
+
+
+def _end_offset(batch: Event) -> int:
+    assert isinstance(batch, ev.RaftAppend | ev.MetadataApplied)
+    return batch.end_offset
+
+
+@finds("ERASED-CHECKPOINTS")
+def _shutdowns_without_logs(history: History) -> Iterator[Act]:
+    for stop in history.all(ev.NodeStopped):
+        last = history.last(stop.index, ev.NodeStarted, ev.LogOpened, node=stop.node)
+        if stop.how == "shutdown" and isinstance(last, ev.NodeStarted):
+            for key in dict.fromkeys(one.key for one in history.earlier(stop.index, ev.LogStart, node=stop.node)):
+                end = history.following(stop, ev.LogStart, key=key)
+                yield Act(stop.time_us, "ERASED-CHECKPOINTS", key, time_of(end), node=stop.node)

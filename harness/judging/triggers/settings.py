@@ -1,0 +1,267 @@
+"""Finds the triggers of the flaws that undo the change or the removal of a setting."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from itertools import groupby
+from typing import NamedTuple
+
+from fencepost.checkers.kafka.metadata.served_metadata import outdated
+from fencepost.checkers.kafka.specification.settings import normalised
+from fencepost.checkers.state.admin_requests import AdminRequests
+from fencepost.harness.engines.kafka.evidence.images import Image
+from fencepost.harness.java.kafka_code.part import WHOLE_CLUSTER, Act
+from fencepost.harness.judging.triggers.history import (
+    HANDLING_US,
+    History,
+    SeenMetadataRecord,
+    finds,
+    index_of,
+    only,
+    time_of,
+)
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.partition_names import topic_of
+
+_DELETED, _REVIVED = "DELETED-TOPIC-SETTINGS", "REVIVED-SETTING"
+_OF_IMAGES = ("MetadataMatchesRecords", "StateMachineDeterminism", "SnapshotEquivalence", "IndexMatchesSource")
+_OF_DELETIONS = ("NoAckedRecordLost", "RetainedRecordsKept", "OnlyExpiredPrefixDeleted")
+#: The settings of topics and brokers by which a broker deletes records.
+_RETENTION = {
+    prefix + name for prefix in ("", "log.") for name in ("retention.ms", "retention.bytes", "cleanup.policy")
+}
+
+
+class _Stale(NamedTuple):
+    """A removed setting that a node has from `start` to `end`.
+
+    topic: None for one of the broker.
+    is_shown: if not, the node only may have it, which explains nothing but a read of that very value.
+    """
+
+    flaw: str
+    node: int
+    topic: str | None
+    name: str
+    value: str
+    start: Event
+    end: Event | None
+    is_shown: bool = True
+
+    def lasts_at(self, event: Event) -> bool:
+        return self.start.index < event.index < index_of(self.end)
+
+
+@finds(_DELETED, _REVIVED)
+def _stale_settings(history: History) -> Iterator[Act]:
+    stale = [*_of_deleted_topics(history), *_revived(history)]
+    for one in (one for one in stale if one.is_shown):
+        yield Act(one.start.time_us, one.flaw, WHOLE_CLUSTER, time_of(one.end), node=one.node, rules=_OF_IMAGES)
+        raises = history.later(one.start.index, ev.LogStart, node=one.node) if one.name in _RETENTION else ()
+        for raised in filter(one.lasts_at, raises):
+            topic = topic_of(raised.key)
+            is_overridden = one.name.removeprefix("log.") in history.metadata.view.own_settings("topic", topic)
+            if one.topic in (None, topic) and not is_overridden:
+                yield Act(raised.time_us, one.flaw, raised.key, rules=_OF_DELETIONS)
+        for write in _dual_writes(history, one):
+            yield Act(write.time_us, one.flaw, one.topic or "", events=only(write), rules=("WrittenBehind",))
+    for read in history.all(ev.DescribeConfig):
+        if read.type == OK and _shows_only(history, read, [one for one in stale if one.lasts_at(read)]):
+            yield Act(read.time_us, _DELETED, read.key, read.time_us)
+    for described in history.all(ev.BrokerDescribed):
+        own = [one for one in stale if one.node == described.node and one.lasts_at(described)]
+        for flaw in _explaining(history, described, own):
+            yield Act(described.time_us, flaw, WHOLE_CLUSTER, events=only(described))
+
+
+def _dual_writes(history: History, stale: _Stale) -> Iterator[ev.MetadataApplied]:
+    """Yield each write in which a migrating controller gives ZooKeeper a stale setting of a topic."""
+    if history.header.mode != "migration":
+        return
+    for write in history.later(stale.start.index, ev.MetadataApplied):
+        # The driver can still be busy with the image from before the end.
+        if stale.end is not None and write.time_us > stale.end.time_us + HANDLING_US:
+            return
+        claim = history.last(write.index, ev.MigrationClaimed)
+        if write.node in history.header.zookeepers and claim is not None and claim.node == stale.node:
+            settings = (fields for _, kind, fields in write.records if kind == "ConfigRecord")
+            written = {(one["resource_type"], one["resource_name"], one["name"], one["value"]) for one in settings}
+            if ("topic", stale.topic, stale.name, stale.value) in written:
+                yield write
+
+
+@finds("ZK-LOST-SETTING")
+def _overwritten_settings(history: History) -> Iterator[Act]:
+    last: dict[tuple[str, str], int] = {}
+    records = (one for one in history.records("ConfigRecord") if one.fields["resource_type"] == "topic")
+    for (event, topic), together in groupby(records, lambda one: (one.event, one.fields["resource_name"])):
+        names = [one.fields["name"] for one in together]
+        calls = [one for one in history.earlier(event.index, ev.AlterConfig, key=topic) if one.type == INVOKE]
+        asked = {one.name: one.index for one in reversed(calls) if one.name in names}
+        if any(last.get((topic, name), -1) > index for own, index in asked.items() for name in names if name != own):
+            yield Act(event.time_us, "ZK-LOST-SETTING", topic)
+        last |= {(topic, name): event.index for name in names}
+
+
+def _snapshot_end(history: History, start: ev.NodeStarted) -> int:
+    snapshot = history.last(start.index, ev.RaftSnapshotCreated, node=start.node)
+    return 0 if snapshot is None else snapshot.end_offset
+
+
+def _of_deleted_topics(history: History) -> Iterator[_Stale]:
+    written = defaultdict[str, dict[str, SeenMetadataRecord]](dict)
+    records = history.records("ConfigRecord", "RemoveTopicRecord")
+    for record in records:
+        fields = record.fields
+        if record.kind == "ConfigRecord":
+            if fields["resource_type"] == "topic":
+                written[fields["resource_name"]][fields["name"]] = record
+            continue
+        topic = fields["topic_name"]
+        settings = written.pop(topic, {}).values()
+        in_snapshot = [*_with_settings_in_snapshot(history, settings, record)] if settings else []
+        for setting in settings:
+            name, value = setting.fields["name"], setting.fields["value"]
+            if value is None:
+                continue
+            removals = [one for one in records if one.offset > record.offset and _removes(one, topic)]
+            end = removals[0].event if removals else None
+            nodes = dict.fromkeys((*history.header.controllers, *history.header.brokers))
+            late = (node for node in nodes if node in in_snapshot or _applies_at_once(history, node, setting, record))
+            for node in late:
+                # A later removal that it applies in the same delta leaves the setting too.
+                apart = (one.event for one in removals if not _applies_at_once(history, node, setting, one))
+                yield _Stale(_DELETED, node, topic, name, value, record.event, next(apart, None))
+            for node in _with_busy_loader(history, setting):
+                yield _Stale(_DELETED, node, topic, name, value, record.event, None)
+            for node in _with_unseen_logs(history, record):
+                yield _Stale(_DELETED, node, topic, name, value, record.event, end, is_shown=False)
+            for start in history.all(ev.NodeStarted):
+                # A starting broker has caught up when it is unfenced.
+                caught_up = _unfenced_after(history, start) or start
+                if record.event.index < caught_up.index and _snapshot_end(history, start) <= setting.offset:
+                    later = (one for one in records if one.event.index > caught_up.index)
+                    end = next((one.event for one in later if _removes(one, topic)), None)
+                    yield _Stale(_DELETED, start.node, topic, name, value, start, end)
+
+
+def _applies_at_once(history: History, node: int, setting: SeenMetadataRecord, removal: SeenMetadataRecord) -> bool:
+    """Return whether both are committed together, or a node has fetched nothing beyond the first before the second."""
+    last = history.last(removal.event.index, ev.RaftAppend, node=node)
+    has_missed = last is not None and last.end_offset <= setting.offset + 1 < removal.offset
+    return setting.event is removal.event or has_missed
+
+
+def _with_busy_loader(history: History, setting: SeenMetadataRecord) -> Iterator[int]:
+    """Yield the brokers that have applied a setting and all later deletions of its topic at once, though up to date.
+
+    They do if their metadata thread is busy for that long. It shows in what they describe at the end.
+    """
+    topic, name, value = (setting.fields[field] for field in ("resource_name", "name", "value"))
+    removal = [one for one in history.records("RemoveTopicRecord") if _removes(one, topic)][-1]
+    is_soon = removal.event.time_us - setting.event.time_us <= HANDLING_US
+    if is_soon and name not in history.metadata.view.own_settings("topic", topic):
+        for described in history.later(removal.event.index, ev.BrokerDescribed):
+            if normalised(described.topics.get(topic, {}).get(name)) == normalised(value):
+                yield described.node
+
+
+def _with_settings_in_snapshot(
+    history: History, settings: Collection[SeenMetadataRecord], removal: SeenMetadataRecord
+) -> Iterator[int]:
+    """Yield the nodes of whole Kafka whose next snapshot has the committed metadata, and else only these settings."""
+    if not history.header.is_tapped or any(removal.event.time_us - one.event.time_us > HANDLING_US for one in settings):
+        return
+    log = [record for commit in history.all(ev.MetadataApplied) for record in commit.records]
+    kept = [(one.offset, one.kind, one.fields) for one in settings]
+    for node in history.header.brokers:
+        later = history.later(removal.event.index, ev.RaftSnapshotCreated, node=node)
+        if snapshot := next((one for one in later if one.end_offset > removal.offset), None):
+            before = [one for one in log if one[0] <= removal.offset]
+            after = [one for one in log if removal.offset < one[0] < snapshot.end_offset]
+            stale, committed = (Image().take([*before, *added, *after]).digest for added in (kept, ()))
+            if snapshot.digest == stale != committed:
+                yield node
+
+
+def _with_unseen_logs(history: History, removal: SeenMetadataRecord) -> list[int]:
+    """Return the KRaft brokers of a migration on whole Kafka. Its history does not show how far they have fetched."""
+    if history.header.mode != "migration":
+        return []
+    earlier = (one for one in history.records("RegisterBrokerRecord") if one.offset < removal.offset)
+    return [
+        broker
+        for broker, last in {one.fields["broker_id"]: one for one in earlier}.items()
+        if last.event.node in history.header.controllers and not last.fields.get("is_migrating")
+        if not history.all(ev.RaftAppend, node=broker)
+    ]
+
+
+def _removes(record: SeenMetadataRecord, topic: str) -> bool:
+    return record.kind == "RemoveTopicRecord" and record.fields["topic_name"] == topic
+
+
+def _unfenced_after(history: History, start: ev.NodeStarted) -> Event | None:
+    """Return the event in which this process is first unfenced."""
+    registered, stop = history.registration_after(start.node, start.index), history.following(start, ev.NodeStopped)
+    for event, change in history.metadata.registrations:
+        is_unfenced = change.broker == start.node and change.after is not None and not change.after.fenced
+        if is_unfenced and index_of(registered) <= event.index < index_of(stop):
+            return event
+    return None
+
+
+def _revived(history: History) -> Iterator[_Stale]:
+    records = [one for one in history.records("ConfigRecord") if one.fields["resource_type"] == "broker"]
+    for start in history.all(ev.NodeStarted):
+        for resource in ("", str(start.node)):
+            own = [one for one in records if one.fields["resource_name"] == resource]
+            if _settings_after([one for one in own if one.event.index < start.index]):
+                continue
+            stop = history.following(start, ev.NodeStopped)
+            end = next((one.event for one in own if start.index < one.event.index < index_of(stop)), stop)
+            in_snapshot = _settings_after([one for one in own if one.offset < _snapshot_end(history, start)])
+            yield from (_Stale(_REVIVED, start.node, None, *setting, start, end) for setting in in_snapshot.items())
+
+
+def _settings_after(records: list[SeenMetadataRecord]) -> dict[str, str]:
+    values = {record.fields["name"]: record.fields["value"] for record in records}
+    return {name: value for name, value in values.items() if value is not None}
+
+
+def _shows_only(history: History, read: ev.DescribeConfig, stale: list[_Stale]) -> bool:
+    """Return whether a read has all committed settings of a topic, and further ones that are all stale."""
+    if not (removed := {(one.name, normalised(one.value)) for one in stale if one.topic == read.key}):
+        return False
+    earlier = [one for one in history.metadata.records if one.event.index < read.index]
+    lives = [
+        one
+        for one in earlier
+        if _removes(one, read.key) or (one.kind, one.fields.get("name")) == ("TopicRecord", read.key)
+    ]
+    if not lives or lives[-1].kind != "TopicRecord":
+        return False
+    own = [
+        one
+        for one in earlier
+        if one.kind == "ConfigRecord" and one.offset > lives[-1].offset
+        if (one.fields["resource_type"], one.fields["resource_name"]) == ("topic", read.key)
+    ]
+    committed = {(name, normalised(value)) for name, value in _settings_after(own).items()}
+    shown = {(name, normalised(read.entries.get(name))) for name in read.overrides or ()}
+    return committed < shown and shown - committed <= removed
+
+
+def _explaining(history: History, described: ev.BrokerDescribed, stale: list[_Stale]) -> list[str]:
+    """Return the flaws behind a broker's description, if stale settings are all that is wrong with it."""
+    view, flaws = history.metadata.view, dict[tuple[str | None, str], str]()
+    of_broker = view.own_settings("broker", "") | view.own_settings("broker", str(described.node))
+    for one in stale:
+        shown = described.settings if one.topic is None else described.topics.get(one.topic, {})
+        committed = of_broker if one.topic is None else view.own_settings("topic", one.topic)
+        # A broker's own revived setting also hides the committed default of the cluster.
+        is_removed = one.name not in committed or (one.topic is None and committed[one.name] != one.value)
+        if one.name in shown and is_removed and normalised(shown[one.name]) == normalised(one.value):
+            flaws[one.topic, one.name] = one.flaw
+    differences = list(outdated(described, view, False, AdminRequests(history.header, view))) if flaws else []
+    return sorted(set(flaws.values())) if len(differences) == len(flaws) else []

@@ -1,0 +1,41 @@
+"""Finds the triggers of the flaws of share groups that whole Kafka shows."""
+
+from collections.abc import Iterator
+
+from fencepost.harness.java.kafka_code.part import Act
+from fencepost.harness.judging.triggers.history import HANDLING_US, History, finds
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.group_partitions import SHARE_TOPIC, share_partition_key
+from fencepost.histories.partition_names import index_of, key_of, topic_id_of, topic_of
+
+_LIMIT = "log.retention.bytes"
+
+
+@finds("SHARE-STATE-RETENTION")
+def _states_beyond_retention(history: History) -> Iterator[Act]:
+    for start in (one for one in history.all(ev.LogStart) if topic_of(one.key) == SHARE_TOPIC):
+        limits = (_limit_of(history, start.node, start.time_us - lag_us) for lag_us in (0, HANDLING_US))
+        # Retention by size leaves at least its limit. Otherwise the coordinator has pruned its log.
+        if any(limit.isdecimal() and int(limit) <= start.file_bytes for limit in limits):
+            stored = dict.fromkeys(_partitions_with_state_in(history, start.key))
+            yield from (Act(start.time_us, "SHARE-STATE-RETENTION", key, through=start.key) for key in stored)
+
+
+def _partitions_with_state_in(history: History, state_log: str) -> Iterator[str]:
+    """Yield them by the subscriptions, because a group that loses its state early never fetches a record."""
+    subscriptions = {(poll.key, topic) for poll in history.all(ev.SharePoll) for topic in poll.topics}
+    for group, topic in sorted(subscriptions):
+        for name in (one for one in history.metadata.updates if topic_of(one) == topic):
+            owner = share_partition_key(group, topic_id_of(name), index_of(key_of(name)))
+            if history.metadata.view.home(SHARE_TOPIC, owner) == state_log:
+                yield key_of(name)
+
+
+def _limit_of(history: History, broker: int, time_us: int) -> str:
+    """Return a broker's log.retention.bytes by the metadata that was committed at a time."""
+    values = {
+        one.fields["resource_name"]: one.fields["value"]
+        for one in history.records("ConfigRecord")
+        if one.event.time_us <= time_us and (one.fields["resource_type"], one.fields["name"]) == ("broker", _LIMIT)
+    }
+    return str(values.get(str(broker)) or values.get("") or history.header.properties.get(_LIMIT))

@@ -1,0 +1,165 @@
+"""Finds the triggers of the flaws that end a transaction wrongly in one of its partitions."""
+
+from collections.abc import Iterator
+from itertools import takewhile
+
+from fencepost.checkers.state.transaction_logs import COMPLETED, PREPARED
+from fencepost.harness.java.kafka_code.part import Act
+from fencepost.harness.judging.triggers.history import HANDLING_US, History, finds, index_of, only
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.partition_names import key_of
+
+
+def _markers(history: History, decision: ev.TxnStateWritten, key: str) -> Iterator[ev.LogAppend]:
+    """Yield the markers that leaders append for a producer after a decision."""
+    for append in history.later(decision.index, ev.LogAppend, key=key):
+        if append.role == "leader" and append.marker and append.producer and append.producer[0] == decision.producer_id:
+            yield append
+
+
+def _skipped_markers(history: History) -> Iterator[tuple[ev.TxnStateWritten, ev.TxnStateWritten, str]]:
+    """Yield each decision with its completion, and a partition that got no marker between them."""
+    for completion in (one for one in history.all(ev.TxnStateWritten) if one.state in COMPLETED):
+        decision = history.last(completion.index, ev.TxnStateWritten, key=completion.key)
+        if decision is None or decision.state not in PREPARED:
+            continue
+        for key in decision.partitions:
+            if index_of(next(_markers(history, decision, key), None)) > completion.index:
+                yield decision, completion, key
+
+
+def _until_next_marker(history: History, flaw: str, decision: ev.TxnStateWritten, key: str) -> Iterator[Act]:
+    """The records stay open until the producer's next marker. What that decides shows only in the final read."""
+    marker = next(_markers(history, decision, key), None)
+    events = range(decision.index, index_of(marker) + 1)
+    yield from (act._replace(events=events) for act in history.on_partition(flaw, key, decision))
+    yield Act(decision.time_us, flaw, decision.key, through=key, events=events)
+
+
+@finds("KAFKA-20734")
+def _leaderless_markers(history: History) -> Iterator[Act]:
+    for decision, completion, key in _skipped_markers(history):
+        names = [name for name in history.metadata.updates if key_of(name) == key]
+        for update in (update for name in names for update in history.metadata.updates[name]):
+            if update.after is None or update.event.index > completion.index or update.after.leader >= 0:
+                continue
+            # The coordinator's metadata can lag.
+            end = history.until(update.name, update.event.index, lambda state: state.leader >= 0)
+            if end is None or decision.time_us <= end.time_us + HANDLING_US:
+                yield from _until_next_marker(history, "KAFKA-20734", decision, key)
+                break
+
+
+@finds("ZK-SKIPPED-MARKER")
+def _markers_before_metadata(history: History) -> Iterator[Act]:
+    for decision, completion, key in _skipped_markers(history):
+        start = history.last(completion.index, ev.NodeStarted, node=completion.node)
+        claim = history.last(completion.index, ev.ControllerClaimed)
+        if start is not None and claim is not None and decision.index < min(start.index, claim.index):
+            yield from _until_next_marker(history, "ZK-SKIPPED-MARKER", decision, key)
+
+
+@finds("TXN-PARTIAL-LOAD", "KAFKA-18137")
+def _markers_of_unfinished_loads(history: History) -> Iterator[Act]:
+    owners = {state.producer_id: state for state in history.all(ev.TxnStateWritten)}
+    for append in (one for one in history.all(ev.LogAppend) if one.role == "leader"):
+        if not (append.marker and append.producer and (owner := owners.get(append.producer[0]))):
+            continue
+        state, epoch = history.last(append.index, ev.TxnStateWritten, key=owner.key), append.marker[1]
+        if state and state.state not in PREPARED and _has_not_loaded(history, owner.partition, epoch):
+            for flaw in ("TXN-PARTIAL-LOAD", "KAFKA-18137"):
+                acts = history.on_partition(flaw, append.key, append)
+                acts.append(Act(append.time_us, flaw, owner.key, through=append.key))
+                yield from (act._replace(events=only(append)) for act in acts)
+
+
+def _has_not_loaded(history: History, key: str, epoch: int) -> bool:
+    """Return whether the coordinator of an epoch was elected, but has never loaded its whole log."""
+    start = next((one for one in history.all(ev.LeaderStart, key=key) if one.leader_epoch == epoch), None)
+    loads = (one for one in history.all(ev.TxnCoordinatorLoaded, key=key) if one.coordinator_epoch == epoch)
+    return start is not None and all(one.loaded_to < start.epoch_start_offset for one in loads)
+
+
+@finds("TXN-UNREPLICATED-DECISION")
+def _uses_of_unreplicated_states(history: History) -> Iterator[Act]:
+    yield from _markers_of_unreplicated_decisions(history)
+    yield from _answers_from_unreplicated_states(history)
+
+
+def _markers_of_unreplicated_decisions(history: History) -> Iterator[Act]:
+    for decision in (one for one in history.all(ev.TxnStateWritten) if one.state in PREPARED):
+        committed = index_of(_commit_of(history, decision))
+        # A broker that leads again before it has registered loads its log in the same epoch.
+        restarted = index_of(history.following(decision, ev.NodeStarted))
+        for key in decision.partitions:
+            append = next(_markers(history, decision, key), None)
+            if not (append and append.marker and append.index < committed):
+                continue
+            if append.marker[1] > decision.coordinator_epoch or restarted < append.index:
+                acts = history.on_partition("TXN-UNREPLICATED-DECISION", key, append)
+                acts.append(Act(append.time_us, "TXN-UNREPLICATED-DECISION", decision.key, through=key))
+                yield from (act._replace(events=only(append)) for act in acts)
+
+
+def _answers_from_unreplicated_states(history: History) -> Iterator[Act]:
+    for response in (one for one in history.all(ev.TxnResponse) if one.error is None):
+        if (state := history.last(response.index, ev.TxnStateWritten, key=response.key)) is None:
+            continue
+        load = history.last(response.index, ev.TxnCoordinatorLoaded, node=response.node, key=state.partition)
+        if load and state.index < load.index and response.index < index_of(_commit_of(history, state)):
+            flaw, rules = "TXN-UNREPLICATED-DECISION", ("TxnResponseIsTrue",)
+            yield Act(response.time_us, flaw, response.key, events=only(response), rules=rules)
+
+
+def _commit_of(history: History, state: ev.TxnStateWritten) -> Event | None:
+    marks = history.later(state.index, ev.HighWatermark, key=state.partition)
+    return next((one for one in marks if one.high_watermark > state.record_offset), None)
+
+
+@finds("KAFKA-17754")
+def _late_ends(history: History) -> Iterator[Act]:
+    for late in (one for one in history.all(ev.LateRequest) if one.api == "EndTxn"):
+        decision = history.following(late, ev.TxnStateWritten, key=late.key)
+        if decision is None or decision.why != "end" or decision.transaction_version > 1:
+            continue
+        if decision.time_us <= late.time_us + HANDLING_US and not _has_own_request(history, late, decision):
+            yield from _torn_in_two(history, decision)
+    yield from _late_markers(history)
+
+
+def _late_markers(history: History) -> Iterator[Act]:
+    """A late copy of a marker has the producer's current epoch too. It ends the next transaction in its partition."""
+    owners = {state.producer_id: state.key for state in history.all(ev.TxnStateWritten)}
+    for late in (one for one in history.all(ev.LateRequest) if one.api == "WriteTxnMarkers"):
+        for append in history.later(late.index, ev.LogAppend, node=late.node):
+            if append.time_us > late.time_us + HANDLING_US:
+                break
+            if not (append.role == "leader" and append.marker and append.producer and append.producer[0] in owners):
+                continue
+            states = history.earlier(append.index, ev.TxnStateWritten, key=owners[append.producer[0]])
+            completion = next((one for one in states if one.state in COMPLETED), None)
+            if completion is None or completion.transaction_version > 1:
+                continue
+            if (COMPLETED[completion.state], completion.producer_epoch) == (append.marker[0], append.producer[1]):
+                acts = history.on_partition("KAFKA-17754", append.key, append)
+                acts.append(Act(append.time_us, "KAFKA-17754", completion.key, through=append.key))
+                yield from (act._replace(events=only(append)) for act in acts)
+
+
+def _has_own_request(history: History, late: Event, decision: ev.TxnStateWritten) -> bool:
+    """Return whether another EndTxn than the late one can have caused a decision."""
+    requests = history.later(late.index, ev.TxnRequest, node=late.node, key=late.key)
+    return any(one.time_us > late.time_us for one in takewhile(lambda one: one.index < decision.index, requests))
+
+
+def _torn_in_two(history: History, decision: ev.TxnStateWritten) -> Iterator[Act]:
+    """The rest of the producer's transaction becomes one of its own, which the next decision ends."""
+    later = history.later(decision.index, ev.TxnStateWritten, key=decision.key)
+    rest = next((one for one in later if one.state in PREPARED), None)
+    keys = sorted({*decision.partitions, *(rest.partitions if rest else ())})
+    ends = [index_of(next(_markers(history, rest or decision, key), None)) for key in (rest or decision).partitions]
+    events = range(decision.index, max(ends, default=decision.index) + 1)
+    yield Act(decision.time_us, "KAFKA-17754", decision.key, events=events)
+    for act in (act for key in keys for act in history.on_partition("KAFKA-17754", key, decision)):
+        yield act._replace(through=decision.key, events=events)

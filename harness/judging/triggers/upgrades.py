@@ -1,0 +1,22 @@
+"""Finds the triggers of the flaws that need a change of a feature's level."""
+
+from collections.abc import Iterator
+
+from fencepost.harness.java.kafka_code.part import Act
+from fencepost.harness.judging.triggers.history import History, finds, index_of
+from fencepost.model.configuration.releases import ELR_FEATURE
+
+
+@finds("ELR-ENABLED-OFFLINE")
+def _offline_when_enabled(history: History) -> Iterator[Act]:
+    levels = (one for one in history.records("FeatureLevelRecord") if one.fields["name"] == ELR_FEATURE)
+    for enabling in (one.event for one in levels if one.fields["level"]):
+        for name, updates in list(history.metadata.updates.items()):
+            state = history.state_at(name, enabling.index)
+            if state is None or state.leader >= 0 or state.last_known_elr:
+                continue
+            end = history.until(name, enabling.index, lambda later: later.leader >= 0)
+            for update in (one for one in updates if enabling.index < one.event.index < index_of(end)):
+                if update.after and not update.after.isr and not update.after.eligible_leader_replicas:
+                    yield from history.on_partition("ELR-ENABLED-OFFLINE", update.key, update.event, end)
+                    break

@@ -1,0 +1,1 @@
+"""Generates the operations and faults that a spec lacks. Start with `generation.py`."""

@@ -1,0 +1,307 @@
+"""Finds the parts of a spec that whole Kafka in virtual time cannot follow, like `real_obstacles` for real time.
+
+What a user has written is refused with these names. What a seed or a strategy has generated is left out.
+"""
+
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import cache
+
+from fencepost.harness.java.upgrade_paths import why_unsupported
+from fencepost.harness.spec.generated_cluster import GENERATED
+from fencepost.harness.spec.obstacles.real_obstacles import (
+    CLIENT_PROTOCOL,
+    FIELDS,
+    LEAST_CLIENTS,
+    ignored_fields,
+    ignored_settings,
+)
+from fencepost.harness.spec.obstacles.virtual_points import has_counterpart
+from fencepost.harness.spec.operations.kinds import OF_JAVA
+from fencepost.harness.spec.plugins.plugin import change_names
+from fencepost.harness.spec.run_spec import (
+    TIERED,
+    TRANSACTIONS,
+    RunSpec,
+    config_of,
+    uses_share_groups,
+    uses_tiered_topics,
+    uses_transactions,
+)
+from fencepost.harness.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, WholeKafka
+from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import Trait, kinds_with
+from fencepost.histories.modes import Mode
+from fencepost.histories.tiered_storage import TIERED_TOPIC
+from fencepost.histories.transaction_steps import LoseGroup, Send
+from fencepost.histories.workload import Op
+from fencepost.model.configuration.known import (
+    DYNAMIC_QUORUM,
+    LOG_DIRECTORIES,
+    RELEASES,
+    client_fields,
+    definitions,
+)
+from fencepost.model.configuration.properties_file import Property, PropertyError
+from fencepost.model.configuration.values import check_defined, whole_number
+from fencepost.model.metadata.records import SCRAM_MECHANISMS
+from fencepost.nemesis.core.cluster import supports_mode
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.generators.selection import named_kinds
+from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.schedule.reading import without_dangling
+from fencepost.nemesis.schedule.validation import targets_of
+from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC
+
+#: The reason for a fault that the cluster's mode does not have.
+OF_OTHER_MODE = "the cluster runs in another mode"
+#: The model's names for what Kafka has in its format and in `log.dirs`.
+OF_STORAGE = (DYNAMIC_QUORUM, LOG_DIRECTORIES, "fencepost.metadata.log.directory")
+
+#: The operator of an upgrade restarts the nodes with which the cluster begins.
+NOT_IN_UPGRADES = kinds_with(Trait.CHANGES_VOTERS | Trait.CHANGES_BROKERS)
+#: Servers in real time do not get these.
+_WITH_KAFKA = ("hold-message", "reset-at-message", "add-partition", "move-controller", "expire-session")
+#: Each needs a new log directory, whose format depends on the stage of its node.
+_NOT_IN_MIGRATION = ("add-broker", "wiped-disk", "log-directory-failure")
+_ACL = ("key", "principal", "operation", "permission")
+_MEMBER = ("protocol", "assignor", "auto_commit", "by_regex", "second_consumer")
+#: The servers take these, although no operation uses them.
+_OF_FEATURES = ("authorizer.", "super.users", "allow.everyone.", "share.", "group.share.", "log.local.", "remote.log.m")
+#: The limits of the servers' settings, by the ends of their names.
+_MOST = {"num.partitions": 10_000, ".threads": 1_000, ".fetchers": 1_000, ".threads.per.data.dir": 1_000}
+_LEAST = re.compile(r"\[(\d+),\.\.\.")
+#: More names would make a refusal hard to read. All operations are kept in memory, so a mistyped rate could fill it.
+_MOST_NAMED, _MOST_OPERATIONS = 4, 1_000_000
+_VOTER = ("key", "directory", "describe_first")
+_FURTHER = {
+    "produce": ("retries", "batches", "linger_us", "restart"),
+    "poll": _MEMBER,
+    "subscribe": _MEMBER,
+    "unsubscribe": (*FIELDS["commit-offsets"], *_MEMBER, "keep"),
+    "commit-offsets": (*_MEMBER, "offsets"),
+    "describe-group": ("protocol",),
+    "txn": _MEMBER,
+    "create-partitions": ("key", "count"),
+    "create-acl": _ACL,
+    "delete-acl": _ACL,
+    "describe-acls": ("key",),
+    "alter-client": ("key", "name", "value"),
+    "describe-client": ("key",),
+    "delete-group": ("group",),
+    "delete-offsets": ("group", "partitions"),
+    "list-offsets": ("topic", "partition", "isolation_level", "timestamp"),
+    "unregister-broker": ("key",),
+    "add-controller": _VOTER,
+    "remove-controller": _VOTER,
+    "share-poll": ("group", "topics", "answers", "max_records", "strict", "final"),
+    "share-acknowledge": ("group", "answers"),
+    "share-close": ("group", "crash"),
+}
+#: The operations of Java's clients, with the fields that they obey.
+_FIELDS = {
+    f: (*(field.name for field in OF_JAVA), "queue", *FIELDS.get(f, ()), *_FURTHER.get(f, ()))
+    for f in (*FIELDS, *_FURTHER)
+}
+
+
+@cache
+def unsupported_in(mode: Mode) -> Mapping[str, str]:
+    """Return the kinds of fault that a cluster in virtual time does not get, each with the reason."""
+    modelled = (kind for kind in kinds_with(Trait.SIMULATION_ONLY) if kind not in _WITH_KAFKA)
+    return {
+        **dict.fromkeys(modelled, "only the simulation can inject this fault"),
+        **dict.fromkeys(_NOT_IN_MIGRATION if mode == "migration" else (), "in a migration, only the model has it"),
+        **{name: OF_OTHER_MODE for name, kind in KINDS.items() if not supports_mode(kind.modes, mode)},
+    }
+
+
+def virtual_obstacles(spec: RunSpec) -> list[str]:
+    """Return the name of each part of a spec that a run in virtual time cannot follow."""
+    is_generating = spec.workload is None and spec.workload_kind == TIERED
+    kinds = named_kinds(spec.draw_from) if spec.faults is None else []
+    operations = () if spec.whole_kafka and spec.whole_kafka.has_generated_load else spec.operations
+    found = [
+        *(["a procedure"] if spec.procedure is not None else []),
+        *(f"the change {name} of a plugin" for name in change_names(spec.plugins)),
+        *([f"--workload {spec.workload_kind}"] if is_generating else []),
+        *(["tiered topics"] if spec.workload is not None and uses_tiered_topics(spec) else []),
+        *([f"share groups before Kafka {FIRST_WITH_SHARE_GROUPS}"] if _lacks_share_groups(spec) else []),
+        *(["consumers before Kafka 0.9"] if spec.consumer_config else []),
+        *([f"--faults {CATASTROPHIC}"] if spec.faults is None and CATASTROPHIC in spec.draw_from.split(",") else []),
+        *(f"the fault {kind}" for kind in kinds if kind in unsupported_in(spec.mode)),
+        *(name for fault in spec.schedule for name in fault_obstacles(fault, spec.mode)),
+        *(name for operation in operations for name in operation_obstacles(operation)),
+        *(f"the setting {name}" for name in settings_of_model(spec)),
+        *(f"{name}={spec.properties[name]}, which is outside Kafka's range" for name in _out_of_range(spec)),
+    ]
+    return list(dict.fromkeys(found))
+
+
+def _lacks_share_groups(spec: RunSpec) -> bool:
+    return spec.whole_kafka is not None and not spec.whole_kafka.has_share_groups and uses_share_groups(spec)
+
+
+def refuse_obstacles(spec: RunSpec, where: str) -> None:
+    """Raise InputError unless whole Kafka can follow all of a spec."""
+    found = [*(f"--bug {bug}" for bug in spec.bugs), *virtual_obstacles(spec)]
+    found += ["the flaws of the model"] if spec.flaws is not None else []
+    found += ["fixed assignments"] if spec.assignments else []
+    if found:
+        kinds = (*named_kinds(spec.draw_from), *(fault.kind for fault in spec.schedule))
+        reasons = [
+            unsupported_in(spec.mode)[kind] for kind in kinds if found == [f"the fault {kind}"] and kind in KINDS
+        ]
+        why = f" ({reasons[0]})" if reasons else ""
+        raise InputError(f"{where}: whole Kafka cannot follow {some_of(found)}{why}; take that out, or use the model")
+    if spec.whole_kafka is None:
+        return
+    if spec.workload is None and spec.whole_kafka.rate * spec.duration_us > _MOST_OPERATIONS * 1_000_000:
+        raise InputError(f"--rate {spec.whole_kafka.rate}: a run has at most {_MOST_OPERATIONS:,} operations; lower it")
+    for name, text in (*spec.properties.items(), *spec.further.servers.items()):
+        most = next((most for end, most in _MOST.items() if name.endswith(end)), None)
+        if most is not None and (whole_number(text) or 0) > most:
+            raise InputError(f"{where}: {name}={text:.20}: one JVM cannot hold that many; give at most {most:,}")
+    _check_upgrade(spec, spec.whole_kafka)
+    _check_clients(spec)
+
+
+def _check_upgrade(spec: RunSpec, kafka: WholeKafka) -> None:
+    """Raise InputError for an upgrade that Kafka does not support, or that the operator could not finish."""
+    if (target := kafka.upgrade_to) is None:
+        return
+    kinds = (*named_kinds(spec.draw_from), *(fault.kind for fault in spec.schedule))
+    unfit = [f"the fault {kind}" for kind in kinds if kind in NOT_IN_UPGRADES]
+    unfit += ["a fault that remains"] if any(fault.remains for fault in spec.schedule) else []
+    unfit += ["--kafka-code"] if spec.kafka_code is not None else []
+    unfit += ["--mode migration"] if spec.mode == "migration" else []
+    if unfit:
+        raise InputError(f"--upgrade-to: cannot be used with {unfit[0]} in virtual time; leave one of them out")
+    if why := why_unsupported(spec.mode, kafka.release, target):
+        raise InputError(f"--upgrade-to {target}: {why}")
+    if target == kafka.release and not kafka.is_local_build:
+        raise InputError(
+            f"--upgrade-to {target}: the cluster begins with that; name the older one with --kafka-version"
+        )
+
+
+def _check_clients(spec: RunSpec) -> None:
+    """Raise InputError for what Java's clients would refuse when they start."""
+    config = config_of(spec)
+    if spec.workload is None and not spec.draws_cluster and uses_transactions(spec):
+        if spec.consumer_properties.get("enable.auto.commit", "").lower() == "true":
+            raise InputError("enable.auto.commit=true: cannot be used with transactions, which commit the offsets")
+        if spec.producer_properties and not config.producer.enable_idempotence:
+            raise InputError("the producer's settings: transactions need acks=all and enable.idempotence=true")
+    if spec.workload is None and spec.shape.clients < LEAST_CLIENTS and spec.workload_kind == TRANSACTIONS:
+        raise InputError(f"--clients {spec.shape.clients}: transactions need at least {LEAST_CLIENTS}")
+
+
+def some_of(obstacles: Sequence[str]) -> str:
+    """Name the first few, and count the others."""
+    more = f" and {len(obstacles) - _MOST_NAMED} more" if len(obstacles) > _MOST_NAMED else ""
+    return f"{', '.join(obstacles[:_MOST_NAMED])}{more}"
+
+
+def written_part(spec: RunSpec) -> RunSpec:
+    """Return the spec without the faults, operations and settings that a seed has generated."""
+    spec = without_settings(spec, [name for name, source in spec.sources.items() if source == GENERATED])
+    if spec.workload is not None and not any(operation.asked for operation in spec.operations):
+        spec = spec.with_operations([])
+    if spec.faults is None:
+        return spec
+    return spec.with_schedule(
+        without_dangling(fault for fault in spec.schedule if fault.part_of or not fault.is_generated)
+    )
+
+
+def without_obstacles(spec: RunSpec) -> RunSpec:
+    """Return the spec without the faults, operations and settings that a run in virtual time cannot follow."""
+    spec = without_settings(spec, [*settings_of_model(spec), *_out_of_range(spec)])
+    if spec.workload is not None:
+        operations = possible_operations(one for one in spec.operations if one.name != TIERED_TOPIC)
+        spec = spec.with_operations([_without_tiering(operation) for operation in operations])
+    return spec if spec.faults is None else spec.with_schedule(possible_faults(spec.schedule, spec.mode))
+
+
+def _without_tiering(operation: Op) -> Op:
+    kept = {name: text for name, text in operation.configs.items() if not name.startswith(("remote.", "local."))}
+    return operation | Op(configs=kept) if operation.configs else operation
+
+
+def without_settings(spec: RunSpec, unfit: Collection[str]) -> RunSpec:
+    """Return the spec without these settings of its servers and clients."""
+
+    def fitting(settings: Mapping[str, str]) -> dict[str, str]:
+        return {name: value for name, value in settings.items() if name not in unfit}
+
+    return replace(
+        spec,
+        properties=fitting(spec.properties),
+        producer_properties=fitting(spec.producer_properties),
+        consumer_properties=fitting(spec.consumer_properties),
+        sources=fitting(spec.sources),
+    )
+
+
+def possible_faults(faults: Iterable[Fault], mode: Mode) -> list[Fault]:
+    """Return the faults that have no obstacle, and do not refer to one that has."""
+    return without_dangling(fault for fault in faults if not any(fault_obstacles(fault, mode)))
+
+
+def possible_operations(operations: Iterable[Op]) -> list[Op]:
+    """Return the operations that have no obstacle."""
+    return [operation for operation in operations if not any(operation_obstacles(operation))]
+
+
+def settings_of_model(spec: RunSpec) -> list[str]:
+    """Return the names of the spec's settings that Kafka and its Java clients would ignore."""
+    of_servers = (name for name in spec.properties if name.startswith(_OF_FEATURES))
+    of_clients = client_fields().keys() - CLIENT_PROTOCOL.keys()
+    return list(ignored_settings(spec, {*of_clients, *of_servers, *OF_STORAGE}, {}))
+
+
+def _out_of_range(spec: RunSpec) -> Iterator[str]:
+    """Yield the settings whose values only the model takes, such as segments of a few hundred bytes."""
+    known = definitions("broker", spec.release.name if spec.release else RELEASES[-1])
+    for name, text in spec.properties.items():
+        try:
+            if name in known and known[name].kind in ("short", "int", "long"):
+                check_defined(Property(name, text, ""), known[name])
+        except PropertyError:
+            yield name
+
+
+def within_range(name: str, text: str, spec: RunSpec) -> str:
+    """Return the value of a broker's or a topic's setting, or the release's minimum if it is a smaller size or time.
+
+    Kafka 3 takes segments of the model's sizes too, but then fails at real batches, which are larger.
+    """
+    release = spec.release.name if spec.release and not name.endswith("segment.bytes") else RELEASES[-1]
+    known = definitions("broker", release).get(name) or definitions("topic", release).get(name)
+    least = known and _LEAST.match(known.valid)
+    # A workload also sends wrong values on purpose, such as negative ones.
+    return least[1] if least and 0 < (whole_number(text) or 0) < int(least[1]) else text
+
+
+def fault_obstacles(fault: Fault, mode: Mode) -> Iterator[str]:
+    """Yield the fault's kind if it cannot be injected, and each of its points that Kafka does not show."""
+    if fault.kind not in KINDS or fault.kind in unsupported_in(mode):
+        yield f"the fault {fault.kind}"
+    yield from (f"the target {one['function']} of a plugin" for _, one in targets_of(fault) if "function" in one)
+    yield from (f"{name} {one.point}" for name, one in fault.triggers.items() if not has_counterpart(one.point))
+
+
+def operation_obstacles(operation: Op) -> Iterator[str]:
+    """Yield the parts of an operation that Java's clients cannot follow."""
+    yield from ignored_fields(operation, _FIELDS)
+    if operation.restart == "bump":
+        yield "restart=bump of produce"
+    if operation.f == "alter-client" and operation.name in SCRAM_MECHANISMS:
+        yield "a SCRAM credential"
+    for step in operation.steps:
+        if isinstance(step, Send) and step.is_too_large:
+            yield "the step send-too-large"
+        elif step == LoseGroup("crash"):
+            yield "the step lose-group by a crash"

@@ -1,0 +1,566 @@
+"""The spec of a run: all of its input, as plain data.
+
+If a spec has no faults or no workload, they are generated from its seed. The stored spec lists them in full, so a user
+can edit it, for example remove one fault, without changing anything else.
+
+`spec_reading` reads a stored spec, and `spec_validation` refuses one that cannot be run.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from fencepost.harness.java.kafka_code.choice import KafkaCode, Part, parts_in
+from fencepost.harness.runtime.text.words import shape_words
+from fencepost.harness.spec.features import ONLY_IN_MODEL, Feature, features_of
+from fencepost.harness.spec.further_settings import FurtherSettings
+from fencepost.harness.spec.operations.kinds import OF_SHARE_GROUPS, TRANSACTIONAL
+from fencepost.harness.spec.operations.reading import read_operations
+from fencepost.harness.spec.plugins.faults import with_prefixes
+from fencepost.harness.spec.plugins.parts import RunInfo
+from fencepost.harness.spec.plugins.plugin import Plugin, change_names, load_plugins, plugin_options, with_given
+from fencepost.harness.spec.shape_checks import RACK_FIELDS, check_groups
+from fencepost.harness.spec.stored_list import StoredList
+from fencepost.harness.spec.whole_kafka import Followed, WholeKafka
+from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.group_partitions import ABSOLUTE, MASKED, CoordinatorHash
+from fencepost.histories.header import Header
+from fencepost.histories.modes import Mode
+from fencepost.histories.text.durations import as_us
+from fencepost.histories.tiered_storage import STORE_ID, TIERED_BROKERS, TIERED_TOPIC, is_on
+from fencepost.histories.user_rule import UserRule, with_code
+from fencepost.histories.workload import Op
+from fencepost.model.bugs.affected import numbers_of
+from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
+from fencepost.model.configuration.effective import (
+    AS_CONFIGURED,
+    SHORTENED,
+    EffectiveConfig,
+    effective_config,
+)
+from fencepost.model.configuration.known import (
+    DYNAMIC_QUORUM,
+    GROUP_PROTOCOLS,
+    KAFKA_VERSION,
+    RELEASES,
+    TRANSACTION_VERSION,
+)
+from fencepost.model.configuration.releases import Release, listed_release, named_release, release_in
+from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.randomness import Stream
+from fencepost.model.procedures.steps import Procedure
+from fencepost.model.protocol.consumer_group import CLASSIC
+from fencepost.nemesis.core.faults import Fault, schedule_data
+from fencepost.nemesis.generators.registry import SINGLE_SEED
+from fencepost.nemesis.generators.role_episodes import ROLE_SEEDS
+from fencepost.nemesis.generators.selection import ALL, use_of
+from fencepost.nemesis.generators.themes import LEAST_NODES, PERIOD, Theme, is_selected, theme_of
+from fencepost.nemesis.kinds.store import STORE_KINDS
+from fencepost.nemesis.schedule.reading import parse_fault
+
+#: Version 2 adds `whole_kafka`, `further_settings`, `expects_failure` and `has_program`. A spec without them has 1.
+VERSION = 2
+#: Why a command cannot take a spec that `has_program`.
+TESTED_PROGRAM = (
+    "this run tested a program, which this command does not start; give it to `fencepost exec --schedule`, or its "
+    "directory to `fencepost replay`"
+)
+#: The kinds of generated workload.
+PLAIN, TRANSACTIONS, SHARE, TIERED = "plain", "transactions", "share", "tiered"
+WORKLOADS = (PLAIN, TRANSACTIONS, SHARE, TIERED)
+SHORTCUTS = "fencepost.shortcuts"
+_MASKED_HASH = "fencepost.coordinator.hash.masked"
+#: The modes that have ZooKeeper servers.
+ON_ZOOKEEPER = ("zk", "migration")
+#: The default length of the fault phase. A generated schedule has the same number of faults at any length, so it is
+#: short. Hand-written faults may come late, and Kafka's default timeouts and a migration need more time.
+GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
+_PROCEDURE_LIMIT_US = 3_600_000_000
+#: A cluster needs this long to start.
+MIN_DURATION_US = 1_000_000
+MAX_DURATION_US = 24 * 3600 * 1_000_000
+#: A profile is a set of default settings. These two have shortened timeouts.
+_SHORT_TIMES = ("campaign", SHORTENED)
+#: With these, the local segments of tiered topics are deleted within a run of the campaign profile.
+_QUICK_RETENTION = {"log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "200"}
+
+
+@dataclass(frozen=True)
+class RunSpec:
+    """The input of one run. Times are virtual microseconds.
+
+    duration_us: the length of the fault phase. The default is 15 s for a generated schedule with shortened timeouts
+    outside a migration, and otherwise 30 s.
+    properties, topic_config: the user's settings, under Kafka's names. The profile supplies the rest.
+    consumer_config: the settings of consumers before Kafka 0.9, in ZooKeeper mode.
+    zookeeper_properties: the settings of the ZooKeeper servers, under ZooKeeper's names.
+    producer_properties, consumer_properties: the settings of current clients. If given, all producers use them.
+    bugs: the ids of the enabled known bugs.
+    workload, faults: lists as stored in `spec.json`, or None to generate them from the seed.
+    excuses: False turns losses by design into violations (`--strict`).
+    steady: every latency is its minimum instead of random. Shrinking sets this if the failure remains.
+    sources: the origin of each of `properties` and `producer_properties`: a file and line, or an option.
+    draw_from: the kinds of fault to generate, as in `--faults`. Not stored, because the schedule is.
+    draws_cluster: also generate some settings and the number of brokers (see `generated_cluster`). Not stored, because
+    the generated values are.
+    assignments: the replicas of each partition by topic, preferred leader first, instead of Kafka's placement. The list
+    repeats if the topic has more partitions. For the workload's topics and `__consumer_offsets`.
+    workload_kind: one of `WORKLOADS`, a plugin's workload or a file, as in `--workload`. If it is empty, the workload
+    has transactions if transactional.id is set, or in some of the generated clusters. Not stored; the workload is.
+    user_rules: results of `user_rule`, which are checked beside Fencepost's rules. Their code is not stored.
+    procedure: an operator's steps. The duration then only limits them, by default to an hour.
+    draws_step_fault: the seed adds a fault around one of the steps. Not stored, because the fault is.
+    flaws: the ids of the release's flaws that are switched on (`--as-released`), or None for the repaired model.
+    doubted_flaws: those of them that only the model shows, if a failure that needs one is to be UNKNOWN.
+    kafka_patch: the third number of the release. It decides only which entries of the catalogue apply.
+    plugins: the paths of Python files, as in `--plugin`. They are executed at once. Their code is not stored.
+    kafka_code: the classes of Kafka that take the place of some parts of the model. Set it with `with_kafka_code`.
+    coordinator_hash: the formula for the partition of a group or a transactional id. Only a stored spec needs "masked".
+    keeps_theme: the seed has its theme even without `draws_cluster`, if the cluster allows it. Not stored.
+    whole_kafka: unmodified Kafka in virtual time performs the run, in place of the model. Set it with `on_whole_kafka`.
+    further: the user's settings beside those that the model has.
+    expects_failure: the schedule has failed on another engine or model, so a run without a violation is UNKNOWN.
+    has_program: the clients are a user's program, which the spec does not have.
+    """
+
+    seed: int
+    mode: Mode = "kraft"
+    profile: str = "campaign"
+    shape: Shape = field(default_factory=Shape)
+    duration_us: int = 0
+    properties: dict[str, str] = field(default_factory=dict)
+    topic_config: dict[str, str] = field(default_factory=dict)
+    consumer_config: dict[str, str] = field(default_factory=dict)
+    bugs: tuple[str, ...] = ()
+    excuses: bool = True
+    workload: list[dict[str, Any]] | None = None
+    faults: list[dict[str, Any]] | None = None
+    steady: bool = False
+    zookeeper_properties: dict[str, str] = field(default_factory=dict)
+    draw_from: str = ALL
+    sources: dict[str, str] = field(default_factory=dict)
+    producer_properties: dict[str, str] = field(default_factory=dict)
+    consumer_properties: dict[str, str] = field(default_factory=dict)
+    draws_cluster: bool = False
+    assignments: dict[str, list[list[int]]] = field(default_factory=dict)
+    workload_kind: str = ""
+    user_rules: tuple[UserRule, ...] = ()
+    procedure: Procedure | None = None
+    draws_step_fault: bool = False
+    flaws: tuple[str, ...] | None = None
+    doubted_flaws: tuple[str, ...] = ()
+    kafka_patch: int = 0
+    plugins: Sequence[Any] = ()
+    kafka_code: KafkaCode | None = None
+    coordinator_hash: CoordinatorHash = ABSOLUTE
+    keeps_theme: bool = False
+    whole_kafka: WholeKafka | None = None
+    further: FurtherSettings = field(default_factory=FurtherSettings)
+    expects_failure: bool = False
+    has_program: bool = False
+
+    def __post_init__(self) -> None:
+        if self.plugins:
+            self._load_plugins()
+        object.__setattr__(self, "duration_us", as_us(self.duration_us))
+        if not self.duration_us:
+            object.__setattr__(self, "duration_us", default_duration_us(self))
+
+    def _load_plugins(self) -> None:
+        """Replace paths by `Plugin` objects, and take over their rules and the names of their faults."""
+        plugins = tuple(self.plugins) if isinstance(self.plugins, list | tuple) else (self.plugins,)
+        if not all(isinstance(plugin, Plugin) for plugin in plugins):
+            plugins = load_plugins(plugins, "plugins")
+        rules = [rule for plugin in plugins if plugin.source is not None for rule in plugin.rules]
+        object.__setattr__(self, "plugins", plugins)
+        object.__setattr__(self, "user_rules", with_code(self.user_rules, rules))
+        object.__setattr__(self, "draw_from", with_prefixes(self.draw_from, plugins))
+
+    def with_plugins(self, files: Iterable[str | Path | Plugin]) -> RunSpec:
+        """Return the spec with these plugins too. Each replaces its earlier version, such as that of a stored run."""
+        return replace(self, plugins=with_given(self.plugins, load_plugins(files, "plugins")))
+
+    def with_kafka_code(
+        self,
+        code: str | Path | KafkaCode | None,
+        baseline: str | Path | None = None,
+        excluded: Sequence[str] = (),
+        version: str | None = None,
+        parts: str | Sequence[str] | None = None,
+        refactoring: bool = False,
+    ) -> RunSpec:
+        """Return the spec in which Kafka's own classes decide; unchanged for None. Raises InputError.
+
+        The arguments are those of --kafka-code, --kafka-baseline, --exclude-class, --kafka-version, --kafka-parts
+        and --refactoring.
+        """
+        if code is None:
+            if baseline is not None or excluded or parts is not None:
+                option = "--exclude-class" if excluded else "--kafka-parts" if baseline is None else "--kafka-baseline"
+                raise InputError(f"{option}: needs --kafka-code")
+            if refactoring:
+                raise InputError("--refactoring: needs --kafka-code")
+            return self
+        if self.whole_kafka is None:
+            require_kraft(self)
+        elif parts is not None:
+            raise InputError("--kafka-parts: cannot be used with whole Kafka, in which all parts are Kafka's own")
+        if not isinstance(code, KafkaCode):
+            from fencepost.harness.java.kafka_code.builds import load_code
+
+            other, version = (None if one is None else str(one) for one in (baseline, version))
+            named = () if self.whole_kafka else None if parts is None else parts_in(parts)
+            code = load_code(str(code), other, excluded, version, self.kafka_code, named, refactoring)
+        if self.whole_kafka is None:
+            return replace(self.with_release(code.release), kafka_code=code)
+        whole = replace(self.whole_kafka, release=code.release, is_local_build=False, home=None)
+        return replace(self.on_whole_kafka(whole), kafka_code=code)
+
+    def on_whole_kafka(self, kafka: WholeKafka | str) -> RunSpec:
+        """Return the spec that unmodified Kafka performs in virtual time, such as "4.4.0". Raises InputError."""
+        kafka = WholeKafka(kafka) if isinstance(kafka, str) else kafka
+        if numbers_of(kafka.release) < numbers_of(RELEASES[0]):
+            raise InputError(f"Kafka {kafka.release} is too old for virtual time; use {RELEASES[0]} or later")
+        name, patch = modelled_release(kafka.release)
+        if self.mode in ON_ZOOKEEPER and name != RELEASES[0]:
+            raise InputError(f"--mode {self.mode}: Kafka {kafka.release} cannot run on ZooKeeper; use {RELEASES[0]}")
+        return replace(self.with_release(f"{name}.{patch}"), whole_kafka=kafka)
+
+    def with_kafka_home(self, home: Path | None) -> RunSpec:
+        """Return the spec whose whole Kafka is the build in this folder; unchanged for None."""
+        if home is None or self.whole_kafka is None:
+            return self
+        return replace(self, whole_kafka=replace(self.whole_kafka, is_local_build=True, home=home))
+
+    @property
+    def followed(self) -> Followed | None:
+        """The simulated failure that whole Kafka follows, if any."""
+        return self.whole_kafka.followed if self.whole_kafka else None
+
+    @property
+    def has_patch(self) -> bool:
+        """Whether Kafka's own code decides, and is compared with a baseline."""
+        return self.kafka_code is not None and self.kafka_code.baseline is not None
+
+    @cached_property
+    def schedule(self) -> tuple[Fault, ...]:
+        """`faults` as objects, read once; none if they are yet to be generated. Raises InputError."""
+        if isinstance(self.faults, StoredList):
+            return self.faults.objects
+        return tuple(parse_fault(fault, f"the spec: fault {index}") for index, fault in enumerate(self.faults or ()))
+
+    def with_schedule(self, faults: Iterable[Fault]) -> RunSpec:
+        """Return the spec with these faults in place of its own."""
+        return replace(self, faults=schedule_data(faults))
+
+    @cached_property
+    def operations(self) -> tuple[Op, ...]:
+        """`workload` as objects, read once; none if it is yet to be generated. Raises InputError."""
+        if isinstance(self.workload, StoredList):
+            return self.workload.objects
+        return tuple(map(Op.from_data, read_operations(self.workload or (), "the spec", None, bool(self.whole_kafka))))
+
+    def with_operations(self, operations: Sequence[Op]) -> RunSpec:
+        """Return the spec with this workload in place of its own."""
+        return replace(self, workload=StoredList(map(Op.to_data, operations), operations))
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the spec as `spec.json` stores it."""
+        ensemble = {"zookeeper_properties": self.zookeeper_properties} if self.mode in ON_ZOOKEEPER else {}
+        optional = ("sources", "producer_properties", "consumer_properties", "assignments", "kafka_patch")
+        own = {name: getattr(self, name) for name in optional if getattr(self, name)}
+        if self.procedure is not None:
+            own["procedure"] = self.procedure.to_data()
+        if self.flaws is not None:
+            own |= {"flaws": list(self.flaws), "doubted_flaws": list(self.doubted_flaws)}
+        if self.plugins:
+            own["plugins"] = [plugin.to_data() for plugin in self.plugins]
+        if self.kafka_code is not None:
+            own["kafka_code"] = self.kafka_code.to_data()
+        if self.user_rules:
+            own["user_rules"] = [rule.to_data() for rule in self.user_rules]
+        added = {
+            "whole_kafka": self.whole_kafka and self.whole_kafka.to_data(),
+            "further_settings": self.further.to_data(),
+            "expects_failure": self.expects_failure,
+            "has_program": self.has_program,
+        }
+        own |= {name: value for name, value in added.items() if value}
+        return {
+            "version": VERSION if any(added.values()) else 1,
+            "mode": self.mode,
+            "seed": self.seed,
+            "profile": self.profile,
+            "shape": self._shape_data(),
+            "duration_us": self.duration_us,
+            "properties": self.properties,
+            **own,
+            **ensemble,
+            "topic_config": self.topic_config,
+            "consumer_config": self.consumer_config,
+            "bugs": list(self.bugs),
+            "excuses": self.excuses,
+            "steady": self.steady,
+            "coordinator_hash": self.coordinator_hash,
+            "faults": self.faults,
+            "workload": self.workload,
+        }
+
+    def _shape_data(self) -> dict[str, Any]:
+        shape = self.shape
+        ids = {"broker_ids": shape.own_broker_ids, "controller_ids": shape.own_controller_ids}
+        racks = {name: getattr(shape, name) for name in RACK_FIELDS}
+        own = {name: list(values) for name, values in (ids | racks).items() if values}
+        if self.mode == "zk":
+            return {"zookeepers": shape.zookeepers, "brokers": shape.brokers, "clients": shape.clients, **own}
+        ensemble = {"zookeepers": shape.zookeepers} if self.mode == "migration" else {"combined": shape.combined}
+        return {"controllers": shape.controllers, "brokers": shape.brokers, **ensemble, "clients": shape.clients, **own}
+
+    @property
+    def name(self) -> str:
+        """The run's name in the store."""
+        return "-".join([f"virtual-{self.mode}" if self.whole_kafka else self.mode, *self.bugs, str(self.seed)])
+
+    @property
+    def release(self) -> Release | None:
+        """The release of Kafka that its properties name. Raises InputError if the mode cannot run it."""
+        return release_in(self.properties, self.mode)
+
+    def with_user_rules(self, rules: Sequence[UserRule]) -> RunSpec:
+        """Return the spec with these rules too. Each replaces the one of its name, such as that of a stored run."""
+        return replace(self, user_rules=with_code(self.user_rules, rules))
+
+    def with_release(self, version: str | None, option: str = "--kafka-version") -> RunSpec:
+        """Return the spec with the release of a version such as "4.4.0"; unchanged for None. Raises InputError."""
+        if version is None:
+            return self
+        name = named_release(str(version), self.mode, option).name
+        patch = (*numbers_of(str(version)), 0)[2]
+        return replace(self, properties={**self.properties, KAFKA_VERSION: name}, kafka_patch=patch)
+
+    @property
+    def replay_command(self) -> str:
+        """The command that repeats the run, without the run's directory."""
+        return f"fencepost replay{plugin_options(self.plugins, self.kafka_code)}"
+
+    @property
+    def nodes(self) -> str:
+        """A description of the cluster's nodes, for the terminal output."""
+        return shape_words(self.mode, self.shape)
+
+
+def modelled_release(version: str) -> tuple[str, int]:
+    """Return the release whose settings stand for a version of Kafka, with its patch number. A later has the newest."""
+    if (listed := listed_release(version)) is None:
+        return RELEASES[-1], 0
+    return listed.name, (*numbers_of(version), 0)[2]
+
+
+def require_kraft(spec: RunSpec) -> None:
+    """Raise InputError unless the spec's mode can have Kafka's own code."""
+    if spec.mode != "kraft":
+        raise InputError(f"--kafka-code: Kafka 4's classes run only with KRaft; use --mode kraft, not {spec.mode}")
+
+
+def plugin_info(spec: RunSpec, name: str) -> RunInfo:
+    """Return the argument of a plugin's fault or workload, with the random numbers of this name."""
+    random = Stream(spec.seed, f"plugin {name}")
+    return RunInfo(random, spec.mode, spec.shape.broker_ids(), spec.shape.clients, spec.duration_us)
+
+
+def default_duration_us(spec: RunSpec) -> int:
+    """Return the length of the spec's fault phase if none is given."""
+    if spec.procedure is not None:
+        return _PROCEDURE_LIMIT_US
+    is_generated = spec.faults is None and spec.workload is None
+    is_short = is_generated and spec.mode != "migration" and has_short_timeouts(spec)
+    return GENERATED_DURATION_US if is_short else DEFAULT_DURATION_US
+
+
+def is_own_build(spec: RunSpec) -> bool:
+    """Return whether whole Kafka is the user's build with no release behind it, whose flaws are not known."""
+    kafka, code = spec.whole_kafka, spec.kafka_code
+    return kafka is not None and (kafka.is_local_build or (code is not None and code.build.release is None))
+
+
+def has_own_files(spec: RunSpec) -> bool:
+    """Return whether the user's files describe the cluster, so that what they leave out has Kafka's default."""
+    return spec.profile in (AS_CONFIGURED, SHORTENED)
+
+
+def has_short_timeouts(spec: RunSpec) -> bool:
+    """Return whether the timeouts are a tenth of Kafka's, or of those in the user's files."""
+    return spec.profile in _SHORT_TIMES
+
+
+def names_own_workload(spec: RunSpec) -> bool:
+    """Return whether `workload_kind` is a file or a plugin's workload."""
+    return spec.workload_kind not in ("", *WORKLOADS)
+
+
+def features_in(spec: RunSpec) -> list[Feature]:
+    """Return the features of the spec's seed that its engine has. They apply if the seed chooses the cluster."""
+    lacked = [] if spec.whole_kafka is None else list(ONLY_IN_MODEL)
+    if spec.whole_kafka is not None and spec.whole_kafka.upgrade_to is not None:
+        lacked += [Feature.VOTER_CHANGES, Feature.BROKER_REMOVALS]
+    if spec.whole_kafka is not None and not spec.whole_kafka.has_share_groups:
+        lacked.append(Feature.SHARE_GROUPS)
+    return [feature for feature in features_of(spec.mode, spec.seed) if feature not in lacked]
+
+
+def theme_in(spec: RunSpec) -> Theme | None:
+    """Return the theme of the spec's seed, if it generates the faults and the workload, and the cluster allows that."""
+    is_generated = spec.faults is None and spec.workload is None and spec.procedure is None
+    theme = theme_of(spec.seed) if is_generated and (spec.draws_cluster or spec.keeps_theme) else None
+    if theme is None or spec.shape.brokers < LEAST_NODES:
+        return None
+    if theme == Theme.CONTROLLER and spec.mode == "kraft" and spec.shape.controllers < LEAST_NODES:
+        return None
+    return theme if is_selected(theme, spec.draw_from, spec.mode) else None
+
+
+def has_role_episodes(spec: RunSpec) -> bool:
+    """Return whether the seed begins with role episodes. They take risks that the user's own cluster may not have."""
+    is_generated = spec.faults is None and spec.workload is None and spec.procedure is None and spec.draws_cluster
+    is_default = ALL in spec.draw_from.split(",") and not names_own_workload(spec)
+    return is_generated and is_default and spec.mode != "migration" and spec.seed % PERIOD in ROLE_SEEDS
+
+
+def uses_transactions(spec: RunSpec) -> bool:
+    """Return whether the spec's workload has transactions, or will have them when it is generated."""
+    if spec.workload is not None:
+        return any(operation.f in TRANSACTIONAL for operation in spec.operations)
+    if spec.workload_kind not in ("", SHARE, TIERED):
+        return spec.workload_kind == TRANSACTIONS
+    if spec.producer_properties.get("transactional.id"):
+        return True
+    # Nobody has asked for transactions, so the seed decides. The consumers before Kafka 0.9 cannot have any.
+    is_chosen = spec.draws_cluster and Feature.TRANSACTIONS in features_in(spec)
+    if not spec.draws_cluster and theme_in(spec) == Theme.PRODUCER:
+        # The user's own files and producers need not be fit for transactions.
+        is_chosen = spec.profile == "campaign" and not spec.producer_properties and not spec.workload_kind
+    return is_chosen and not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
+
+
+def has_kafkas_coordinator(spec: RunSpec) -> bool:
+    """Return whether Kafka's own classes coordinate the groups."""
+    return spec.kafka_code is not None and Part.COORDINATOR in spec.kafka_code.parts
+
+
+def uses_share_groups(spec: RunSpec) -> bool:
+    """Return whether the spec's workload has share groups, or will have them when it is generated."""
+    if spec.workload is not None:
+        return any(operation.f in OF_SHARE_GROUPS for operation in spec.operations)
+    if spec.workload_kind:
+        return spec.workload_kind == SHARE
+    is_chosen = spec.draws_cluster and Feature.SHARE_GROUPS in features_in(spec)
+    if has_kafkas_coordinator(spec):
+        return False
+    return is_chosen and (spec.release is None or spec.release.has_share_groups)
+
+
+def uses_tiered_topics(spec: RunSpec) -> bool:
+    """Return whether the spec's workload makes topics tiered, or will when it is generated."""
+    if spec.workload is not None:
+        return any(
+            operation.name == TIERED_TOPIC or is_on(operation.configs.get(TIERED_TOPIC))
+            for operation in spec.operations
+        )
+    if spec.workload_kind:
+        return spec.workload_kind == TIERED
+    if spec.mode == "kraft" and any(kind in STORE_KINDS for kind in spec.draw_from.split(",")):
+        return True
+    return spec.draws_cluster and Feature.TIERED_STORAGE in features_in(spec)
+
+
+def _with_tiered_storage(spec: RunSpec, servers: dict[str, str]) -> dict[str, str]:
+    """Return the servers' settings with tiered storage if the topics need it. The model has it only in KRaft mode."""
+    is_needed = uses_tiered_topics(spec) or is_on(spec.topic_config.get(TIERED_TOPIC))
+    if spec.mode != "kraft":
+        if is_needed:
+            raise InputError("tiered topics are simulated only in KRaft mode; use --mode kraft")
+        return {name: value for name, value in servers.items() if name != TIERED_BROKERS}
+    if is_needed:
+        servers = {TIERED_BROKERS: "true", **(_QUICK_RETENTION if spec.profile == "campaign" else {}), **servers}
+        if not is_on(servers[TIERED_BROKERS]):
+            raise InputError(f"{TIERED_BROKERS}=false: the run has tiered topics; remove that setting")
+    if is_on(servers.get(TIERED_BROKERS)) and STORE_ID in (*spec.shape.broker_ids(), *spec.shape.controller_ids()):
+        raise InputError(f"node.id={STORE_ID}: the simulated store of tiered storage has that id; use another")
+    return servers
+
+
+def varies_clients(seed: int) -> bool:
+    """Return whether the seed may choose a way to rebalance.
+
+    One seed in five may not: it is reserved for repeating a single hand-written sequence of faults.
+    """
+    return use_of(seed) != SINGLE_SEED
+
+
+def config_of(spec: RunSpec) -> EffectiveConfig:
+    """Return the effective configuration of a run. Raises InputError if settings contradict each other."""
+    if spec.mode != "zk" and spec.consumer_config:
+        name, value = next(iter(spec.consumer_config.items()))
+        raise InputError(f"{name}={value}: this consumer needs ZooKeeper; use it with --mode zk")
+    if (spec.mode != "kraft" or (spec.release and not spec.release.has_share_groups)) and uses_share_groups(spec):
+        raise InputError("share groups need KRaft and Kafka 4.1 or later; use --mode kraft and such a --kafka-version")
+    # The `..._with` functions add the settings that the enabled bugs need.
+    consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
+    servers = _with_tiered_storage(spec, kafka_config_with(spec.bugs, spec.mode, spec.properties))
+    if (release := spec.release) is not None:
+        servers = release.with_defaults(servers)
+    if spec.mode in ON_ZOOKEEPER and int(servers.setdefault(TRANSACTION_VERSION, "1")) > 1:
+        raise InputError(
+            f"{TRANSACTION_VERSION}={servers[TRANSACTION_VERSION]}: this needs Kafka 4.0, which has no "
+            "ZooKeeper; use it with --mode kraft"
+        )
+    if spec.mode in ON_ZOOKEEPER:
+        servers[GROUP_PROTOCOLS] = CLASSIC  # Kafka 3.9 has the other protocol only as a preview in KRaft mode
+    if change_names(spec.plugins):
+        servers[SHORTCUTS] = "false"  # a change can read the state that a shortcut updates late
+    if spec.coordinator_hash == MASKED:
+        servers[_MASKED_HASH] = "true"
+    config = effective_config(
+        spec.profile,
+        servers,
+        spec.shape.brokers,
+        consumer,
+        spec.zookeeper_properties,
+        spec.producer_properties,
+        consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties),
+    )
+    check_groups(config, spec.mode, ())
+    return config
+
+
+def with_required_quorum(spec: RunSpec) -> RunSpec:
+    """Return the spec with a dynamic quorum if its faults change the voters. A setting of the user is kept."""
+    if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties:
+        return spec
+    if not any(has_trait(kind, Trait.CHANGES_VOTERS) for kind in fault_kinds(spec)):
+        return spec
+    return replace(spec, properties={**spec.properties, DYNAMIC_QUORUM: "true"})
+
+
+def fault_kinds(spec: RunSpec) -> list[str]:
+    """Return the kinds of the spec's faults, or the entries of `--faults` if the faults are yet to be generated."""
+    names = spec.draw_from.split(",") if spec.faults is None else [fault.kind for fault in spec.schedule]
+    return list(dict.fromkeys(map(str.strip, names)))
+
+
+def forced_in_header(faults: Sequence[Fault]) -> Header:
+    """Return the header fields that tell the checkers which faults had to happen, and which may destroy data."""
+    return Header(
+        asked=sorted({fault.kind for fault in faults if fault.asked}),
+        beyond=sorted({fault.kind for fault in faults if fault.beyond}),
+        scheduled_faults=len(faults),
+        until_points=[
+            (position, fault.until.point)
+            for position, fault in enumerate(faults)
+            if fault.until and not fault.is_generated
+        ],
+        requested_faults=[position for position, fault in enumerate(faults) if fault.is_required],
+    )

@@ -1,5 +1,0 @@
-"""The fixtures that run `advise`."""
-
-from advise_fixtures import advise, advise_files, command
-
-__all__ = ["advise", "advise_files", "command"]

@@ -1,0 +1,989 @@
+"""Each flaw's trigger explains the flaw's own failure, and no other mistake beside it.
+
+The history is that of the flaw's reproduction in the model. If only Kafka gives the evidence, it is written by hand,
+and has a twin that just misses the trigger.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any
+from uuid import UUID
+
+import pytest
+from written.written_history import WrittenHistory
+
+from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.checkers.core.findings import Result, Violation
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
+from fencepost.checkers.suite.registry import RULES
+from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
+from fencepost.harness.judging.run import run
+from fencepost.harness.judging.triggers import flaws_in_run
+from fencepost.harness.judging.triggers.history import FINDERS
+from fencepost.harness.results.analysis.flaw_lines import flaw_lines
+from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run_report import add_known_causes
+from fencepost.harness.results.violations.reported import violations_of
+from fencepost.harness.search.shrinking import attribution
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
+from fencepost.harness.spec.whole_kafka import WholeKafka
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+from fencepost.histories.modes import Mode
+from fencepost.histories.vocabulary.nodes import bytes_from
+from fencepost.model.bugs.catalogue import all_entries, rules_of
+
+Record = tuple[str, dict[str, Any]]
+Failure = tuple["Cluster", Violation]
+WITH_TRIGGER = [name for name, bug in all_entries().items() if bug.trigger]
+#: A flaw -> its history and its violation. With False, the history lacks one step of the trigger.
+WRITTEN: dict[str, Callable[[bool], Failure]] = {}
+#: What the model's reproductions break beyond the trigger's reach. Further runs trace that.
+BEYOND_TRIGGER = {
+    "DELETED-TOPIC-SETTINGS": {"EventuallyMetadataConverges"},
+    "ELR-STALE-INDEX": {"EventuallyLeaderElected", "NoStrayReplica"},
+    "REASSIGNMENT-CHANGED": {"MetadataWritesLinearizable"},
+    "TXN-PARTIAL-LOAD": {"TxnStateMatchesLog"},
+    "STATIC-LEAVE-REVOKING": {"NoEarlyTimeout"},
+}
+END_US = 600_000_000
+
+
+def written(flaw: str) -> Callable[[Callable[[bool], Failure]], None]:
+    return lambda build: WRITTEN.update({flaw: build})
+
+
+class Cluster(WrittenHistory):
+    """A history in which t-0 is on brokers 1 and 2, and has the leader 1."""
+
+    def __init__(self, isr: Sequence[int] = (1, 2), **settings: str) -> None:
+        super().__init__()
+        self._offset = 0
+        self.create("id", isr, **settings)
+
+    def commit(self, *records: Record) -> Event:
+        numbered = [[self._offset + place, *record] for place, record in enumerate(records)]
+        self._offset += len(records)
+        value = {"records": numbered, "end_offset": self._offset, "role": "controller"}
+        return self.observe("metadata-applied", 101, value, leader_epoch=1)
+
+    def create(self, topic_id: str, isr: Sequence[int] = (1, 2), **settings: str) -> None:
+        topic = {"resource_type": "topic", "resource_name": "t"}
+        state = {"leader": 1, "isr": isr, "replicas": [1, 2], "leader_epoch": 0, "partition_epoch": 0}
+        state |= {"adding_replicas": [], "removing_replicas": []}
+        self.commit(
+            ("TopicRecord", {"name": "t", "topic_id": topic_id}),
+            *(("ConfigRecord", {**topic, "name": name, "value": value}) for name, value in settings.items()),
+            ("PartitionRecord", {"topic_id": topic_id, "partition": 0, **state}),
+        )
+
+    def change(self, **fields: Any) -> Event:
+        return self.commit(("PartitionChangeRecord", {"topic_id": "id", "partition": 0, **fields}))
+
+    def register(self, broker: int, incarnation: str = "a") -> Event:
+        fields = {"broker_id": broker, "broker_epoch": 2, "incarnation_id": incarnation, "fenced": True}
+        return self.commit(("RegisterBrokerRecord", fields))
+
+    def of_replica(self, f: str, node: int, epoch: int = 0, **value: Any) -> Event:
+        return self.observe(f, node, {"topic_id": "id", "end_offset": 0, **value}, "t-0", leader_epoch=epoch)
+
+    def late(self, api: str, key: str | None = None) -> None:
+        self.observe("late-request", 101, {"api": api, "from": 1}, key)
+
+    def lose(self, node: int) -> None:
+        self.observe("disk-lost", node, {"from_offset": 0, "end_offset": 5}, "t-0/id")
+        self.observe("node-started", node, {})
+
+
+def at(event: Event, rule: str, key: str | None = None, node: int | None = None) -> Violation:
+    return Violation(rule, "", (event.index,), event.time_us, node, key)
+
+
+@written("GAP-AFTER-ROLL")
+def _gap(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.lose(2)
+    opened = cluster.of_replica("log-opened", 2, log_start_offset=0, gap_end=5 if has_trigger else None)
+    return cluster, at(opened, "LeaderCandidateCompleteness", "t-0", 2)
+
+
+@written("UNSYNCED-TIME-INDEX")
+def _time_index(has_trigger: bool) -> Failure:
+    cluster = Cluster(**{"flush.messages": "1"}) if has_trigger else Cluster()
+    cluster.of_replica("log-append", 1, role="leader", base_offset=5, records=["a"])
+    cluster.observe("node-stopped", 1, {"how": "power-loss"})
+    return cluster, at(cluster.of_replica("log-start", 1, log_start_offset=5), "OnlyExpiredPrefixDeleted", "t-0", 1)
+
+
+@written("UNREGISTERED-LEADER")
+def _unregistered_leader(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.of_replica("leader-start", 1)
+    cluster.lose(1)
+    if not has_trigger:
+        cluster.register(1)
+    return cluster, at(cluster.of_replica("leader-start", 1), "LeaderCompleteness", "t-0", 1)
+
+
+@written("ELR-ENABLED-OFFLINE")
+def _offline_when_enabled(has_trigger: bool) -> Failure:
+    cluster = Cluster(isr=(1,))
+    steps = [
+        lambda: cluster.change(leader=-1),
+        lambda: cluster.commit(("FeatureLevelRecord", {"name": "eligible.leader.replicas.version", "level": 1})),
+    ]
+    for step in steps if has_trigger else reversed(steps):
+        step()
+    return cluster, at(cluster.change(isr=[]), "IsrEventuallyConverges", "t-0")
+
+
+@written("KAFKA-20321")
+def _records_after_loss(has_trigger: bool) -> Failure:
+    cluster, consumer = Cluster(), {"consumer": "c", "member": "m"}
+    cluster.observe("group-request", 1, {"api": "consumer-heartbeat", "member": "m"}, "g")
+    cluster.client("invoke", "poll", None, {"group": "g"})
+    how = "lost" if has_trigger else "revoked"
+    cluster.observe("consumer-rebalanced", 1001, {**consumer, "how": how, "partitions": ["t-0"]}, "g")
+    poll = cluster.client("ok", "poll", None, {"group": "g", "consumer": "c"})
+    return cluster, at(poll, "NoRecordAfterRevocation", "t-0")
+
+
+@written("KAFKA-14397")
+def _resent_after_timeout(has_trigger: bool) -> Failure:
+    cluster, batch = Cluster(), {"role": "leader", "records": ["b"]}
+    cluster.client("invoke", "produce", "t-0", {"records": ["a", "b"]})
+    cluster.of_replica("log-append", 1, base_offset=1, producer=[7, 0, 1], **batch)
+    cluster.client("info", "produce", "t-0", {"records": ["a", "b"]}, error="TIMED_OUT" if has_trigger else "CRASHED")
+    return cluster, at(
+        cluster.of_replica("log-append", 1, base_offset=2, producer=[7, 1, 0], **batch), "duplicate", "t-0"
+    )
+
+
+@written("LATE-FORWARDED-REQUEST")
+def _late_deletion(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    cluster.create("new")
+    cluster.late("Envelope" if has_trigger else "BrokerRegistration")
+    return cluster, at(cluster.commit(("RemoveTopicRecord", {"topic_id": "new"})), "TopicLastsUntilDeleted", "t")
+
+
+@written("LATE-ALTER-PARTITION")
+def _late_proposal(has_trigger: bool) -> Failure:
+    cluster = Cluster(isr=[1])
+    cluster.late("AlterPartition", "t-0" if has_trigger else "t-1")
+    return cluster, at(cluster.change(isr=[1, 2]), "LeaderCandidateCompleteness", "t-0", 2)
+
+
+@written("LATE-REGISTRATION")
+def _late_registration(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.late("BrokerRegistration")
+    running = {"api": "register-broker", "from": 1, "incarnation_id": "b" if has_trigger else "a"}
+    cluster.observe("controller-request", 101, running)
+    return cluster, at(cluster.register(1), "EventuallyUnfenced", node=1)
+
+
+@written("LATE-HEARTBEAT")
+def _late_heartbeat(has_trigger: bool) -> Failure:
+    cluster, broker = Cluster(), {"broker_id": 1, "broker_epoch": 2}
+    cluster.register(1)
+    cluster.commit(("BrokerRegistrationChangeRecord", {**broker, "in_controlled_shutdown": True}))
+    for wants in (True, not has_trigger):
+        heartbeat = {"api": "heartbeat", "from": 1, "broker_epoch": 2, "want_shut_down": wants}
+        cluster.observe("controller-request", 101, heartbeat)
+    unfenced = cluster.commit(("BrokerRegistrationChangeRecord", {**broker, "fenced": False}))
+    return cluster, at(unfenced, "NoFencedBrokerInIsr", "t-0", 1)
+
+
+@written("MOVED-LEADER-UNREACHED")
+def _unreached_leader(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    known = [[101, "a", "old" if has_trigger else "new"], [102, "b", "other"]]
+    for own in ([101, "a", "new"], known[1]):
+        cluster.observe("raft-voters", own[0], {"voters": known, "offset": 0, "own": own}, leader_epoch=1)
+    elections = [
+        cluster.observe("raft-state", 101, {"state": "leader", "leader": 101, "voter": True}, leader_epoch=n)
+        for n in (2, 3)
+    ]
+    return cluster, at(elections[-1], "EventuallyLeaderElected")
+
+
+@written("ISR-EQUAL-EPOCH")
+def _cleared_proposal(has_trigger: bool) -> Failure:
+    """Without the trigger, the follower was behind already."""
+    cluster = Cluster(isr=(1,))
+    cluster.of_replica("log-append", 2, role="follower", base_offset=0, records=["a"])
+    cluster.of_replica("high-watermark", 1, role="leader", high_watermark=1 if has_trigger else 2)
+    epochs, of_topic = {"leader_epoch": 0, "partition_epoch": 0}, {"topic_id": "id"}
+    cluster.observe("isr-changed", 1, {**of_topic, "isr": [1], "why": "answer"}, "t-0", **epochs)
+    cluster.of_replica("high-watermark", 1, role="leader", high_watermark=3)
+    proposal = cluster.observe("isr-proposed", 1, {**of_topic, "isr": [1, 2]}, "t-0", **epochs)
+    return cluster, at(proposal, "OnlyInSyncReplicasJoin", "t-0", 1)
+
+
+@written("KAFKA-17754")
+def _late_end(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.observe("late-request", 1, {"api": "EndTxn", "from": 1001}, "app")
+    state = {"state": "PrepareAbort", "why": "end", "partitions": ["t-0"], "partition": "__transaction_state-0"}
+    version = 1 if has_trigger else 2
+    decision = cluster.observe("txn-state-written", 1, state, "app", producer_id=0, transaction_version=version)
+    return cluster, at(decision, "TxnAtomicity", "t-0")
+
+
+@written("TXN-UNREPLICATED-DECISION")
+def _unreplicated_decision(has_trigger: bool) -> Failure:
+    cluster, log = Cluster(), "__transaction_state-0"
+    state = {"state": "PrepareAbort", "why": "end", "partitions": ["t-0"], "partition": log, "record_offset": 3}
+    cluster.observe("txn-state-written", 1, state, "app", producer_id=7, coordinator_epoch=5)
+    cluster.observe("high-watermark", 1, {"high_watermark": 3 if has_trigger else 4, "role": "leader"}, log)
+    marker = {"role": "leader", "base_offset": 0, "records": ["m"], "marker": ["ABORT", 6], "producer": [7, 0, -1]}
+    return cluster, at(cluster.of_replica("log-append", 1, **marker), "DecisionIsFinal", "t-0")
+
+
+@written("SHARE-STATE-RETENTION")
+def _state_beyond_retention(
+    has_trigger: bool, limits: Sequence[tuple[str, str | None]] = (("", "100"),), log: str = "__share_group_state-0"
+) -> Failure:
+    """The group has fetched nothing. Its state of jobs-0 is in partition 0 of two."""
+    cluster, state = Cluster(), {"leader": 1, "isr": [1], "replicas": [1], "leader_epoch": 0, "partition_epoch": 0}
+    state |= {"topic_id": "states", "adding_replicas": [], "removing_replicas": []}
+    jobs = str(UUID(int=7))
+    cluster.commit(
+        ("TopicRecord", {"name": "jobs", "topic_id": jobs}),
+        ("PartitionRecord", {**state, "topic_id": jobs, "partition": 0}),
+        ("TopicRecord", {"name": "__share_group_state", "topic_id": "states"}),
+        *(("PartitionRecord", {**state, "partition": index}) for index in (0, 1)),
+    )
+    cluster.client("invoke", "share-poll", "g", {"consumer": "c", "topics": ["jobs"]})
+    for broker, value in limits:
+        setting = {"resource_type": "broker", "resource_name": broker, "name": "log.retention.bytes", "value": value}
+        cluster.commit(("ConfigRecord", setting))
+    start = cluster.observe("log-start", 1, {"log_start_offset": 2, "file_bytes": 100 if has_trigger else 99}, log)
+    return cluster, at(start, "ShareRecordDelivered", "jobs-0")
+
+
+def _exit(cluster: Cluster, exception: str) -> Failure:
+    stop = cluster.observe("node-stopped", 1, {"how": "shutdown", "exit_code": 1, "log_tail": [exception]})
+    return cluster, at(stop, "NoUnexplainedExit", node=1)
+
+
+def _voters(cluster: Cluster, offset: int, *ids: int) -> None:
+    value = {"voters": [[one, "d", ""] for one in ids], "offset": offset, "own": [1, "d", ""]}
+    cluster.observe("raft-voters", 1, value, leader_epoch=1)
+
+
+@written("STORED-LEADER-UNKNOWN")
+def _stored_leader(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.state(1, "follower", 1, leader=2)
+    return _exit(cluster, "Expected to be Follower" if has_trigger else "NullPointerException")
+
+
+@written("REMOVED-CANDIDATE")
+def _removed_candidate(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    _voters(cluster, 5, 2, 3 if has_trigger else 1)
+    return _exit(cluster, "Local replica must be in the set of voters")
+
+
+@written("REMOVED-VOTER-ANSWERS")
+def _removed_voter(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.state(1, "leader", 1)
+    _voters(cluster, 2, 1, 2, 3)
+    _voters(cluster, 5, 1, 2)
+    return _exit(cluster, f"acknowledgement from non-voter {3 if has_trigger else 31}")
+
+
+@written("KAFKA-19862")
+def _compaction_during_load(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    for f in ("coordinator-loading", "log-compacted")[:: 1 if has_trigger else -1]:
+        cluster.observe(f, 1, {}, "t-0")
+    return cluster, at(cluster.observe("coordinator-unloaded", 1, {}, "t-0", "FAILED"), "ReplayEqualsMemory", "t-0")
+
+
+@written("KAFKA-19163")
+def _expiry_in_transaction(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.observe("txn-offsets-accepted", 1, {"producer": [7, 0]}, "g")
+    cluster.of_replica("log-append", 1, marker=["COMMIT", 0], producer=[8 if has_trigger else 7, 0, -1])
+    expiry = cluster.observe("offset-expired", 1, {"of": None, "partition": "t-0"}, "g")
+    return cluster, at(expiry, "CommittedOffsetReadable", "g")
+
+
+def _group(cluster: Cluster, **member: Any) -> Event:
+    value = {"why": "write", "members": {"m": member}}
+    return cluster.observe("consumer-group-changed", 1, value, "g", group_epoch=3, assignment_epoch=3)
+
+
+@written("KAFKA-20601")
+def _full_group(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    _group(cluster, instance="a" if has_trigger else "b")
+    join = {"member": "n", "instance": "a", "from": 1001}
+    refusal = cluster.observe("member-refused", 1, join, "g", "GROUP_MAX_SIZE_REACHED", member_epoch=0)
+    return cluster, at(refusal, "NoSpuriousMemberFencing", "g")
+
+
+@written("REGEX-MATCHES-NOTHING")
+def _empty_match(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    _group(cluster, awaits_matches=True, topics=[])
+    return cluster, at(_group(cluster, topics=[] if has_trigger else ["t"]), "LegalTargetAssignment", "g")
+
+
+def _migration() -> Cluster:
+    """Return a history in which controller 101 has begun to copy the metadata of ZooKeeper server 201."""
+    cluster = Cluster()
+    cluster.header.update(Header(mode="migration", controllers=[101], zookeepers=[201]))
+    _driver(cluster, "ZK_MIGRATION")
+    return cluster
+
+
+def _driver(cluster: Cluster, state: str) -> Event:
+    return cluster.observe("migration-state", 101, {"state": state}, leader_epoch=1)
+
+
+def _dual_write(cluster: Cluster, at_us: int | None = None) -> Event:
+    value = {"offset": 99, "writes": 0, "base_offset": 0, "end_offset": 1}
+    return cluster.observe("migration-written", 101, value, at_us=at_us, controller_epoch=2)
+
+
+_COPIED: Record = "ZkMigrationStateRecord", {"zk_migration_state": 1}
+
+
+@written("MIG-ABORTED-UNFENCING")
+def _aborted_unfencing(has_trigger: bool) -> Failure:
+    cluster, unfencing = _migration(), ("BrokerRegistrationChangeRecord", {"broker_id": 2, "fenced": False})
+    value = {"base_offset": 9, "end_offset": 11, "records": [unfencing] if has_trigger else [unfencing, _COPIED]}
+    cluster.observe("metadata-write", 101, value, controller_epoch=1)
+    cluster.observe("node-stopped", 101, {"how": "kill"})
+    return cluster, at(cluster.observe("controller-claimed", 101, {}, controller_epoch=2), "EventuallyUnfenced", node=2)
+
+
+@written("MIG-UNRECORDED-COPY")
+def _unrecorded_copy(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.commit(_COPIED)
+    if not has_trigger:
+        _dual_write(cluster)
+    _driver(cluster, "WAIT_FOR_CONTROLLER_QUORUM")
+    return cluster, at(_driver(cluster, "INACTIVE"), "MigrationEventuallyCompletes")
+
+
+@written("MIG-EXPIRED-SESSION")
+def _expired_session(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.fault("isolate", {"nodes": [201], "duration_us": 2_000_000})
+    claim = cluster.observe("controller-claimed", 101, {}, controller_epoch=1)
+    if not has_trigger:
+        _driver(cluster, "WAIT_FOR_CONTROLLER_QUORUM")
+    return cluster, at(claim, "MigrationEventuallyCompletes")
+
+
+@written("MIG-LATE-SETTING")
+def _late_setting(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.observe("migration-claimed", 101, {"next_offset": 0, "epoch_start_offset": 0}, controller_epoch=2)
+    written = {"/config/topics/t": 1} | ({} if has_trigger else {"/migration": 1})
+    cluster.observe("zk-committed", 201, {"zxid": 0, "znodes": written})
+    setting = {"resource_type": "topic", "resource_name": "t", "name": "a", "value": "1"}
+    value = {"records": [[0, "ConfigRecord", setting]], "end_offset": 1, "role": "controller"}
+    cluster.observe("metadata-applied", 201, value)
+    return cluster, at(cluster.commit(_COPIED), "AcknowledgedMetadataWrite", "t")
+
+
+@written("MIG-SNAPSHOT-BEFORE-COPY")
+def _snapshot_before_copy(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cause = "Can't create a new in-memory snapshot" if has_trigger else "NullPointerException"
+    value = {"how": "shutdown", "exit_code": 1, "log_tail": ["Unable to apply BeginTransactionRecord", cause]}
+    return cluster, at(cluster.observe("node-stopped", 101, value), "NoUnexplainedExit", node=101)
+
+
+@written("GROUP-UNREPLICATED-DELETION")
+def _lost_tombstone(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.observe("offset-deleted", 1, {"of": "u-0", "partition": "t-0", "record_offset": 5, "why": "offsets"}, "g")
+    answer = cluster.client("ok", "delete-offsets", "g", {"partitions": ["u-0"]})
+    start = cluster.of_replica("leader-start", 2, 1, end_offset=5 if has_trigger else 6)
+    return cluster, replace(at(answer, "CommittedOffsetReadable", "g"), time_us=start.time_us)
+
+
+@written("GROUP-PENDING-DELETION")
+def _missing_tombstone(has_trigger: bool, is_early: bool = False, has_ended: bool = False) -> Failure:
+    cluster, offset = Cluster(), {"offsets": {"u-0": 7}, "partition": "t-0", "producer": [7, 0]}
+    request = {"api": "delete-offsets", "member": "", "generation": -1, "request": 1}
+    if is_early:
+        cluster.observe("group-request", 1, request, "g")
+    accepted = cluster.observe("txn-offsets-accepted", 1, offset, "g")
+    if has_ended:  # on the next coordinator
+        cluster.of_replica("log-append", 2, base_offset=0, records=["m"], marker=["COMMIT", 1], producer=[7, 0, -1])
+    if not is_early:
+        cluster.observe("group-request", 1, request, "g")
+    if not has_trigger:
+        tombstone = {"of": "u-0", "partition": "t-0", "record_offset": 5, "why": "offsets"}
+        cluster.observe("offset-deleted", 1, tombstone, "g")
+    answer = cluster.client("ok", "delete-offsets", "g", {"partitions": ["u-0"]})
+    return cluster, replace(at(accepted, "StableOffsetFetch", "g"), time_us=answer.time_us)
+
+
+@written("REFUSED-JOIN-HIDES-OFFSETS")
+def _refused_join(has_trigger: bool) -> Failure:
+    cluster, of_log = Cluster(), {"partition": "__consumer_offsets-0"}
+    empty = {"why": "write", "member": None, "state": "Empty", "topics": {}, "members": {}, "held": None, **of_log}
+    cluster.observe("consumer-group-changed", 1, empty, "g", group_epoch=2, assignment_epoch=2)
+    request = {"api": "join" if has_trigger else "heartbeat", "member": "a", "generation": -1, "request": 1}
+    cluster.observe("group-request", 1, request, "g")
+    cluster.observe("group-response", 1, {"request": 1}, "g", error="UNKNOWN_MEMBER_ID")
+    served = cluster.observe("offsets-served", 1, {"offsets": {"t-0": -1}, **of_log}, "g")
+    return cluster, at(served, "CommittedOffsetReadable", "g", 1)
+
+
+@written("LATE-SYNC-GROUP")
+def _late_sync(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    for generation, other in ((2 if has_trigger else 1, "b"), (2, "c")):
+        members = {"members": {"a": None, other: None}, "leader": "a"}
+        cluster.observe("group-generation", 1, members, "g", generation=generation)
+    sync = {"api": "sync", "member": "a", "generation": 2, "assignment": {"a": [], "b": ["t-0"]}, "request": 1}
+    cluster.observe("group-request", 1, sync, "g")
+    failure = cluster.client("fail", "txn", "app", {"group": "g", "poll_error": "IllegalStateException"})
+    return cluster, at(failure, "NoSpuriousFatalError", "g")
+
+
+@written("MIG-LEFTOVER-SETTINGS")
+def _leftover_settings(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    _driver(cluster, "DUAL_WRITE")
+    settings = {"/config/topics/u": int(has_trigger), "/migration": 1}
+    for znodes in (settings, {"/brokers/topics/u": 1}, {"/brokers/topics/u/partitions/0/state": 1, "/migration": 2}):
+        cluster.observe("zk-committed", 201, {"zxid": 1, "znodes": znodes})
+    return cluster, Violation("MigrationEventuallyCompletes", "", (), END_US)
+
+
+@written("COMPACTED-TAIL")
+def _compacted_tail(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.of_replica("log-compacted", 1, end_offset=3, removed=[1, 2] if has_trigger else [2])
+    cluster.of_replica("leader-start", 1, end_offset=3)
+    cluster.of_replica("log-append", 2, role="follower", base_offset=0, records=["a"])
+    return cluster, at(cluster.of_replica("isr-proposed", 1, isr=[1, 2]), "OnlyInSyncReplicasJoin", "t-0", 2)
+
+
+@written("MIG-KEPT-PARTITION")
+def _kept_partition(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.commit(_COPIED)
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    _driver(cluster, "KRAFT_CONTROLLER_TO_BROKER_COMM")
+    if not has_trigger:
+        _driver(cluster, "DUAL_WRITE")
+    cluster.commit(("TopicRecord", {"name": "t", "topic_id": "new"}))
+    state = {"topic_id": "new", "leader": 1, "isr": [1, 2], "replicas": [1, 2]}
+    served = cluster.observe("partition-served", 2, state, "t-0", leader_epoch=0)
+    return cluster, at(served, "CommittedMetadataRead", "t-0", 2)
+
+
+@written("ZOOKEEPER-2332")
+def _empty_transaction_log(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.observe("disk-lost", 201, {"lost": bytes_from(0 if has_trigger else 16)}, "version-2/log.900000001")
+    stop = cluster.observe("node-stopped", 201, {"how": "shutdown", "exit_code": 1})
+    return cluster, at(stop, "NoUnexplainedExit", node=201)
+
+
+@written("MIG-STATELESS-PARTITION")
+def _stateless_partition(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    state = {"topic_id": "id", "partition": 0, "leader": 1, "isr": [1, 2], "replicas": [1, 2], "leader_epoch": 0}
+    state |= {"partition_epoch": 0, "adding_replicas": [], "removing_replicas": []}
+    topic: list[Record] = [("TopicRecord", {"name": "t", "topic_id": "id"}), ("PartitionRecord", state)]
+    stored = [[offset, *record] for offset, record in enumerate(topic[: 1 if has_trigger else 2])]
+    cluster.observe("metadata-applied", 201, {"records": stored, "end_offset": 2, "role": "controller"})
+    cluster.commit(*topic, _COPIED)
+    _driver(cluster, "SYNC_KRAFT_TO_ZK")
+    _driver(cluster, "DUAL_WRITE")
+    return cluster, at(cluster.commit(("PartitionRecord", state | {"isr": [1]})), "WrittenUpToOffset", "t")
+
+
+@written("MIG-SKIPPED-RESYNC")
+def _skipped_resync(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.commit(_COPIED)
+    _driver(cluster, "DUAL_WRITE")
+    cluster.fault("isolate", {"nodes": [201 if has_trigger else 1], "duration_us": 2_000_000})
+    cluster.commit(("ConfigRecord", {"resource_type": "topic", "resource_name": "t", "name": "a", "value": "1"}))
+    return cluster, at(_dual_write(cluster, 3_000_000), "WrittenUpToOffset", "t")
+
+
+@written("ROLL-BACK-EPOCH")
+def _higher_epoch(has_trigger: bool) -> Failure:
+    cluster = _migration()
+    cluster.commit(_COPIED)
+    _driver(cluster, "DUAL_WRITE")
+    cluster.change(leader=2)
+    cluster.observe("migration-released", 201, {})
+    claim = cluster.observe("controller-claimed", 1, {}, controller_epoch=int(not has_trigger))
+    return cluster, at(claim, "IsrEventuallyConverges", "t-0")
+
+
+def on_whole_kafka(release: str = "4.4.0", mode: Mode = "kraft") -> RunSpec:
+    branch, _, patch = release.rpartition(".")
+    return replace(RunSpec(1, mode=mode).with_release(branch), kafka_patch=int(patch), whole_kafka=WholeKafka(release))
+
+
+def failed(spec: RunSpec, header: Header, events: Sequence[Event], violations: Sequence[Violation]) -> RunResult:
+    result = RunResult(spec, header, events, [Result("checker", list(violations))], "invalid")
+    attribution.name_flaws(result)
+    return result
+
+
+def is_accepted(cluster: Cluster, *violations: Violation, spec: RunSpec | None = None) -> bool:
+    result = failed(spec or on_whole_kafka(), cluster.header, cluster.recorder.events, violations)
+    return acceptance_of(result, accepted_flaws(["known"], result.spec)) is not None
+
+
+@pytest.mark.parametrize(
+    ("is_late", "version", "verdict", "is_named"),
+    [(True, 1, "COMMIT", True), (False, 1, "COMMIT", False), (True, 2, "COMMIT", False), (True, 1, "ABORT", False)],
+)
+def test_a_late_copy_of_a_marker_is_known_in_version_1(
+    is_late: bool, version: int, verdict: str, is_named: bool
+) -> None:
+    cluster = Cluster()
+    state = {"state": "CompleteCommit", "why": "end", "partitions": [], "partition": "__transaction_state-0"}
+    cluster.observe("txn-state-written", 2, state, "app", producer_id=7, producer_epoch=0, transaction_version=version)
+    if is_late:
+        cluster.observe("late-request", 1, {"api": "WriteTxnMarkers", "from": 2})
+    marker = {"role": "leader", "base_offset": 0, "records": ["m"], "marker": [verdict, 0], "producer": [7, 0, -1]}
+    append = cluster.of_replica("log-append", 1, **marker)
+    assert is_accepted(cluster, at(append, "TxnAtomicity", "t-0")) == is_named
+
+
+def test_the_catalogue_states_each_trigger_that_is_found_and_names_only_real_rules() -> None:
+    assert sorted({flaw for flaws in FINDERS.values() for flaw in flaws}) == WITH_TRIGGER
+    assert {rule for flaw in WITH_TRIGGER for rule in rules_of(flaw)} - {rule.name for rule in RULES} == set()
+
+
+@pytest.mark.parametrize(
+    "flaw", [pytest.param(one, marks=[pytest.mark.slow] * (one not in WRITTEN)) for one in WITH_TRIGGER]
+)
+def test_a_trigger_explains_its_own_failure_but_no_mistake_beside_it(
+    flaw: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(attribution, "flaws_in_run", lambda _: [flaw])
+    if flaw in WRITTEN:
+        cluster, violation = WRITTEN[flaw](True)
+        header, events, own = cluster.header, cluster.recorder.events, [violation]
+    else:
+        result = run(bug_reproduction(flaw).run)
+        header, events = result.header, result.events
+        own = [
+            one for each in result.results for one in each.violations if one.rule not in BEYOND_TRIGGER.get(flaw, ())
+        ]
+
+    def gap_with(*planted: Violation) -> GapKind | None:
+        gap = acceptance_of(failed(on_whole_kafka(), header, events, [*own, *planted]), [flaw])
+        return gap and gap.kind
+
+    first = min(own, key=lambda one: one.time_us)
+    elsewhere = Violation(first.rule, "", (), first.time_us, node=99, key="other-0")
+    mistakes = {"another rule": replace(first, rule="DenialEnforced"), "earlier": replace(first, time_us=0)}
+    # A cluster without a controller takes every object with it, but not their logs.
+    is_total = not {"EventuallyLeaderElected", "ControllerAvailability"}.isdisjoint(rules_of(flaw))
+    mistakes["elsewhere"] = replace(elsewhere, rule="LogMatching") if is_total else elsewhere
+    assert gap_with() is GapKind.ACCEPTED_FLAW
+    assert [name for name, mistake in mistakes.items() if gap_with(mistake)] == []
+
+
+@pytest.mark.parametrize("flaw", WRITTEN)
+def test_a_history_that_just_misses_the_trigger_names_no_flaw(flaw: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(attribution, "flaws_in_run", lambda _: WITH_TRIGGER)
+    assert not is_accepted(*WRITTEN[flaw](False))
+
+
+@pytest.mark.parametrize("missing", [None, "fault", "no-op records", "time", "end of the fault"])
+def test_a_lost_answer_needs_no_logged_fault_if_no_op_records_stay_unwritten(missing: str | None) -> None:
+    cluster = _migration()
+    properties = {"metadata.max.idle.interval.ms": "0" if missing == "no-op records" else "100"}
+    cluster.header.update(Header(target="kafka", observations=["log-append"], properties=properties))
+    _driver(cluster, "DUAL_WRITE")
+    cluster.observe("zk-committed", 201, {"zxid": 1, "znodes": {"/migration": 1}})
+    duration_us = END_US * (missing == "end of the fault")
+    cluster.fault("isolate", {"nodes": [1 if missing == "fault" else 101], "duration_us": duration_us})
+    end = cluster.observe("node-started", 1, {}, at_us=2_000_000 if missing == "time" else END_US)
+    spec = on_whole_kafka("3.9.1", "migration")
+    assert is_accepted(cluster, at(end, "MigrationEventuallyCompletes"), spec=spec) == (missing is None)
+
+
+@pytest.mark.parametrize("missing", [None, "last offset", "same leader", "idle log", "same record"])
+def test_a_compacted_tail_explains_a_final_read_that_cannot_reach_the_end(missing: str | None) -> None:
+    cluster = Cluster()
+    cluster.of_replica("log-append", 1, role="leader", base_offset=0, records=["a", "b"])
+    cluster.of_replica("log-compacted", 1, end_offset=2, removed=[0 if missing == "last offset" else 1])
+    if missing == "same record":
+        cluster.of_replica("log-append", 1, role="follower", base_offset=1, records=["c"])
+    cluster.of_replica("leader-start", 2 if missing == "same leader" else 1, end_offset=2)
+    if missing == "idle log":
+        cluster.of_replica("log-append", 1, role="leader", base_offset=2, records=["c"])
+    read = cluster.client("fail", "final-read", "t-0", {}, error="TIMED_OUT")
+    spec = on_whole_kafka("3.9.1", "zk")
+    assert is_accepted(cluster, at(read, "EventuallyReadable", "t-0"), spec=spec) == (missing is None)
+
+
+@pytest.mark.parametrize(("has_led", "is_known"), [(False, False), (True, True)])
+def test_a_gap_explains_lost_records_only_once_its_replica_has_led(has_led: bool, is_known: bool) -> None:
+    cluster, violation = WRITTEN["GAP-AFTER-ROLL"](True)
+    cluster.of_replica("leader-start", 2 if has_led else 1)
+    assert is_accepted(cluster, violation, Violation("NoAckedRecordLost", "", (), END_US, 1, "t-0")) == is_known
+
+
+@pytest.mark.parametrize(
+    ("f", "value", "has_recovered"),
+    [
+        ("log-truncate", {"end_offset": 0}, True),
+        ("log-truncate", {"end_offset": 5}, False),
+        ("log-append", {"base_offset": 0, "records": ["a"]}, True),
+        ("log-append", {"base_offset": 0, "records": ["(no record)"]}, False),
+    ],
+)
+def test_a_gap_explains_nothing_once_it_is_closed(f: str, value: dict[str, Any], has_recovered: bool) -> None:
+    cluster, violation = WRITTEN["GAP-AFTER-ROLL"](True)
+    cluster.of_replica(f, 2, **value)
+    assert is_accepted(cluster, replace(violation, time_us=END_US)) != has_recovered
+
+
+@pytest.mark.parametrize(("end_offset", "has_recovered"), [(1, False), (2, True)])
+def test_a_late_proposal_explains_nothing_once_its_replica_has_caught_up(end_offset: int, has_recovered: bool) -> None:
+    cluster, violation = WRITTEN["LATE-ALTER-PARTITION"](True)
+    cluster.of_replica("log-append", 1, role="leader", base_offset=0, records=["a", "b"])
+    cluster.of_replica("log-append", 2, role="follower", base_offset=0, records=["a", "b"][:end_offset])
+    assert is_accepted(cluster, replace(violation, time_us=END_US)) != has_recovered
+
+
+@pytest.mark.parametrize(("node", "delay_us", "is_known"), [(2, 0, True), (2, 1, False), (3, 0, False)])
+def test_an_unsynced_start_explains_only_its_own_promise(node: int, delay_us: int, is_known: bool) -> None:
+    cluster = Cluster()
+    promise = cluster.observe("promise", 2, {"what": "fetch offset", "promised": 5, "durable": 4})
+    assert (
+        is_accepted(cluster, Violation("DurableBeforePromised", "", (), promise.time_us + delay_us, node)) == is_known
+    )
+
+
+@pytest.mark.parametrize(
+    ("shown", "is_known"),
+    [({"a": "1", "b": "2"}, True), ({"a": "7", "b": "2"}, False), ({"a": "1"}, False), ({"b": "3"}, False)],
+)
+def test_a_deleted_topic_explains_only_its_own_settings(shown: dict[str, str], is_known: bool) -> None:
+    cluster = Cluster(a="1")
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    cluster.create("new", b="2")
+    cluster.observe("node-started", 1, {})
+    read = cluster.client("ok", "describe-config", "t", {"entries": shown, "overrides": list(shown)})
+    violation = at(read, "AcknowledgedMetadataWrite", "t")
+    assert is_accepted(cluster, violation) == is_known
+    assert not is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "zk"))
+
+
+@pytest.mark.parametrize(("is_on_zookeeper", "value"), [(False, "1"), (True, "1"), (False, "7")])
+def test_a_migrated_broker_may_have_lagged_but_that_explains_only_a_read(is_on_zookeeper: bool, value: str) -> None:
+    cluster, name = _migration(), "retention.ms"
+    registered = {"broker_id": 1, "broker_epoch": 2, "incarnation_id": "a", "fenced": False}
+    cluster.commit(_COPIED, ("RegisterBrokerRecord", {**registered, "is_migrating": is_on_zookeeper}))
+    cluster.commit(("ConfigRecord", {"resource_type": "topic", "resource_name": "t", "name": name, "value": "1"}))
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    cluster.create("new")
+    read = cluster.client("ok", "describe-config", "t", {"entries": {name: value}, "overrides": [name]})
+    raised, spec = cluster.of_replica("log-start", 1, log_start_offset=5), on_whole_kafka("3.9.1", "migration")
+    is_known = value == "1" and not is_on_zookeeper
+    assert is_accepted(cluster, at(read, "AcknowledgedMetadataWrite", "t"), spec=spec) == is_known
+    assert not is_accepted(cluster, at(raised, "OnlyExpiredPrefixDeleted", "t-0", 1), spec=spec)
+
+
+@pytest.mark.parametrize(
+    ("writer", "value", "delay_us", "is_known"),
+    [(102, "1", 1_000_000, True), (102, "1", 1_000_001, False), (101, "1", 0, False), (102, "7", 0, False)],
+)
+def test_a_deleted_topics_setting_reaches_zookeeper_only_through_a_controller_that_has_it(
+    writer: int, value: str, delay_us: int, is_known: bool
+) -> None:
+    cluster, setting = _migration(), {"resource_type": "topic", "resource_name": "t", "name": "a"}
+    cluster.commit(_COPIED, ("ConfigRecord", {**setting, "value": "1"}))
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    cluster.create("new")
+    cluster.observe("node-started", 102, {})
+    cluster.observe("migration-claimed", writer, {"next_offset": 0, "epoch_start_offset": 0}, controller_epoch=2)
+    end = cluster.commit(("RemoveTopicRecord", {"topic_id": "new"}))
+    write = {"records": [[1000, "ConfigRecord", {**setting, "value": value}]], "end_offset": 1001, "role": "controller"}
+    violation = at(cluster.observe("metadata-applied", 201, write, at_us=end.time_us + delay_us), "WrittenBehind", "t")
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) == is_known
+
+
+@pytest.mark.parametrize(
+    ("eligible", "is_cleared", "is_known"),
+    [([3], False, True), ([], True, True), ([2], False, False), ([], False, False)],
+)
+def test_a_partition_stays_offline_by_a_known_flaw_only_after_its_trigger(
+    eligible: list[int], is_cleared: bool, is_known: bool
+) -> None:
+    cluster = Cluster()
+    cluster.change(leader=-1, isr=[], eligible_leader_replicas=[1, 2])
+    if is_cleared:
+        cluster.commit(("ClearElrRecord", {"name": "t"}))
+    else:
+        cluster.change(eligible_leader_replicas=eligible)
+    violation = Violation("IsrEventuallyConverges", "", (), END_US, key="t-0")
+    assert is_accepted(cluster, violation) == is_known
+    cluster.change(leader=1, isr=[1])
+    assert not is_accepted(cluster, violation)
+
+
+@pytest.mark.parametrize(("read", "is_known"), [("aab", True), ("aabb", False)])
+def test_a_resent_batch_explains_no_other_duplicate_of_its_topic(read: str, is_known: bool) -> None:
+    cluster = Cluster()
+    for node, epoch in ((1, 0), (2, 1)):
+        cluster.of_replica("log-opened", node)
+        cluster.of_replica("log-append", node, role="leader", records=["a"], producer=[7, epoch, 0])
+    final = cluster.client("ok", "final-read", "t-0", {"records": list(enumerate(read))})
+    assert is_accepted(cluster, at(final, "duplicate", "t-0")) == is_known
+
+
+@pytest.mark.parametrize(("elections", "delay_us", "is_known"), [(2, 0, True), (1, 0, False), (2, 3_000_000, False)])
+def test_a_second_election_of_a_coordinator_counts_only_while_it_can_load(
+    elections: int, delay_us: int, is_known: bool
+) -> None:
+    cluster = Cluster()
+    for epoch in range(elections):
+        cluster.of_replica("leader-start", 1, epoch)
+    loaded = cluster.observe("coordinator-loaded", 1, {"loaded_to": 5, "log_end_offset": 5}, "t-0")
+    violation = Violation("GroupStateMatchesLog", "", (), loaded.time_us + delay_us, 1, "t-0")
+    assert is_accepted(cluster, violation) == is_known
+
+
+@pytest.mark.parametrize(("topic", "is_known"), [("t", True), ("u", False)])
+def test_a_late_write_explains_what_a_rollback_lacks_only_for_its_owner(topic: str, is_known: bool) -> None:
+    cluster, write = WRITTEN["MIG-LATE-SETTING"](True)
+    rollback = Violation("RolledBackWhole", "", (), END_US, key=topic)
+    assert is_accepted(cluster, write, rollback, spec=on_whole_kafka("3.9.1", "migration")) == is_known
+
+
+@pytest.mark.parametrize(
+    ("steps", "is_known"),
+    [
+        ("claim lose copy", True),
+        ("lose claim copy", True),
+        ("lose register claim copy", False),
+        ("claim copy lose", False),
+    ],
+)
+def test_a_copy_explains_a_lost_record_only_if_no_controller_saw_the_restart(steps: str, is_known: bool) -> None:
+    cluster = _migration()
+    broker = "RegisterBrokerRecord", {"broker_id": 2, "broker_epoch": 2, "incarnation_id": "a", "fenced": False}
+    value = {"records": [[0, *broker]], "end_offset": 1, "role": "controller"}
+    claim = {"next_offset": 0, "epoch_start_offset": 0}
+    actions: dict[str, Callable[[], object]] = {
+        "lose": lambda: cluster.lose(2),
+        "register": lambda: cluster.observe("metadata-applied", 201, value),
+        "claim": lambda: cluster.observe("migration-claimed", 101, claim, controller_epoch=2),
+        "copy": lambda: cluster.commit(_COPIED),
+    }
+    for step in steps.split():
+        actions[step]()
+    violation = at(cluster.of_replica("log-opened", 2), "UncleanReplicaExcluded", "t-0", 2)
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) == is_known
+    assert not is_accepted(cluster, replace(violation, node=1), spec=on_whole_kafka("3.9.1", "migration"))
+
+
+@pytest.mark.parametrize("has_written_again", [False, True])
+def test_an_answer_can_be_lost_before_the_driver_has_updated_the_brokers(has_written_again: bool) -> None:
+    cluster, write = _migration(), {"zxid": 1, "znodes": {"/migration": 1}}
+    _driver(cluster, "KRAFT_CONTROLLER_TO_BROKER_COMM")
+    cluster.observe("zk-committed", 201, write)
+    cluster.fault("reset", {"nodes": [101], "duration_us": 0})
+    _driver(cluster, "DUAL_WRITE")
+    if has_written_again:
+        cluster.observe("zk-committed", 201, write, at_us=3_000_000)
+    cluster.observe("server-fault", 101, {"at_us": 4_000_000, "lines": [FOREIGN_WRITE]}, at_us=END_US)
+    violation = Violation("MigrationEventuallyCompletes", "", (), END_US)
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) != has_written_again
+
+
+@pytest.mark.parametrize("is_promise", [False, True])
+def test_a_departing_member_explains_only_the_response_that_has_acknowledged_without_it(is_promise: bool) -> None:
+    cluster = Cluster()
+    cluster.header.update(Header(mode="zk", zookeepers=[101]))
+    cluster.change(removing_replicas=[2])
+    promise = cluster.of_replica("produce-answered", 1, base_offset=0, end_offset=1, records=["a"])
+    own, other = (cluster.observe("txn-response", 1, {"request": one, "producer": [-1, -1]}, "app") for one in (1, 2))
+    early = at(promise, "AnsweredOnceCommitted", "t-0", 2)
+    wrong = at(own if is_promise else other, "TxnResponseIsTrue", "app", 1)
+    assert is_accepted(cluster, early, wrong, spec=on_whole_kafka("3.9.1", "zk")) == is_promise
+
+
+def test_a_flaw_is_named_although_one_with_another_trigger_includes_its_code() -> None:
+    cluster = Cluster()
+    cluster.header.update(Header(mode="zk", zookeepers=[101]))
+    violation = at(cluster.change(removing_replicas=[2]), "LeaderCandidateCompleteness", "t-0", 2)
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "zk"))
+
+
+@pytest.mark.parametrize("replicas", [[3, 1, 2], [1, 2, 3]])
+def test_a_kept_removal_explains_its_own_request_after_the_topic_is_gone(replicas: list[int]) -> None:
+    cluster = Cluster()
+    cluster.change(removing_replicas=[2])
+    cluster.client("invoke", "reassign", "t-0", {"replicas": [3, 1, 2]})
+    cluster.change(replicas=[3, 1, 2], adding_replicas=[3])
+    answer = cluster.client("ok", "reassign", "t-0", {"replicas": replicas})
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "id"}))
+    violation = Violation("ReassignmentTakesEffect", "", (answer.index,), END_US, key="t-0")
+    assert is_accepted(cluster, violation) == (replicas == [3, 1, 2])
+
+
+def test_a_deletion_that_has_promised_copies_explains_nothing() -> None:
+    cluster, violation = WRITTEN["GROUP-UNREPLICATED-DELETION"](True)
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1"))
+    cluster.of_replica("produce-answered", 1, base_offset=5, end_offset=6, records=["a"])
+    assert not is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1"))
+
+
+@pytest.mark.parametrize("is_last_exit", [True, False])
+def test_a_snapshot_explains_a_missing_controller_only_if_it_caused_the_last_exit(is_last_exit: bool) -> None:
+    cluster, exited = WRITTEN["MIG-SNAPSHOT-BEFORE-COPY"](True)
+    other = cluster.observe("node-stopped", 101, {"how": "shutdown", "exit_code": 1, "log_tail": []})
+    missing = replace(exited if is_last_exit else at(other, "", node=101), rule="ServerEventuallyReturns")
+    assert is_accepted(cluster, missing, spec=on_whole_kafka("3.9.1", "migration")) == is_last_exit
+
+
+@pytest.mark.parametrize("has_failed_over", [False, True])
+def test_a_lost_claim_does_not_explain_that_the_next_driver_is_stuck(has_failed_over: bool) -> None:
+    cluster = _migration()
+    _driver(cluster, "BECOME_CONTROLLER")
+    cluster.observe("zk-committed", 201, {"zxid": 1, "znodes": {"/controller": 1, "/controller_epoch": 1}})
+    if has_failed_over:
+        _driver(cluster, "INACTIVE")
+    violation = Violation("MigrationEventuallyCompletes", "", (), END_US)
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) != has_failed_over
+
+
+@pytest.mark.parametrize(("isr", "is_known"), [([3], True), ([3, 1], False)])
+def test_a_changed_reassignment_explains_a_loss_only_if_it_drops_the_last_member(
+    isr: list[int], is_known: bool
+) -> None:
+    cluster = Cluster()
+    cluster.change(replicas=[3, 1, 2], adding_replicas=[3], isr=isr, leader=3)
+    cluster.change(replicas=[1, 2], adding_replicas=[], leader=-1)
+    cluster.change(replicas=[3, 1, 2], adding_replicas=[3])
+    violation = at(cluster.of_replica("log-opened", 3), "LeaderCandidateCompleteness", "t-0", 3)
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "zk")) == is_known
+
+
+@pytest.mark.parametrize(("state", "is_known"), [("SYNC_KRAFT_TO_ZK", True), ("BECOME_CONTROLLER", False)])
+def test_a_quota_removal_fails_also_if_it_waits_for_the_synchronisation(state: str, is_known: bool) -> None:
+    cluster, quota = _migration(), {"entity_type": "client", "entity_name": "c", "key": "rate"}
+    cluster.commit(_COPIED, ("ClientQuotaRecord", {**quota, "value": 1.0}))
+    _driver(cluster, state)
+    cluster.commit(("ClientQuotaRecord", {**quota, "value": None}))
+    violation = at(_dual_write(cluster), "WrittenUpToOffset", "client:c")
+    assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "migration")) == is_known
+
+
+def test_a_flaw_line_names_its_violation_and_the_release_with_the_fix() -> None:
+    cluster, violation = WRITTEN["KAFKA-20321"](True)
+    result = failed(
+        on_whole_kafka("4.2.0"),
+        cluster.header,
+        cluster.recorder.events,
+        [violation, replace(violation, rule="StrongIsr")],
+    )
+    add_known_causes(violations := violations_of(result.results), result)
+    new, known = flaw_lines(violations)
+    assert new == "no known flaw of this release explains StrongIsr"
+    assert known.startswith("KAFKA-20321 explains NoRecordAfterRevocation on t-0. The Java consumer ")
+    assert known.endswith("fixed in Java client 4.3.0")
+
+
+@pytest.mark.parametrize("has_registered", [False, True])
+def test_a_loss_is_known_only_if_the_former_process_of_its_broker_was_elected(has_registered: bool) -> None:
+    cluster = Cluster()
+    cluster.lose(2)
+    if has_registered:
+        cluster.register(2)
+    cluster.change(leader=2)
+    violation = at(cluster.of_replica("leader-start", 2, epoch=1), "LeaderCompleteness", "t-0", 2)
+    assert is_accepted(cluster, violation) != has_registered
+
+
+def test_a_release_with_the_fix_and_the_model_lack_a_flaw_of_the_java_client() -> None:
+    specs = on_whole_kafka("4.2.0"), on_whole_kafka("4.3.0"), RunSpec(1).with_release("4.2")
+    assert ["KAFKA-20321" in flaws_in_run(spec) for spec in specs] == [True, False, False]
+
+
+def test_a_run_whose_checker_has_crashed_is_never_accepted() -> None:
+    cluster, violation = WRITTEN["GAP-AFTER-ROLL"](True)
+    result = failed(on_whole_kafka(), cluster.header, cluster.recorder.events, [violation])
+    assert acceptance_of(result, ["GAP-AFTER-ROLL"]) is not None
+    result.results.append(Result("ledger", claims=[Claim(ClaimKind.COMPLETE_RUN)], crashed=True))
+    assert acceptance_of(result, ["GAP-AFTER-ROLL"]) is None
+
+
+@pytest.mark.parametrize("epoch", [0, 1])
+def test_a_leadership_that_had_ended_by_the_registration_began_before_it(epoch: int) -> None:
+    cluster = Cluster()
+    cluster.of_replica("leader-start", 1)
+    cluster.lose(1)
+    cluster.change(leader=1)
+    cluster.register(1)
+    violation = at(cluster.of_replica("leader-start", 1, epoch), "LeaderCompleteness", "t-0", 1)
+    assert is_accepted(cluster, violation) == (epoch == 0)
+
+
+@pytest.mark.parametrize(
+    ("limits", "is_known"),
+    [([("1", "9")], True), ([("2", "9")], False), ([("", "9"), ("", None)], False), ([("", "9"), ("1", "-1")], False)],
+)
+def test_only_a_brokers_present_limit_deletes_a_share_groups_state(
+    limits: list[tuple[str, str | None]], is_known: bool
+) -> None:
+    assert is_accepted(*WRITTEN["SHARE-STATE-RETENTION"](True, limits)) == is_known
+
+
+@pytest.mark.parametrize("change", ["is_early", "has_ended"])
+def test_a_deletion_outside_the_transaction_does_not_explain_its_missing_offset(change: str) -> None:
+    assert not is_accepted(*WRITTEN["GROUP-PENDING-DELETION"](True, **{change: True}))
+
+
+def test_retention_in_another_log_of_share_states_explains_nothing() -> None:
+    assert not is_accepted(*WRITTEN["SHARE-STATE-RETENTION"](True, log="__share_group_state-1"))
+
+
+@pytest.mark.parametrize("has_restarted", [True, False])
+def test_an_early_marker_in_the_decisions_own_epoch_needs_a_restart(has_restarted: bool) -> None:
+    cluster, log = Cluster(), "__transaction_state-0"
+    state = {"state": "PrepareAbort", "why": "end", "partitions": ["t-0"], "partition": log, "record_offset": 3}
+    cluster.observe("txn-state-written", 1, state, "app", producer_id=7, coordinator_epoch=5)
+    cluster.observe("node-started", 1 if has_restarted else 2, {})
+    marker = {"role": "leader", "base_offset": 0, "records": ["m"], "marker": ["ABORT", 5], "producer": [7, 0, -1]}
+    append = cluster.observe("log-append", 2, marker, "t-0")
+    assert is_accepted(cluster, at(append, "DecisionIsFinal", "t-0")) == has_restarted
+
+
+@pytest.mark.parametrize(("shown", "is_named"), [("-1", True), ("5", False)])
+def test_a_revived_setting_of_a_broker_hides_the_default_of_the_cluster(shown: str, is_named: bool) -> None:
+    cluster, setting = Cluster(), {"resource_type": "broker", "name": "log.retention.bytes"}
+    own = cluster.commit(("ConfigRecord", {**setting, "resource_name": "1", "value": "-1"}))
+    cluster.observe("raft-snapshot-created", 1, {"end_offset": own.end_offset})
+    cluster.commit(("ConfigRecord", {**setting, "resource_name": "", "value": "444"}))
+    cluster.commit(("ConfigRecord", {**setting, "resource_name": "1", "value": None}))
+    cluster.observe("node-started", 1, {})
+    settings = {"log.retention.bytes": shown}
+    partitions = {"t-0": ["id", -1, 0, [1, 2], [1, 2]]}
+    end = cluster.observe(
+        "broker-described", 1, {"partitions": partitions, "topics": {}, "settings": settings, "acls": None}
+    )
+    assert is_accepted(cluster, at(end, "EventuallyMetadataConverges", node=1)) == is_named

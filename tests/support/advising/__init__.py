@@ -1,0 +1,1 @@
+"""Clusters and their files, for the tests of `advise`."""

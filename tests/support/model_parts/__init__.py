@@ -1,0 +1,1 @@
+"""Parts of the model, with fakes around them."""

@@ -1,0 +1,1 @@
+"""Exchanges in Kafka's protocol."""

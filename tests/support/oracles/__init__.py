@@ -1,0 +1,1 @@
+"""Second opinions on what the checkers say, computed without their code."""

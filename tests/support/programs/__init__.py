@@ -1,0 +1,1 @@
+"""Programs under test, and their dependencies, for `exec` and `client`."""

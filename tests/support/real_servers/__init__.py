@@ -1,0 +1,1 @@
+"""Stand-ins and sandboxes for real servers."""

@@ -1,0 +1,1 @@
+"""Violations and pages for the tests of reports."""

@@ -1,0 +1,1 @@
+"""Losses that the checkers tolerate, each with a mistake just outside its limit."""

@@ -1,0 +1,1 @@
+"""Histories of Kafka and ZooKeeper that a test writes event by event."""
