@@ -9,6 +9,9 @@ import jdk.internal.vm.Continuation;
 
 /** The hooks of Thread and VirtualThread. They pass what is done to a facade on to its virtual thread. */
 public final class Threads {
+    /** Linux ends a timed wait this much later than it was asked to (`timer_slack_ns`). */
+    private static final long TIMER_SLACK_NS = 50_000;
+
     private static List<String> neverStarted;
 
     private Threads() {}
@@ -77,7 +80,8 @@ public final class Threads {
 
     /** Sets the timeout of the thread that has just blocked. */
     public static Future<?> schedule(Thread blocked, Runnable timeout, long delay, TimeUnit unit) {
-        return Simulation.schedule(unit.toNanos(delay), Simulation.process(), null, timeout);
+        long delayNs = Math.min(unit.toNanos(delay), Long.MAX_VALUE - TIMER_SLACK_NS) + TIMER_SLACK_NS;
+        return Simulation.schedule(delayNs, Simulation.process(), null, timeout);
     }
 
     public static void leaveUnblockingToScheduler() {}

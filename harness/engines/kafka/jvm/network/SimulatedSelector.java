@@ -26,6 +26,7 @@ final class SimulatedSelector extends AbstractSelector {
     private static final int FREE_SELECTIONS = 4;
     private static final long FIRST_CHARGE_NS = 10_000;
     private static final long HIGHEST_CHARGE_NS = 1_000_000;
+    private static final long MILLISECOND_NS = 1_000_000;
 
     private final List<Key> keys = new ArrayList<>();
     private final Set<SelectionKey> selected = new LinkedHashSet<>();
@@ -56,7 +57,17 @@ final class SimulatedSelector extends AbstractSelector {
 
     @Override
     public int select(long timeoutMs) {
-        return selectWithin(timeoutMs == 0 ? Long.MAX_VALUE : TimeUnit.MILLISECONDS.toNanos(timeoutMs));
+        return selectWithin(timeoutMs == 0 ? Long.MAX_VALUE : withSlack(TimeUnit.MILLISECONDS.toNanos(timeoutMs)));
+    }
+
+    /**
+     * Linux lets epoll wait a thousandth longer (`select_estimate_accuracy`). Programs rely on that: a client that finds
+     * its request exactly as old as the timeout waits for a whole timeout again. A shortened timeout must pass the next
+     * millisecond as well, so it gets up to a hundredth.
+     */
+    private static long withSlack(long timeoutNs) {
+        long slackNs = Math.clamp(timeoutNs / 1_000, Math.min(timeoutNs / 100, MILLISECOND_NS), 100 * MILLISECOND_NS);
+        return Math.min(timeoutNs, Long.MAX_VALUE - slackNs) + slackNs;
     }
 
     @Override

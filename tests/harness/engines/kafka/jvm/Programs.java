@@ -58,6 +58,11 @@ public final class Programs {
 
     public static void main(String[] arguments) throws Exception {
         switch (arguments[0]) {
+            case "waits" -> {
+                long beganMs = System.currentTimeMillis();
+                Selector.open().select(Long.parseLong(arguments[1]));
+                say(String.valueOf(System.currentTimeMillis() - beganMs));
+            }
             case "ticks" -> ticks();
             case "clocks" -> clocks();
             case "spins" -> spins();

@@ -70,6 +70,12 @@ def test_an_hour_passes_and_a_jump_moves_only_the_wall_clock(jvm: VirtualJvm, ju
     assert until(jvm, 4_000) == [(3_600, clocks), (3_600, 0)]
 
 
+@pytest.mark.parametrize(("timeout_ms", "waited_ms"), [(10, 10), (200, 201), (30_000, 30_030), (600_000, 600_100)])
+def test_a_selector_waits_a_little_longer_than_its_timeout(jvm: VirtualJvm, timeout_ms: int, waited_ms: int) -> None:
+    jvm.start(1, "Programs", "waits", str(timeout_ms))
+    assert until(jvm, 700)[0][1] == str(waited_ms)
+
+
 def test_busy_loops_let_time_pass(jvm: VirtualJvm) -> None:
     jvm.start(1, "Programs", "spins")
     assert until(jvm, 5) == [(1.0, "done"), (1.0, 0)]
