@@ -33,6 +33,8 @@ settings.register_profile(
 settings.load_profile("repeatable")
 
 os.environ.pop("COLUMNS", None)
+# A process that makes an AOT cache would outlive its test.
+os.environ.setdefault("FENCEPOST_AOT_CACHE", "off")
 # With the default, a tenth of the time goes into walking through thousands of collected tests and their modules.
 gc.set_threshold(50_000, 20, 200)
 

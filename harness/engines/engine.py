@@ -1,7 +1,7 @@
 """What an engine offers: it says which parts of a spec it cannot follow, and performs and checks the others."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
 from typing import NamedTuple, Protocol
@@ -32,11 +32,13 @@ class EngineRun(ABC):
     spec: complete, with the generated cluster, faults and operations.
     header: complete once the run has ended. Extra runs add what they have shown.
     crash: an exception of the model or of a plugin.
+    is_warm: it has used a JVM in which earlier runs may have left something behind.
     """
 
     spec: RunSpec
     header: Header
     crash: Crash | None = None
+    is_warm = False
 
     @abstractmethod
     def advance(self, until_us: int | None = None) -> None:
@@ -94,6 +96,10 @@ class EngineRun(ABC):
     def compare_with(self, baseline: EngineRun) -> None:  # noqa: B027  The model asks a baseline at each decision.
         """Note in the header and in `findings` where a patch has differed from its baseline. Both runs have ended."""
 
+    def trace_for(self, violation: ReportedViolation) -> Trace | None:
+        """Return the messages that have led to a violation. The model keeps none, because it can trace a replay."""
+        return None
+
     def leave_open(self, kind: GapKind, why: str) -> None:
         """Note in the header why a run with a plugin or with Kafka's code cannot be VALID."""
         self.header.plugin_gaps = [*self.header.plugin_gaps, [kind, why]]
@@ -104,7 +110,6 @@ class Repetition(NamedTuple):
 
     crash: why it has ended early.
     acts: those of the known flaws in Kafka's code, if they were traced.
-    trace_for: returns the messages that have led to a violation, if the engine cannot trace them later.
     logs: those of real servers, by the names of their files.
     messages: those of whole Kafka, if the spec's inspection asks for them.
     """
@@ -112,7 +117,6 @@ class Repetition(NamedTuple):
     events: Sequence[Event]
     crash: str | None = None
     acts: Sequence[Act] = ()
-    trace_for: Callable[[ReportedViolation], Trace | None] | None = None
     logs: Mapping[str, str] = MappingProxyType({})
     messages: Sequence[WireMessage] = ()
 

@@ -7,7 +7,7 @@ import shutil
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import lru_cache
 from pathlib import Path
 
@@ -22,13 +22,34 @@ def cache() -> Path:
     return Path(os.environ.get("XDG_CACHE_HOME") or "~/.cache").expanduser().absolute() / "fencepost"
 
 
+def folder_of(name: str, key: bytes | str) -> Path:
+    """Return where `cached` keeps a folder."""
+    return cache() / f"{name}-{key if isinstance(key, str) else hashlib.sha256(key).hexdigest()[:16]}"
+
+
+def found(name: str, key: bytes | str) -> Path | None:
+    """Return a folder of the cache, and note its use for `evict`. Return None if it is missing or damaged."""
+    if not _is_whole(folder := folder_of(name, key)):
+        return None
+    with suppress(OSError):  # the cache may be read-only
+        os.utime(folder)
+    return folder
+
+
+def evict(name: str, kept: int) -> None:
+    """Delete the folders of one name, except for so many that were made or found last."""
+    folders = [file.parent for file in cache().glob(f"{name}-*/{_CONTENTS}")]
+    for folder in sorted(folders, key=lambda folder: folder.stat().st_mtime_ns, reverse=True)[kept:]:
+        shutil.rmtree(folder, ignore_errors=True)
+
+
 def cached(name: str, key: bytes | str, fill: Callable[[Path], object]) -> Path:
     """Return a folder of the cache, which is filled first if it is missing or damaged. Raises InputError.
 
     key: a version, or the bytes of everything that the contents depend on.
     fill: writes the contents into an empty folder. That is renamed afterwards, so they must not mention its path.
     """
-    folder = cache() / f"{name}-{key if isinstance(key, str) else hashlib.sha256(key).hexdigest()[:16]}"
+    folder = folder_of(name, key)
     if _is_whole(folder):
         return folder
     try:
@@ -88,4 +109,8 @@ def _checksum(file: Path) -> int:
 
 @lru_cache(maxsize=4096)
 def _checksum_as_of(file: Path, _size: int, _changed_ns: int) -> int:
-    return zlib.crc32(file.read_bytes())
+    checksum = 0
+    with file.open("rb") as stream:
+        while block := stream.read(1 << 18):  # a file may have hundreds of MB
+            checksum = zlib.crc32(block, checksum)
+    return checksum

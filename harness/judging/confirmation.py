@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 from itertools import product
-from operator import itemgetter
 
 from fencepost.harness.engines.choice import engine_of
+from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.engines.kafka.following import agreement, is_same_harm
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -15,26 +15,26 @@ from fencepost.histories.text.plurals import count
 SEEDS = 6
 
 
-def with_best_seed(spec: RunSpec, watch: ProgressListener) -> tuple[RunSpec, list[str]]:
-    """Try `SEEDS` seeds from the spec's on. Return the spec to report, with a note if that is not the first.
+def with_best_seed(spec: RunSpec, watch: ProgressListener) -> tuple[RunSpec, EngineRun | None, list[str]]:
+    """Try `SEEDS` seeds from the spec's on. Return the spec to report, its run, and a note if it is not the first.
 
     It is the first with the simulation's harm, or else the first with any, or else the one that agrees longest.
     Each seed is tried with both forms of the faults. Raises FencepostError if the servers do not start.
     """
     followed = spec.followed
     if followed is None or (not followed.pinned and spec.schedule):  # a stored run has had its search
-        return spec, []
+        return spec, None, []
     forms = [spec, *([spec.with_schedule(followed.pinned)] if tuple(followed.pinned) != spec.schedule else [])]
-    ranked: list[tuple[tuple[bool, bool, int], RunSpec]] = []
+    best, best_run, best_rank = spec, None, (False, False, -1)
     for seed, form in product(range(spec.seed, spec.seed + SEEDS), forms):
         run = engine_of(spec).begin(attempt := replace(form, seed=seed), watch=watch)
         run.advance()
         broken = [violation.rule for violation in violations_of(run.results)] if run.is_finished else []
         is_same = is_same_harm(followed, broken)
-        ranked.append(((is_same, bool(broken), agreement(followed, run.events, spec.shape)[0]), attempt))
+        if (rank := (is_same, bool(broken), agreement(followed, run.events, spec.shape)[0])) > best_rank:
+            best, best_run, best_rank = attempt, run, rank
         if is_same:
             break
-    best = max(ranked, key=itemgetter(0))[1]
-    tried = f"{count(ranked[-1][1].seed - spec.seed + 1, 'seed')} tried from {spec.seed} on; this is seed {best.seed}"
+    tried = f"{count(seed - spec.seed + 1, 'seed')} tried from {spec.seed} on; this is seed {best.seed}"
     tried += "" if best.faults == spec.faults else ", with each fault at its time and node in the simulation"
-    return best, [tried] if len(ranked) > 1 else []
+    return best, best_run, [] if attempt == spec else [tried]

@@ -23,7 +23,7 @@ from fencepost.harness.simulation.crash import drive
 from fencepost.harness.simulation.execution import Execution
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Collection, Container
 
     from fencepost.harness.spec.run_spec import RunSpec
 
@@ -57,18 +57,18 @@ def examined(
     run: EngineRun,
     position: int = 0,
     watch: ProgressListener = NO_PROGRESS,
-    is_accepted: Callable[[], bool] = lambda: False,
+    confirmed_rules: Container[str] = (),
 ) -> RunResult:
     """Run to the end, ask each question that applies, and return the result. Call it once.
 
     position: the run's number in its campaign, from 0. A campaign checks determinism only in a sample.
-    is_accepted: whether the campaign does not count the run's failure. Whole Kafka then samples it like a pass.
+    confirmed_rules: earlier runs of the campaign have broken these without a known flaw, so that needs no repetition.
     """
     run.advance()
     extra_runs = ExtraRuns(run.events, watch=watch)
     note_code_activity(run)
     check_shared_state(run)
-    again = ask_about_determinism(run, extra_runs, position, is_accepted)
+    again = ask_about_determinism(run, extra_runs, position, confirmed_rules)
     baseline = ask_for_baseline(run, extra_runs)
     controller_flaws = ask_about_kafka_code(run, extra_runs, again.acts)
     if run.spec.whole_kafka is None:  # nothing can repair Kafka itself
@@ -79,8 +79,8 @@ def examined(
     result.controller_flaws = controller_flaws
     add_baseline(result, baseline)
     extra_runs.hand_over(run, result)
-    if again.trace_for is not None:
-        explain_by_messages(result, again.trace_for)
+    if run.spec.whole_kafka is not None:
+        explain_by_messages(result, run.trace_for)
     return result
 
 

@@ -75,6 +75,11 @@ class BrokenRules:
         elif firsts:
             self.unexplained += 1
 
+    @property
+    def unexplained_rules(self) -> frozenset[str]:
+        """The rules that some run has broken without a known flaw."""
+        return frozenset(breach.violation.rule for breach in self._breaches.values() if not breach.flaw_ids)
+
     def worst_first(self) -> list[Breach]:
         """Return all breaches: guarantees first, and of one rule, those that no flaw explains."""
         return sorted(

@@ -56,7 +56,8 @@ class SeedOutcome:
     replay: the command that repeats the stored run, if that is not `fencepost replay`.
     details: further lines about its violations.
     extra: JSON data of the campaign's subject.
-    private: the run's whole report. It is not written to the journal, because it may hold the user's records.
+    private: the run's whole report, for storing `result` or for the campaign's subject.
+        It is not written to the journal, because it may hold the user's records.
     figures: with a plugin's change, the measures of its baseline and of its own run.
     kafka_probes: with --kafka-coverage, JaCoCo's probes of its own run, by class.
     wall_seconds: how long a run in real time took.

@@ -11,22 +11,20 @@ A run then stops at that violation, and no time is spent on HTML reports or on t
 
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import replace
-from functools import partial
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.engines.choice import engine_of
-from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.judging.acceptance import acceptance_of
 from fencepost.harness.judging.run import examined
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.runs.run_report import report_of, store_run
+from fencepost.harness.results.runs.run_report import report_of, store_with_report
 from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.search.branching.cases import branch_cases
@@ -46,16 +44,18 @@ def simulate_seed(
     seed: int,
     branches: int = 0,
     earlier_flaws: Sequence[Attribution] | None = None,
+    confirmed_rules: Container[str] = (),
 ) -> SeedOutcome:
     """Simulate and check one seed. If its own run passes but one of its branches fails, the seed fails.
 
     earlier_flaws: as released, the attributions that it may reuse.
+    confirmed_rules: earlier seeds have broken these without a known flaw.
     """
     started_s, began_s = cpu_seconds(), time.monotonic()
     sought = config.sought if config.search_only else None
     with infrequent_gc():
         run = engine_of(config.spec).begin(replace(config.spec, seed=seed), sought, is_search=True)
-        result = examined(run, position=seed - config.first, is_accepted=partial(_is_accepted, config, run))
+        result = examined(run, position=seed - config.first, confirmed_rules=confirmed_rules)
         name_flaws(result, earlier=earlier_flaws)
         outcome = outcome_of(config, result)
         if isinstance(run, CheckedExecution):
@@ -96,18 +96,9 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
         outcome.away = result.away  # downtime
         outcome.kernel_events = result.kernel_events
         outcome.virtual_us = result.end_us
-        outcome.result = result if config.stores(outcome) else None
+        if config.stores(outcome):
+            outcome.result, outcome.private = result, report
     return outcome
-
-
-def _is_accepted(config: CampaignConfig, run: EngineRun) -> bool:
-    """Return whether accepted flaws explain the failure of whole Kafka. With a patch, that needs the baseline's run."""
-    if not config.accepted or run.spec.has_patch:
-        return False
-    result = run.concluded()
-    name_flaws(result)
-    gap = acceptance_of(result, config.accepted)
-    return gap is not None and gap.kind is GapKind.ACCEPTED_FLAW
 
 
 def _unless_accepted(config: CampaignConfig, result: RunResult, outcome: SeedOutcome) -> SeedOutcome:
@@ -143,17 +134,18 @@ def store_runs(config: CampaignConfig, outcome: SeedOutcome, own_suffix: str = "
 
     own_suffix: ends the name of its own run.
     """
-    for result, suffix in ((outcome.result, own_suffix), (outcome.branch, "-branch")):
+    for result, built, suffix in ((outcome.result, outcome.private, own_suffix), (outcome.branch, None, "-branch")):
         if result is None:
             continue
+        report = built or report_of(result, config.not_modelled)
         try:
             outcome.run_directory = None
-            outcome.run_directory = str(store_run(result, config.store, config.not_modelled, result.spec.name + suffix))
+            outcome.run_directory = str(store_with_report(result, report, config.store, result.spec.name + suffix))
             if not config.search_only:
-                outcome.unstored = report_failure(result, report_of(result, config.not_modelled))
+                outcome.unstored = report_failure(result, report)
         except StoreError as error:
             outcome.unstored = str(error)
         if outcome.unstored is not None and outcome.violations:
             # The failure could not be stored. Keep its input, so that it can still be shrunk.
             outcome.spec = result.spec
-    outcome.result = outcome.branch = None
+    outcome.result = outcome.branch = outcome.private = None

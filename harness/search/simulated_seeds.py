@@ -60,7 +60,9 @@ class SimulatedSeeds(SystemUnderTest):
             for seed in range(config.first, config.first + config.seeds):
                 while not campaign.knows_earlier_flaws(seed):
                     yield NotYet()
-                run = SeedRun(config, seed, self.branches, campaign.earlier_flaws(seed))
+                run = SeedRun(
+                    config, seed, self.branches, campaign.earlier_flaws(seed), campaign.broken.unexplained_rules
+                )
                 yield Case(None, run)
 
         yield Round(None, cases(), config.seeds)
@@ -80,13 +82,14 @@ class SeedRun:
     seed: int
     branches: int
     earlier_flaws: Sequence[Attribution] | None = None
+    confirmed_rules: frozenset[str] = frozenset()
 
     def __call__(self, _: StorePolicy) -> SeedOutcome:
         # Imported here, so that the parent process can start its workers sooner.
         from fencepost.harness.search.seed import simulate_seed
 
         set_deadline(deadline_s(self.config, 1 + self.branches))
-        outcome = simulate_seed(self.config, self.seed, self.branches, self.earlier_flaws)
+        outcome = simulate_seed(self.config, self.seed, self.branches, self.earlier_flaws, self.confirmed_rules)
         return for_parent(self.config, outcome)
 
 

@@ -45,10 +45,4 @@ class KafkaEngine:
     def repeat(self, spec: RunSpec, until_us: int | None = None, watch: ProgressListener = NO_PROGRESS) -> Repetition:
         run = KafkaRun(completed(spec), spec, watch=watch, is_fresh=True)
         run.advance()
-        return Repetition(
-            run.events,
-            next(iter(run.header.doubts), None),
-            trace_for=run.trace_for,
-            logs=run.logs,
-            messages=run.messages,
-        )
+        return Repetition(run.events, next(iter(run.header.doubts), None), logs=run.logs, messages=run.messages)

@@ -4,15 +4,20 @@ import atexit
 import math
 import os
 import re
+import subprocess
+import sys
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
+from fencepost.harness.engines.kafka.jvm.aot_cache import AotCache
 from fencepost.harness.engines.kafka.jvm.build import built_runtime
 from fencepost.harness.engines.kafka.jvm.virtual_jvm import WITH_C2, StaticParts, VirtualJvm
 from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.java.cache import folder_of
 from fencepost.harness.java.class_paths import entries_of, is_before, release_of
 from fencepost.harness.java.programs import debugger_option
 from fencepost.harness.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, Inspection
@@ -33,6 +38,10 @@ _MOST_LEFT_MB = 450
 _BASE_HEAP_MB, _SERVER_HEAP_MB, _HEAP_STEP_MB = 1_024, 40, 2_048
 #: After so many runs in a row, a JVM with C2 takes over. Its start costs several runs, so a shorter test would lose.
 _RUNS_WITHOUT_C2 = 25
+#: With the value `off`, no AOT cache is made or used.
+AOT_VARIABLE = "FENCEPOST_AOT_CACHE"
+#: A training that has failed, or was killed, is tried again after this time.
+_TRAINING_AGAIN_S = 3_600
 
 
 class Agent(NamedTuple):
@@ -80,6 +89,24 @@ def with_programs(class_path: str) -> str:
     return f"{built_runtime().compile_program('virtual-kafka', sources, release, failure)}{os.pathsep}{release}"
 
 
+def aot_cache_of(class_path: str) -> AotCache:
+    """Return the AOT cache for a result of `with_programs`. It may not exist yet."""
+    return AotCache(built_runtime(), class_path, _STATIC_PARTS)
+
+
+def _begin_training(class_path: str) -> None:
+    """Let a process make a release's AOT cache, unless one does so already. It may outlive this one."""
+    log = folder_of(".training", aot_cache_of(class_path).key).with_suffix(".log")
+    command = ["nice", "-n", "19", sys.executable, "-P", "-m", f"{__package__}.training", release_of(class_path)]
+    with suppress(OSError):  # runs work without the cache
+        if log.exists() and time.time() - log.stat().st_mtime > _TRAINING_AGAIN_S:
+            log.unlink()
+        with log.open("x") as output:
+            # The shell ends at once, so that this process has no child to wait for.
+            detached = ["sh", "-c", '"$@" &', "sh", *command]
+            subprocess.run(detached, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0)
+
+
 def options_for(inspection: Inspection) -> tuple[str, ...]:
     """Return the JVM's options for a closer look. A thread may stay at a breakpoint for any time."""
     levels, port = inspection.log_levels, inspection.debug_port
@@ -98,23 +125,35 @@ def heap_mb_for(setup: VirtualSetup) -> int:
 
 @contextmanager
 def borrowed_jvm(
-    class_path: str, is_fresh: bool = False, agent: Agent = NO_AGENT, heap_mb: int = _HEAP_STEP_MB
+    class_path: str,
+    is_fresh: bool = False,
+    agent: Agent = NO_AGENT,
+    heap_mb: int = _HEAP_STEP_MB,
+    may_cache: bool = False,
 ) -> Iterator[VirtualJvm]:
     """Yield a JVM for one run. A later run finds its classes loaded and compiled, and costs about half as much.
 
     class_path: from `with_programs`.
     is_fresh: the JVM is new, and ends with the block.
     heap_mb: from `heap_mb_for`.
+    may_cache: the classes are those of a downloaded release. If they have no AOT cache, it is made after the run.
     """
     series = _Series(class_path, agent) if is_fresh else _series_of(class_path, agent)
     if series.runs == _RUNS_WITHOUT_C2 or (series.jvm is not None and series.jvm.most_heap_mb < heap_mb):
         series.close_jvm()
     options = (*agent.options, *(WITH_C2 if series.runs >= _RUNS_WITHOUT_C2 else ()))
-    jvm = series.jvm or VirtualJvm(built_runtime(), class_path, _STATIC_PARTS, options, agent.class_path, heap_mb)
+    lacks_cache = False
+    if (jvm := series.jvm) is None:
+        may_cache &= os.environ.get(AOT_VARIABLE) != "off"
+        prepared = aot_cache_of(class_path).find() if may_cache else None
+        lacks_cache = may_cache and prepared is None
+        jvm = VirtualJvm(built_runtime(), class_path, _STATIC_PARTS, options, agent.class_path, heap_mb, prepared)
     series.jvm, series.runs = None, series.runs + 1
     try:
         yield jvm
         jvm.end()
+        if lacks_cache:
+            _begin_training(class_path)
         if not is_fresh and jvm.escape is None and jvm.heap_mb < _MOST_LEFT_MB:
             series.jvm = jvm
     finally:

@@ -15,7 +15,7 @@ from fencepost.harness.engines.kafka.clients import VirtualClients
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
 from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
 from fencepost.harness.engines.kafka.first_difference import Side
-from fencepost.harness.engines.kafka.jvm.virtual_jvm import FileSystem
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import FileSystem, VirtualJvm
 from fencepost.harness.engines.kafka.jvms import NO_AGENT, borrowed_jvm, heap_mb_for, options_for
 from fencepost.harness.engines.kafka.message_list import begin_message_list, listed_messages
 from fencepost.harness.engines.kafka.migration.cluster import MigratingCluster
@@ -52,7 +52,7 @@ class KafkaRun(EngineRun):
     """Raises InputError without JDK 25, and `advance` raises FencepostError if a server does not start.
 
     given: the spec before it was completed.
-    is_fresh: it gets a new JVM, and keeps the messages for `trace_for`.
+    is_fresh: it gets a new JVM.
     has_evidence: False leaves the servers' messages and files unobserved, to measure what that costs.
     build: measures the classes of `--kafka-code`.
     logs: after the run, as in `RunResult`.
@@ -97,31 +97,37 @@ class KafkaRun(EngineRun):
         inspecting = options_for(self._setup.kafka.inspection)
         agent = agent._replace(edition=agent.edition + repr(self._setup.shared_by_jvm))
         agent = agent._replace(options=agent.options + inspecting)
-        with borrowed_jvm(self._class_path, self._is_fresh or bool(inspecting), agent, heap_mb_for(self._setup)) as jvm:
-            jvm.begin(self.spec.seed, _file_system_of(self.spec))
-            cluster = _kind_of_cluster(self._setup)(self._setup, jvm, self._class_path, self._has_evidence)
-            if cluster.evidence is not None and self._is_fresh:
-                self._evidence, cluster.evidence.keeps_messages = cluster.evidence, True
-            if self.build is not None:
-                self.build.begin(jvm)
-            is_compared = self.spec.has_patch and not self._is_fresh
-            if lists_messages := is_compared or self._setup.kafka.inspection.lists_messages:
-                begin_message_list(cluster)
-            cluster.points.faults = self.spec.schedule
-            clients = VirtualClients(cluster)
-            self._watch.begin("starting the servers")
-            start_servers(cluster, clients)
-            # An exception in the middle of a message to the JVM would leave the run unable to stop its clients.
-            with deferred() if _gets_signals() else nullcontext(threading.Event()) as interrupted:
-                execute(cluster, clients, self.spec, self._setup.recovery_us, self._watch, interrupted, self._end_us)
-            if interrupted.is_set():
-                raise KeyboardInterrupt
-            self.messages = listed_messages(cluster) if lists_messages else []
-            self._origin_us = cluster.clock.origin_us or 0
-            own = self._header_of(cluster).updated(self.header)
-            cluster.gaps += self.spec.further.doubts(is_real=True)
-            header, self._events = recorded_history(cluster, self.spec)
-            self.header, self.logs = with_claims(header.updated(own)), logs_of(cluster)
+        kafka, is_fresh = self._setup.kafka, self._is_fresh or bool(inspecting)
+        may_cache = self.build is None and not kafka.is_local_build and kafka.inspection.debug_port is None
+        with borrowed_jvm(self._class_path, is_fresh, agent, heap_mb_for(self._setup), may_cache) as jvm:
+            self.perform_in(jvm)
+
+    def perform_in(self, jvm: VirtualJvm) -> None:
+        """Perform the run in a JVM that has its class path."""
+        self.is_warm = jvm.runs > 0
+        jvm.begin(self.spec.seed, _file_system_of(self.spec))
+        cluster = _kind_of_cluster(self._setup)(self._setup, jvm, self._class_path, self._has_evidence)
+        self._evidence = cluster.evidence
+        if self.build is not None:
+            self.build.begin(jvm)
+        is_compared = self.spec.has_patch and not self._is_fresh
+        if lists_messages := is_compared or self._setup.kafka.inspection.lists_messages:
+            begin_message_list(cluster)
+        cluster.points.faults = self.spec.schedule
+        clients = VirtualClients(cluster)
+        self._watch.begin("starting the servers")
+        start_servers(cluster, clients)
+        # An exception in the middle of a message to the JVM would leave the run unable to stop its clients.
+        with deferred() if _gets_signals() else nullcontext(threading.Event()) as interrupted:
+            execute(cluster, clients, self.spec, self._setup.recovery_us, self._watch, interrupted, self._end_us)
+        if interrupted.is_set():
+            raise KeyboardInterrupt
+        self.messages = listed_messages(cluster) if lists_messages else []
+        self._origin_us = cluster.clock.origin_us or 0
+        own = self._header_of(cluster).updated(self.header)
+        cluster.gaps += self.spec.further.doubts(is_real=True)
+        header, self._events = recorded_history(cluster, self.spec)
+        self.header, self.logs = with_claims(header.updated(own)), logs_of(cluster)
 
     def _header_of(self, cluster: VirtualCluster) -> Header:
         setup = self._setup
@@ -159,7 +165,6 @@ class KafkaRun(EngineRun):
         return Side(HistoryIndex(self.header, self.events), self.messages, self._origin_us)
 
     def trace_for(self, violation: ReportedViolation) -> Trace | None:
-        """Return the messages of a fresh run up to a violation."""
         return self._evidence.trace(violation.time_us, [violation.key or ""]) if self._evidence else None
 
     def concluded(self, until_us: int | None = None) -> RunResult:

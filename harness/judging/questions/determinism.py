@@ -1,20 +1,22 @@
 """Is a run with a plugin or with Kafka's code a function of its spec? Replaying and shrinking rely on that."""
 
-from collections.abc import Callable
+from collections.abc import Container
 
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.engines.engine import EngineRun, Repetition
 from fencepost.harness.java.kafka_code.choice import Experiment
 from fencepost.harness.judging.extra_runs import ExtraRuns
+from fencepost.harness.judging.triggers import flaws_in_run, triggered_flaws
 from fencepost.harness.judging.variants import in_experiment
 from fencepost.harness.results.runs.replay import DETERMINISM_ADVICE
+from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.simulation.plugin_use import acts_during_run
 from fencepost.histories.text.durations import seconds
 
 #: A campaign repeats its first run, and then one in so many. It also repeats each failure.
 _RUNS_PER_REPETITION = 8
-#: Whole Kafka repeats each failure that counts, and the other runs of the seeds that are multiples of this.
-_SEEDS_PER_FRESH_JVM = 10
+#: Of the runs of a warm JVM, those of the seeds that are multiples of this are repeated, whatever their verdict.
+_SEEDS_PER_FRESH_JVM = 20
 _JAVA_ADVICE = "use Kafka's Time, and no thread, unseeded Random or static state"
 
 
@@ -28,18 +30,19 @@ def check_shared_state(run: EngineRun) -> None:
 
 
 def ask_about_determinism(
-    run: EngineRun, extra_runs: ExtraRuns, position: int, is_accepted: Callable[[], bool]
+    run: EngineRun, extra_runs: ExtraRuns, position: int, confirmed_rules: Container[str]
 ) -> Repetition:
     """Repeat a run that depends on foreign code, and leave it open if the histories differ.
 
     position: the run's number in its campaign, from 0.
-    is_accepted: whether its campaign does not count the run's failure. It is asked only of whole Kafka.
-    Returns the repetition, which traces the known flaws or the messages of a failure; an empty one if there was none.
+    confirmed_rules: earlier runs of its campaign have broken these, and no known flaw has explained that.
+    Returns the repetition, which traces the known flaws of a failure; an empty one if there was none.
     """
     spec, code = run.spec, run.spec.kafka_code
     if spec.whole_kafka is not None:
-        is_due = spec.seed % _SEEDS_PER_FRESH_JVM == 0 or (run.has_failed and not is_accepted())
-        return _in_fresh_jvm(run, extra_runs) if run.is_finished and is_due else Repetition(())
+        if run.is_warm and run.is_finished and _needs_fresh_jvm(run, confirmed_rules):
+            _repeat_in_fresh_jvm(run, extra_runs)
+        return Repetition(())
     advice = {" or ".join(plugin.file for plugin in spec.plugins): DETERMINISM_ADVICE} if acts_during_run(spec) else {}
     if code is not None and (spec.has_patch or run.has_failed):
         advice[code.build.words] = _JAVA_ADVICE
@@ -54,11 +57,19 @@ def ask_about_determinism(
     return again
 
 
-def _in_fresh_jvm(run: EngineRun, extra_runs: ExtraRuns) -> Repetition:
+def _needs_fresh_jvm(run: EngineRun, confirmed_rules: Container[str]) -> bool:
+    """Whether the run is in the sample, or is the first to break a rule without a known flaw."""
+    if run.spec.seed % _SEEDS_PER_FRESH_JVM == 0:
+        return True
+    violations = violations_of(run.results)
+    if not (new := {violation.subject for violation in violations if violation.rule not in confirmed_rules}):
+        return False
+    return not new <= triggered_flaws(flaws_in_run(run.spec), violations, run.header, run.events).keys()
+
+
+def _repeat_in_fresh_jvm(run: EngineRun, extra_runs: ExtraRuns) -> None:
     """If the run does not repeat, something that virtual time does not control has decided it, so nothing counts."""
     missing, again = extra_runs.repeat(run.spec)
-    if missing is None:
-        return again
-    course = f"it failed: {again.crash}" if again.crash else f"it differs from event {missing.index} on"
-    run.header.doubts = [f"the run is not deterministic: in a fresh JVM, {course}"]
-    return Repetition(())
+    if missing is not None:
+        course = f"it failed: {again.crash}" if again.crash else f"it differs from event {missing.index} on"
+        run.header.doubts = [f"the run is not deterministic: in a fresh JVM, {course}"]

@@ -62,6 +62,13 @@ def store_run(
     shrunk_from: the digest of the run that this one was shrunk from.
     Raises StoreError.
     """
+    report = replace(report_of(result, not_modelled), test=test, shrunk_from=shrunk_from)
+    return store_with_report(result, report, store, name)
+
+
+def store_with_report(result: RunResult, report: RunReport, store: Path, name: str | None = None) -> Path:
+    """Like `store_run`, for a result whose report has been built."""
+    test = report.test
 
     def is_of_test(directory: Path) -> bool:
         try:
@@ -74,11 +81,19 @@ def store_run(
     can_replay = result.header.target is None or (result.header.virtual_time and test is not None)
     with RunWriter(store, name or result.spec.name, result.spec.to_data(), is_earlier, can_replay=can_replay) as writer:
         result.digest = writer.history(result.header, result.events)
-        data = report_to_data(replace(report_of(result, not_modelled), test=test, shrunk_from=shrunk_from))
-        result.run_directory = writer.finish(data, result.spec.replay_command)
+        result.run_directory = writer.finish(report_to_data(report), result.spec.replay_command)
     logs = {name: text for name, text in result.logs.items() if not (result and name.endswith(THREADS))}
     store_logs(result.run_directory, logs)
     return result.run_directory
+
+
+def bare_report(result: RunResult) -> RunReport:
+    """Return as much of a run's report as its headline needs: the verdict, and violations without explanations."""
+    header, violations = result.header, violations_of(result.results)
+    add_known_causes(violations, result)
+    report = RunReport(result.verdict, "", header.mode, header.seed, len(result.events), violations)
+    report = replace(report, plugins=plugins_in(header), kafka_code=kafka_code_in(header))
+    return report.with_conclusion(result.conclusion)
 
 
 def report_of(result: RunResult, not_modelled: Sequence[str] = ()) -> RunReport:

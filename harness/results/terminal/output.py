@@ -57,6 +57,8 @@ if TYPE_CHECKING:
     from fencepost.harness.results.runs.result import RunResult
     from fencepost.harness.spec.run_spec import RunSpec
 
+_IN_RESULTS = "results.json has them"
+
 
 def warn_unstored(lines: Iterable[str | None]) -> None:
     """Print on stderr which files could not be stored and why, each once. This does not fail the command."""
@@ -80,6 +82,13 @@ def debug_line(replay: str) -> str:
     return replay.replace("fencepost replay", "fencepost debug", 1)
 
 
+def print_headline(report: RunReport) -> None:
+    """Print the first line of `print_run`, so that the user need not wait for the explanation."""
+    screen = Screen()
+    _add_headline(screen, report)
+    screen.show()
+
+
 def print_run(
     result: RunResult,
     report: RunReport,
@@ -91,6 +100,7 @@ def print_run(
     figures: Mapping[str, Sequence[str]] | None = None,
     is_generated: bool = False,
     given: RunSpec | None = None,
+    has_headline: bool = True,
 ) -> None:
     """Print the verdict of a run with its cause, what was checked, and the commands that show more.
 
@@ -100,9 +110,12 @@ def print_run(
     figures: further lines about a real cluster, by label.
     is_generated: the user has added nothing to the run.
     given: a simulation's spec as the user has given it, before the seed completed it.
+    has_headline: False after `print_headline`.
     """
     screen, verdict = Screen(verbose=verbose), report.verdict
-    add_verdict(screen, report, asked=asked_guarantees(given) if given else ())
+    if has_headline:
+        _add_headline(screen, report)
+    _add_findings(screen, report, asked_guarantees(given) if given else ())
     if effects is not None:
         screen.listed("fault", shortened([effect.words() for effect in effects], "fault", verbose), hang=2)
         add_written_notes(screen, result.spec)
@@ -339,7 +352,7 @@ def add_verdict(
     screen: Screen,
     report: RunReport,
     label: str = "",
-    shown_by: str = "results.json has them",
+    shown_by: str = _IN_RESULTS,
     asked: Collection[ClaimKind] = (),
 ) -> None:
     """Add the verdict after `label`, then the violations, the reasons for UNKNOWN, and what qualifies the verdict.
@@ -347,6 +360,11 @@ def add_verdict(
     shown_by: where the user finds all violations.
     asked: the guarantees that the user's workload is about.
     """
+    _add_headline(screen, report, label)
+    _add_findings(screen, report, asked, shown_by)
+
+
+def _add_headline(screen: Screen, report: RunReport, label: str = "") -> None:
     violations, verdict = lowest_first(report.violations), report.verdict
     broken = f"  {rules_words(violations)}" if violations else ""
     claims, summary = report.claims or (), summary_of(report)
@@ -357,6 +375,11 @@ def add_verdict(
         shown += "; the run ended without a controller"
     changed = changed_words(report.plugins, report.kafka_code) + waived_words(claims)
     screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, changed, hang=9)
+
+
+def _add_findings(screen: Screen, report: RunReport, asked: Collection[ClaimKind], shown_by: str = _IN_RESULTS) -> None:
+    violations, verdict = lowest_first(report.violations), report.verdict
+    claims, summary = report.claims or (), summary_of(report)
     add_guarantees(screen, verdict, claims, asked)
     for position, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
         is_repeated = violation.rule in rules(violations[:position])

@@ -27,6 +27,7 @@ from fencepost.harness.runtime.signals import interruptible
 from fencepost.histories.errors import EXIT_CODES, EXIT_CRASH, StoreError
 
 if TYPE_CHECKING:
+    from fencepost.harness.engines.engine import EngineRun
     from fencepost.harness.options.run_spec import RunOptions
     from fencepost.harness.results.runs.result import RunResult
 
@@ -63,19 +64,25 @@ def run_once(options: SimulationOptions) -> int:
     if options.schedule or options.fault:
         shared.refuse(["faults"], BESIDE_SCHEDULE)
     run_options = build_spec(seed, options, has_seed=options.seed is not None, is_single_run=True)
+    made = None
     if run_options.spec.followed is not None and options.seed is None and options.kafka_code is None:
         from fencepost.harness.judging.confirmation import with_best_seed
         from fencepost.harness.results.terminal.progress import ProgressDisplay
 
         check_store(options.store)
         with interruptible(), ProgressDisplay() as watch:
-            spec, notes = with_best_seed(run_options.spec, watch)
+            spec, made, notes = with_best_seed(run_options.spec, watch)
         run_options = run_options._replace(spec=spec, search_notes=tuple(notes))
-    return run_and_print(run_options, options, options.kafka_coverage)
+    return run_and_print(run_options, options, options.kafka_coverage, made)
 
 
-def run_and_print(run_options: RunOptions, options: VerdictOptions, coverage_folder: Path | None = None) -> int:
-    """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
+def run_and_print(
+    run_options: RunOptions, options: VerdictOptions, coverage_folder: Path | None = None, made: EngineRun | None = None
+) -> int:
+    """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run.
+
+    made: the spec's run, if a search has made it already.
+    """
     from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
     from fencepost.harness.judging import run as runs
     from fencepost.harness.judging.explanation import explain
@@ -99,15 +106,20 @@ def run_and_print(run_options: RunOptions, options: VerdictOptions, coverage_fol
     check_store(options.store)
     remove_junit(options.junit)
     started = time.monotonic()
-    with interruptible() if spec.whole_kafka else nullcontext(), ProgressDisplay() as watch:
-        result = runs.run(spec, watch=watch)
-        click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
-        name_flaws(result, watch=watch)
-        explain(result, watch=watch)
+    with interruptible() if spec.whole_kafka else nullcontext():
+        with ProgressDisplay() as watch:
+            result = runs.run(spec, watch=watch) if made is None else runs.examined(made, watch=watch)
+            click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
+            name_flaws(result, watch=watch)
+        # No experiment changes the verdict.
+        if is_announced := result.verdict == "invalid" and not options.as_json:
+            output.print_headline(run_report.bare_report(result))
+        with ProgressDisplay() as watch:
+            explain(result, watch=watch)
     report = run_report.report_of(result, not_modelled)
     effects = fault_effects(result.header, result.events, result.spec.duration_us)
     try:
-        directory = str(run_report.store_run(result, options.store, not_modelled))
+        directory = str(run_report.store_with_report(result, report, options.store))
         replay = output.replay_line(directory, plugins=spec.plugins, code=spec.kafka_code)
         report.stored_at = StoredAt(directory, replay, report_failure(result, report))
     except StoreError as error:
@@ -136,6 +148,7 @@ def run_and_print(run_options: RunOptions, options: VerdictOptions, coverage_fol
             figures=figures,
             is_generated=is_generated,
             given=spec,
+            has_headline=not is_announced,
         )
     output.warn_unstored([report.unstored])
     write_coverage(coverage_folder, spec.kafka_code, [result.header.kafka_probes])

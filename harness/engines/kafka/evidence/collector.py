@@ -76,7 +76,6 @@ class EvidenceCollector:
     migration: None in other runs.
     identity_of: returns a controller's present id, directory id and address.
     wall_us: returns the time of a correct wall clock.
-    keeps_messages: set it before the servers start, if `trace` will be called.
     """
 
     def __init__(
@@ -93,7 +92,6 @@ class EvidenceCollector:
         is_migration = bool(voters and zookeepers)
         journal = self._journal = Journal(recorder, wall_us, zookeepers, is_migration)
         self._recorder, self._voters, self._zookeepers = recorder, voters, zookeepers
-        self.keeps_messages = False
         self._seen: list[Seen] = []
         self._quorum = Quorum(journal, schemas, voters, identity_of, is_migration)
         self.migration = MigrationEvidence(journal, self._quorum, voters) if is_migration else None
@@ -201,7 +199,7 @@ class EvidenceCollector:
         first = self._journal.next_index
         for handler in self._handlers.get((exchange.api, moment), ()):
             handler(exchange)
-        if self.keeps_messages and len(self._seen) < MOST_MOMENTS and exchange.api != METADATA:
+        if len(self._seen) < MOST_MOMENTS and exchange.api != METADATA:
             self._seen.append(
                 Seen(exchange, Moment(moment), self._recorder.now_us, range(first, self._journal.next_index))
             )

@@ -3,7 +3,7 @@
 It knows nothing of Kafka. It replaces what the JDK offers a program: threads, clocks, random numbers, sockets, the
 syncing of files, and the life of a process. Whatever else would reach the outside, such as a real socket, ends the run.
 
-- `build` compiles the runtime for JDK 25 into the cache.
+- `build` compiles the runtime for JDK 25 into the cache. `aot_cache` lets its JVMs start faster.
 - `virtual_jvm` starts such a JVM, and drives it in lockstep through a pipe. `trace` compares two of its runs.
 - `threads` has their stacks, and `machine` the words for an error of the real machine.
 - `patcher/` writes changed copies of the JDK's classes, which call `core/`: the scheduler, the hosts and the hooks.

@@ -26,6 +26,16 @@ class Runtime:
         return self.folder / "classes.jar"
 
     @property
+    def patcher(self) -> Path:
+        """The class path of the programs that change the JDK."""
+        return self.folder / "patcher"
+
+    @property
+    def patch(self) -> Path:
+        """The changed and the added classes of java.base."""
+        return self.folder / "java.base.jar"
+
+    @property
     def hosts_file(self) -> Path:
         """The only source of host names, so that no real resolver is asked."""
         return self.folder / "hosts"
@@ -33,8 +43,7 @@ class Runtime:
     @property
     def module_options(self) -> tuple[str, ...]:
         """The options with which java and javac see the changed JDK."""
-        patch = f"java.base={self.folder / 'java.base.jar'}"
-        return ("--patch-module", patch, "--add-exports", "java.base/fencepost.core=ALL-UNNAMED")
+        return ("--patch-module", f"java.base={self.patch}", "--add-exports", "java.base/fencepost.core=ALL-UNNAMED")
 
     def compile_program(self, name: str, sources: Sequence[Path], class_path: str, failure: str) -> Path:
         """Return the cached classes of a program that uses the runtime. Raises InputError, beginning with `failure`."""
@@ -56,7 +65,7 @@ def built_runtime(jdk: Jdk | None = None) -> Runtime:
 
 
 def _build(runtime: Runtime) -> None:
-    jdk, patcher, base = runtime.jdk, runtime.folder / "patcher", runtime.folder / "java.base"
+    jdk, patcher, base = runtime.jdk, runtime.patcher, runtime.patch.with_suffix("")
     unfit = f"{jdk.home}: virtual time does not work with this JDK; set JAVA_HOME to another build of its release"
 
     def compile_folders(names: Sequence[str], folder: Path, *options: str) -> None:
@@ -65,7 +74,6 @@ def _build(runtime: Runtime) -> None:
 
     compile_folders(["patcher"], patcher)
     run_build_tool([str(jdk.java), *JVM_OPTIONS, "-cp", str(patcher), "fencepost.patcher.JdkPatcher", str(base)], unfit)
-    shutil.rmtree(patcher)
     compile_folders(["core"], base, "--patch-module", f"java.base={_SOURCES / 'core'}:{base}")
     _pack(base)
     compile_folders(["network", "launcher"], classes := runtime.classes.with_suffix(""), *runtime.module_options)

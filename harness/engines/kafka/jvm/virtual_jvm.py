@@ -43,7 +43,6 @@ _OPTIONS = (
     "-XX:+DisplayVMOutputToStderr",
     "-Xlog:disable",
     "-XX:ReservedCodeCacheSize=400m",
-    "-Xshare:off",  # the shared archive has the unchanged classes
     "-XX:+UnlockExperimentalVMOptions",
     "-XX:hashCode=2",  # one identity hash for all objects, because the real ones would order hash tables by chance
     "-XX:+UnlockDiagnosticVMOptions",
@@ -146,6 +145,30 @@ class StaticParts(NamedTuple):
     learning_classes: Sequence[str] = ()
 
 
+class Prepared(NamedTuple):
+    """What `aot_cache` has made for a class path.
+
+    java: that of a JDK with the runtime linked in.
+    classes: the jar of the programs' rewritten classes.
+    options: those that record, create or use the cache.
+    """
+
+    java: Path
+    classes: Path
+    options: Sequence[str]
+
+
+def java_command(runtime: Runtime, class_path: str, prepared: Prepared | None, agents: str = "") -> list[str]:
+    """Return the beginning of a JVM's command line, up to its system class path."""
+    if prepared is None:
+        launcher = os.pathsep.join(filter(None, (str(runtime.classes), agents)))
+        # The JDK's shared archive has the unchanged classes.
+        return [str(runtime.jdk.java), *runtime.module_options, "-Xshare:off", *_OPTIONS, "-cp", launcher]
+    jars = [runtime.classes, prepared.classes, *filter(Path.is_file, entries_of(class_path))]
+    options = *_OPTIONS, *prepared.options, "-Dfencepost.rewritten=true"
+    return [str(prepared.java), *options, "-cp", os.pathsep.join(map(str, jars))]
+
+
 def name_of(host: int, place: int = 0) -> str:
     """Return the name that always resolves to a host, or the one that it has only at its place after so many moves."""
     return f"node-{host}.place-{place}" if place else f"node-{host}"
@@ -157,7 +180,9 @@ class VirtualJvm:
     options: further ones for the JVM.
     agents: the class path of the agents among them.
     most_heap_mb: the limit of its heap.
+    prepared: lets it start faster. It then has no agents.
     folder: has a folder for each host, which is its disk. Programs know it by another path; see `path_of`.
+    runs: how many it has begun.
     now_us: the virtual time of the current run.
     digest: a hash of all that the hosts have sent in it.
     escape: why that run has ended early and cannot be trusted, or None.
@@ -173,6 +198,7 @@ class VirtualJvm:
         options: Sequence[str] = (),
         agents: str = "",
         most_heap_mb: int = 1_024,
+        prepared: Prepared | None = None,
     ) -> None:
         self._root = Path(tempfile.mkdtemp(prefix="fencepost-jvm-")).resolve()
         self.most_heap_mb = most_heap_mb
@@ -180,7 +206,7 @@ class VirtualJvm:
         self._threads: list[JavaThread] = []
         self._are_threads_current = False
         self.folder = self._root / "hosts"
-        self.now_us = self.heap_mb = 0
+        self.runs = self.now_us = self.heap_mb = 0
         self.digest = ""
         self.escape: str | None = None
         self._commands: list[str] = []
@@ -188,16 +214,15 @@ class VirtualJvm:
         own = (f"-Xmx{most_heap_mb}m", f"-Djdk.net.hosts.file={runtime.hosts_file}", f"-Djava.io.tmpdir={self._root}")
         entries = os.pathsep.join(map(str, entries_of(class_path)))
         lists = map(",".join, static_parts)
-        launcher = os.pathsep.join(filter(None, (str(runtime.classes), agents)))
-        main = ("-cp", launcher, "fencepost.launcher.Main", str(self._root), entries, *lists)
+        main = ("fencepost.launcher.Main", str(self._root), entries, *lists)
         self._process = subprocess.Popen(
-            [str(runtime.jdk.java), *runtime.module_options, *_OPTIONS, *own, *options, *main],
+            [*java_command(runtime, class_path, prepared, agents), *own, *options, *main],
             cwd=self._root,
             env={name: value for name, value in os.environ.items() if name not in _FOREIGN_OPTIONS} | JVM_LOCALE,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=self._errors,
-            start_new_session=True,  # Ctrl-C is for the driver
+            process_group=0,  # Ctrl-C is for the driver
         )
 
     def __enter__(self) -> Self:
@@ -210,6 +235,10 @@ class VirtualJvm:
     def pid(self) -> int:
         """The id of the JVM's process."""
         return self._process.pid
+
+    def exit(self) -> None:
+        """Let the JVM end by itself, and wait for that. One that records its training then writes it."""
+        self._process.communicate()
 
     def close(self) -> None:
         """End the JVM, and delete its files."""
@@ -225,6 +254,7 @@ class VirtualJvm:
         """Begin a run at time 0, with empty disks."""
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir()
+        self.runs += 1
         self.now_us, self.digest, self.escape = 0, "", None
         self._threads = []
         self._send("begin", seed % 2**63, file_system.name)

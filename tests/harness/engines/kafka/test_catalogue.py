@@ -17,11 +17,9 @@ from suite.documents import DOCS
 from suite.prerequisites import providing
 
 from fencepost.checkers.suite.registry import WHOLE_KAFKA_RULES
-from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.judging import explanation
-from fencepost.harness.judging.questions import determinism
 from fencepost.harness.results.runs.on_real_brokers import release_for
 from fencepost.harness.spec.obstacles.virtual_obstacles import virtual_obstacles
 from fencepost.harness.spec.schedules.bug_reproductions import FOLDER, bug_reproduction
@@ -227,8 +225,6 @@ def _shared_jvm() -> Iterator[None]:
 @pytest.fixture
 def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
     monkeypatch.chdir(tmp_path)
-    # A fresh JVM for each failure would take most of the time, and `test_runs.py` tests that repetition.
-    monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))
     monkeypatch.setattr(explanation, "MAX_FAULTS_OF_WHOLE_KAFKA", 0)  # each experiment would be a further run
     return in_process(monkeypatch, capsys)
 

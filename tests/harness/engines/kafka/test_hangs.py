@@ -99,6 +99,24 @@ def test_a_long_series_gets_one_jvm_with_c2_but_a_fresh_run_does_not(monkeypatch
     assert [call.args[3] for call in start.call_args_list] == [(), jvms.WITH_C2, ()]
 
 
+@pytest.mark.parametrize(
+    ("may_cache", "variable", "exists", "trains"),
+    [(True, "on", False, True), (True, "on", True, False), (True, "off", False, False), (False, "on", False, False)],
+)
+def test_a_missing_aot_cache_is_made_only_after_the_run(
+    monkeypatch: pytest.MonkeyPatch, may_cache: bool, variable: str, exists: bool, trains: bool
+) -> None:
+    start, train, prepared = Mock(return_value=Mock(escape=None, heap_mb=0)), Mock(), Mock() if exists else None
+    monkeypatch.setenv(jvms.AOT_VARIABLE, variable)
+    monkeypatch.setattr(jvms, "VirtualJvm", start)
+    monkeypatch.setattr(jvms, "built_runtime", Mock())
+    monkeypatch.setattr(jvms, "aot_cache_of", lambda _: Mock(find=lambda: prepared))
+    monkeypatch.setattr(jvms, "_begin_training", train)
+    with jvms.borrowed_jvm("classes", is_fresh=True, may_cache=may_cache):
+        assert (start.call_args.args[-1], train.called) == (prepared, False)
+    assert train.called == trains
+
+
 # --- Kafka ------------------------------------------------------------------------------------------------------------
 
 

@@ -11,7 +11,6 @@ from suite.command_line import Command, in_process
 from suite.documents import DOCS
 from suite.prerequisites import providing
 
-from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.judging import explanation
@@ -84,7 +83,7 @@ def test_a_rollback_that_loses_a_topic_is_invalid_in_a_fresh_jvm_too(fencepost: 
 @pytest.mark.conformance
 @pytest.mark.parametrize("flaw", [*FLAWS, "MIG-LOST-ANSWER"])
 def test_the_schedule_of_a_flaw_names_it(fencepost: Command, monkeypatch: pytest.MonkeyPatch, flaw: str) -> None:
-    monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))
+    monkeypatch.setattr(determinism, "_needs_fresh_jvm", lambda *_: False)
     report = run(fencepost, schedule_of(flaw))
     assert report["verdict"] == "invalid"
     assert flaws_behind(report, FLAWS.get(flaw, ["MigrationEventuallyCompletes"])[0]) == {flaw}
@@ -116,7 +115,7 @@ def test_a_rollback_must_raise_the_controller_epoch(
     fencepost: Command, monkeypatch: pytest.MonkeyPatch, is_control: bool
 ) -> None:
     """The operator of whole Kafka takes that step. Here it follows Kafka's manual from before KAFKA-20488."""
-    monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))
+    monkeypatch.setattr(determinism, "_needs_fresh_jvm", lambda *_: False)
     monkeypatch.setattr(QuorumRemoval, "must_compare_epochs", lambda _: is_control)
     report = run(fencepost, schedule_of("ROLL-BACK-EPOCH"))
     assert report["verdict"] == ("valid" if is_control else "invalid")

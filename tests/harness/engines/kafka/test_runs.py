@@ -16,12 +16,14 @@ from suite.prerequisites import providing
 from docs.transcripts import follow
 from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.engines.kafka.classes import class_path_for
 from fencepost.harness.engines.kafka.engine import KafkaEngine
+from fencepost.harness.engines.kafka.training import make_aot_cache
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.judging.questions import determinism
 from fencepost.harness.results.report.writing import run_picture, stored_run
 from fencepost.harness.results.runs.server_logs import stored_lines
-from fencepost.harness.runtime import pool
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.history import read_history
@@ -129,7 +131,6 @@ def test_a_controller_on_zookeeper_that_wakes_up_is_fenced(fencepost: Command) -
 
 
 def test_a_written_schedule_shows_kafka_20734_and_can_be_debugged(fencepost: Command) -> None:
-    """The failure is repeated in a fresh JVM, or it would be UNKNOWN."""
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
     report, events = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
     assert (report["verdict"], report["violations"][0]["rule"]) == ("invalid", "DecisionIsFinal")
@@ -289,9 +290,8 @@ def test_a_broker_whose_snapshot_is_refused_never_starts(fencepost: Command) -> 
     ],
 )
 def test_a_seed_has_one_history_whatever_ran_before_it(
-    fencepost: Command, monkeypatch: pytest.MonkeyPatch, version: str, options: tuple[str, ...]
+    fencepost: Command, version: str, options: tuple[str, ...]
 ) -> None:
-    monkeypatch.setattr(determinism, "_in_fresh_jvm", lambda *_: Repetition(()))  # it would double a flaw's cost
     options = (*release(version), *options, "--duration", "20s", "--rate", "30", "--faults", "kill,isolate,pause")
     first, other, again = (run(fencepost, *options, "--seed", seed)[0] for seed in "121")
     assert first["digest"] == again["digest"] != other["digest"]
@@ -339,11 +339,15 @@ def test_a_late_marker_ends_the_next_transaction(
 
 
 @pytest.mark.conformance
-def test_a_failure_that_does_not_repeat_is_unknown(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failure_of_a_warm_jvm_that_does_not_repeat_is_unknown(
+    fencepost: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
     Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
     monkeypatch.setattr(KafkaEngine, "repeat", lambda *_: Repetition(()))
-    report, _ = run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")
-    assert report["verdict"] == "unknown"
+    monkeypatch.setattr(determinism, "triggered_flaws", lambda *_: {})
+    jvms.close_kept_jvm()
+    cold, report = (run(fencepost, *release("4.4.0"), "--schedule", "schedule.json")[0] for _ in range(2))
+    assert (cold["verdict"], report["verdict"]) == ("invalid", "unknown")
     assert "in a fresh JVM, it differs from event 0 on" in json.dumps(report["gaps"])
     assert fencepost("check")[0] == 2
 
@@ -457,19 +461,17 @@ def test_it_needs_no_client_library_for_python() -> None:
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize(
-    ("accepted", "seed", "is_repeated"),
-    [("KAFKA-20734", 1, False), ("KAFKA-20734", 10, True), ("ELR-CLEARED", 1, True)],
-)
-def test_a_campaign_repeats_only_a_sample_of_the_accepted_failures(
-    fencepost: Command, monkeypatch: pytest.MonkeyPatch, accepted: str, seed: int, is_repeated: bool
-) -> None:
-    Path("schedule.json").write_text(json.dumps(LEADERLESS_MARKER))
-    monkeypatch.setattr(KafkaEngine, "repeat", lambda *_: Repetition(()))
-    monkeypatch.setattr(pool, "Pool", pool.ThisProcess)
-    options = ("--schedule=schedule.json", f"--accept={accepted}", f"--seed={seed}", "--runs=1", "--no-shrink")
-    _, out, _ = fencepost("campaign", "--real-kafka", "--json", *release("4.4.0"), *options)
-    assert ("in a fresh JVM, it differs" in out, "which --accept covers" in out) == (is_repeated, not is_repeated), out
+def test_a_seed_has_one_history_with_and_without_the_aot_cache(monkeypatch: pytest.MonkeyPatch) -> None:
+    release("4.4.0")
+    make_aot_cache("4.4.0")
+    spec = RunSpec(2, duration_us=6_000_000, draws_cluster=True).on_whole_kafka("4.4.0")
+    assert jvms.aot_cache_of(class_path_for(spec)).find() is not None
+    histories = []
+    for value in ("on", "off"):
+        monkeypatch.setenv(jvms.AOT_VARIABLE, value)
+        histories.append(KafkaEngine().repeat(spec))
+    assert [history.crash for history in histories] == [None, None]
+    assert histories[0].events == histories[1].events
 
 
 @pytest.mark.conformance

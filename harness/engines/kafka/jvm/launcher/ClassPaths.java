@@ -3,6 +3,7 @@ package fencepost.launcher;
 import fencepost.core.Host;
 import fencepost.network.WireTap;
 import java.io.IOException;
+import java.net.URL;
 import java.net.URLClassLoader;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -11,15 +12,28 @@ import java.util.Map;
 /** The class paths of the programs. A run may add some to the JVM's own. Each has one loader, which later runs find again. */
 final class ClassPaths {
     /** A tap has its own copies of the programs' classes, so that it shares no static state with them. */
-    private record Loaders(ProgramLoader ofPrograms, ClassLoader ofTap) {
-        Loaders(ProgramLoader ofPrograms) {
-            this(ofPrograms, new URLClassLoader(ofPrograms.getURLs(), ofPrograms.getParent()));
+    private record Loaders(ClassLoader ofPrograms, ClassLoader ofTap) {}
+
+    /** Hides the programs on the system class path from a loader that has its own copies. */
+    private static final class RuntimeLoader extends ClassLoader {
+        RuntimeLoader() {
+            super(getPlatformClassLoader());
+        }
+
+        @Override
+        protected Class<?> findClass(String name) throws ClassNotFoundException {
+            if (name.startsWith("fencepost.launcher.") || name.startsWith("fencepost.network.")) return getSystemClassLoader().loadClass(name);
+            throw new ClassNotFoundException(name);
         }
     }
 
+    /** Whether the system class path has the JVM's own programs, behind their `RewrittenJar`. */
+    private static final boolean IS_REWRITTEN = Boolean.getBoolean("fencepost.rewritten");
     /** The name of the JVM's own class path. */
     private static final String OWN = "";
 
+    private final ClassLoader parent = IS_REWRITTEN ? new RuntimeLoader() : ClassLoader.getSystemClassLoader();
+    private final Rewriter rewriter;
     private final Map<String, Loaders> known = new HashMap<>();
     /** Those of the current run, each with its tap or null. */
     private final Map<String, WireTap> taps = new LinkedHashMap<>();
@@ -27,8 +41,18 @@ final class ClassPaths {
     private final Map<Integer, String> chosen = new HashMap<>();
     private final Map<Integer, String> started = new HashMap<>();
 
-    ClassPaths(ProgramLoader own) {
-        known.put(OWN, new Loaders(own));
+    ClassPaths(URL[] own, Rewriter rewriter) {
+        this.rewriter = rewriter;
+        known.put(OWN, IS_REWRITTEN ? new Loaders(ClassLoader.getSystemClassLoader(), new URLClassLoader(own, parent)) : loadersOf(own));
+    }
+
+    private Loaders loadersOf(URL[] classPath) {
+        return new Loaders(new ProgramLoader(classPath, parent, rewriter), new URLClassLoader(classPath, parent));
+    }
+
+    /** Returns the loader of the JVM's own programs. */
+    ClassLoader own() {
+        return known.get(OWN).ofPrograms;
     }
 
     /** Forgets what the last run has added and chosen. */
@@ -40,7 +64,7 @@ final class ClassPaths {
     }
 
     void add(String classPath) throws IOException {
-        if (!known.containsKey(classPath)) known.put(classPath, new Loaders(known.get(OWN).ofPrograms.of(Main.urls(classPath))));
+        if (!known.containsKey(classPath)) known.put(classPath, loadersOf(Main.urls(classPath)));
         taps.put(classPath, null);
     }
 

@@ -26,8 +26,8 @@ final class Commands {
     private final Writer answers;
     private Trace trace;
 
-    Commands(ProgramLoader loader, Writer answers) {
-        this.classPaths = new ClassPaths(loader);
+    Commands(ClassPaths classPaths, Writer answers) {
+        this.classPaths = classPaths;
         this.answers = answers;
     }
 

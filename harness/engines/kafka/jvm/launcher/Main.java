@@ -39,8 +39,8 @@ public final class Main {
     @SuppressWarnings("deprecation") // the factories are the only way to replace the implementation of Socket
     public static void main(String[] arguments) throws IOException {
         Path folder = Path.of(arguments[0]);
-        ProgramLoader loader = new ProgramLoader(urls(arguments[1]), names(arguments[3]), names(arguments[4]));
-        Thread.currentThread().setContextClassLoader(loader);
+        ClassPaths classPaths = new ClassPaths(urls(arguments[1]), new Rewriter(names(arguments[3]), names(arguments[4])));
+        Thread.currentThread().setContextClassLoader(classPaths.own());
         Threads.neverStart(names(arguments[2]));
         Socket.setSocketImplFactory(BlockingSocket::new);
         ServerSocket.setSocketFactory(BlockingSocket::new);
@@ -48,7 +48,7 @@ public final class Main {
         System.setErr(System.out);
 
         Writer answers = new BufferedWriter(new OutputStreamWriter(new FileOutputStream(FileDescriptor.out), UTF_8));
-        Commands commands = new Commands(loader, answers);
+        Commands commands = new Commands(classPaths, answers);
         new Watchdog(() -> abandonStep(commands), () -> exit(folder)).start();
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, UTF_8));
         try {
@@ -75,7 +75,7 @@ public final class Main {
         Runtime.getRuntime().halt(1);
     }
 
-    private static List<String> names(String withCommas) {
+    static List<String> names(String withCommas) {
         return withCommas.isEmpty() ? List.of() : List.of(withCommas.split(","));
     }
 

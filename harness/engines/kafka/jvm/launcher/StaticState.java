@@ -40,7 +40,17 @@ public final class StaticState {
         }
     }
 
-    static void addMapsOf(Class<?> type) {
+    /** Notes the maps of a class that each run begins empty. `path` is its simple name, and may go on with fields. */
+    public static void addMaps(Class<?> type, String path) {
+        List<String> names = List.of(path.split("[.]"));
+        if (names.size() == 1) {
+            addMapsOf(type);
+        } else {
+            addMapAt(type, names.subList(1, names.size()));
+        }
+    }
+
+    private static void addMapsOf(Class<?> type) {
         RESETS.add(() -> {
             for (Field field : type.getDeclaredFields()) {
                 try {
@@ -53,7 +63,7 @@ public final class StaticState {
     }
 
     /** Empties the map to which these fields lead. The first is static. */
-    static void addMapAt(Class<?> type, String[] fields) {
+    private static void addMapAt(Class<?> type, List<String> fields) {
         RESETS.add(() -> {
             try {
                 Object value = null;

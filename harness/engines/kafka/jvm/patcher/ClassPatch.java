@@ -35,7 +35,7 @@ import java.util.stream.Stream;
 final class ClassPatch {
     private static final String THREAD = "java/lang/Thread";
     private static final ClassDesc CD_THREAD = ClassDesc.ofInternalName(THREAD);
-    /** Its salt, which comes from the clock, decides the order of Set.of and Map.of. */
+    /** Its salt decides the order of Set.of and Map.of. It comes from the clock, or from the JVM that makes an AOT cache. */
     private static final String SALTED = "java/util/ImmutableCollections";
     /** The runtime cannot name these classes, so it gets their objects as those of a superclass. */
     private static final Map<String, ClassDesc> HIDDEN = Map.of(
@@ -192,7 +192,7 @@ final class ClassPatch {
     private boolean redirect(CodeBuilder code, String methodName, InvokeInstruction call) {
         String called = call.owner().asInternalName() + "." + call.name();
         boolean isClock = called.equals("java/lang/System.nanoTime") || called.equals("java/lang/System.currentTimeMillis");
-        if (isClock && name.equals(SALTED)) {
+        if (called.equals("jdk/internal/misc/CDS.getRandomSeedForDumping") && name.equals(SALTED)) {
             applied.accept(SALT);
             code.loadConstant(1L);
         } else if (isClock && readsClock) {

@@ -72,6 +72,8 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("java/util/SplittableRandom", "<init>()", Kind.AFTER, "Randomness.seed"),
         new Hook("java/util/concurrent/ThreadLocalRandom", "nextSeed(", Kind.IF_SIMULATED, "Randomness.nextSeed"),
         new Hook("java/security/SecureRandom", "nextBytes([B)", Kind.IF_SIMULATED, "Randomness.nextBytes"),
+        // The programs have another class loader with an AOT cache than without one.
+        new Hook("java/lang/ClassCastException", "<init>(Ljava/lang/String;)", Kind.ARGUMENT, "Names.withoutLoaders"),
         // Names of files. These come before the hooks of paths, which replace the argument.
         new Hook("java/io/FileOutputStream", "open(", Kind.BEFORE, "FileNames.beforeOpen"),
         new Hook("java/io/RandomAccessFile", "open(", Kind.BEFORE, "FileNames.beforeOpen"),
