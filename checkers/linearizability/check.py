@@ -61,8 +61,8 @@ def linearizable(
         means True for operations from `MODELS[name].read`, as in `fencepost check`, and False for other operations,
         because generated examples may be trivial.
 
-    Raises ValueError if a hint of the model is wrong, if a model of your own changes a state in place, rejects with
-    False or is not deterministic, or if an operation returns before it is called.
+    Raises ValueError if a hint of the model is wrong, if a model of your own changes a state in place, is not
+    deterministic or returns an undeclared False or None, or if an operation returns before it is called.
     """
     given = operations if isinstance(operations, Sequence) else list(operations)
     if require_evidence is None:

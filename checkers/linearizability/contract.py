@@ -2,7 +2,7 @@
 
 - The search gives the model one operation for a whole class, as a *view*. If the model reads the view's process, key
   or times, that field *joins* the key of the classes, and the search starts again.
-- `step` must not change its state in place, or reject with False (see `state_checks`).
+- `step` must not change its state in place, or reject with (False, state) (see `state_checks`).
 - It may return or raise `Inconsistent`. Nothing else rejects an operation (see `false_states`).
 - A linearization counts only after it was replayed with the history's own operations, and without the cache.
 """
@@ -12,7 +12,7 @@ from functools import partial
 from typing import Any
 
 from fencepost.checkers.core.budget import Spend
-from fencepost.checkers.linearizability.false_states import FalseStates, not_a_state
+from fencepost.checkers.linearizability.false_states import FalseStates, not_a_state, refused_values, undeclared_state
 from fencepost.checkers.linearizability.operation import (
     HAS_BUILT_REJECTION,
     Inconsistent,
@@ -54,6 +54,7 @@ class Contract:
     joined: a bit for each further field of `Operation` that is in the key of the classes.
     view_types: the classes of the views of returned and of crashed operations.
     immutable_types: states that consist of these, tuples and frozensets cannot be changed in place.
+    refused_values: those of None and False that `step` must not return.
 
     Raises ModelError if the initial state is not hashable.
     """
@@ -65,6 +66,7 @@ class Contract:
         self.joined = 0
         self._require_hashable(initial := model.init(), "init")
         self.immutable_types = immutable_types(initial)
+        self.refused_values = refused_values(model)
         self._flagged = FlaggedStates(model, operations)
         self._false_states = FalseStates(operations)
         self._catches = False
@@ -115,6 +117,8 @@ class Contract:
         if isinstance(after, Inconsistent):
             return after
         for member in self._flagged.members(after):
+            if (member is None or member is False) and member in self.refused_values:
+                raise undeclared_state(self.model, member, _plain(operation))
             flag = flag_of(member)
             error = member if flag is member else member[1]  # as in Go's `return state, err`
             if flag is Inconsistent or isinstance(flag, Inconsistent) or isinstance(error, Inconsistent):
@@ -125,7 +129,7 @@ class Contract:
             is_exception = issubclass(member if isinstance(member, type) else type(member), BaseException)
             if is_exception or member is NotImplemented:
                 raise not_a_state(self.model, member, operation)
-            if type(flag) is bool and not self._flagged.is_state(member, state, operation):
+            if type(flag) is bool and flag is not member and not self._flagged.is_state(member, state, operation):
                 raise ModelError(
                     f"model {self.model.name}: `step` returned {member!r:.60} for {operation.words():.80}; return only "
                     "the next state, or Inconsistent(reason) to reject an operation; if this is a state, let `init` "

@@ -1,8 +1,9 @@
-"""Detects a None, a message or a (state, False) with which a user's `step` means to reject an operation.
+"""Detects a value with which a user's `step` means to reject an operation.
 
-The search would take it for the next state, so an illegal operation would pass. But each can be a real state too. So
-its form is refused only if no initial or earlier state has it, and if the model uses it as it would a rejection: in
-place of an ordinary state, depending on the state and the result.
+The search would take it for the next state, so an illegal operation would pass. None and False are refused unless the
+model declares them as states. A message or a (state, False) is refused only if no initial or earlier state has its
+form, and if the model uses it as it would a rejection: in place of an ordinary state, depending on the state and the
+result.
 """
 
 import ast
@@ -21,6 +22,8 @@ from fencepost.checkers.linearizability.operation import HAS_BUILT_REJECTION, In
 #: So many other states and results are tried.
 _TRIED = 30
 _NO_STATE = object()
+#: The attribute with which a model declares each of these values as a state.
+_DECLARATIONS = {None: "none_is_state", False: "false_is_state"}
 
 
 def not_a_state(model: Model, value: Any, operation: Operation) -> ModelError:
@@ -31,12 +34,29 @@ def not_a_state(model: Model, value: Any, operation: Operation) -> ModelError:
     )
 
 
+def refused_values(model: Model) -> set[bool | None]:
+    """Return those of None and False that the model does not declare as states. A built-in `step` may return both."""
+    if str(getattr(getattr(model, "choice", model).step, "__module__", "")).startswith("fencepost."):
+        return set()
+    return {value for value, name in _DECLARATIONS.items() if not getattr(model, name, False)}
+
+
+def undeclared_state(model: Model, value: bool | None, operation: Operation) -> ModelError:
+    """Return the error for a `step` that has returned one of the `refused_values`."""
+    client = "" if operation.process is None else f" by process {operation.process}"
+    return ModelError(
+        f"model {model.name}: `step` returned {value} for {operation.words():.80}{client}; to reject an operation, "
+        f"write `return Inconsistent(reason)`; if {value} is a state and never a rejection, write "
+        f"`{_DECLARATIONS[value]} = True` in the model's class"
+    )
+
+
 class FalseStates:
     """Examines the doubtful results of `step` in the orders that one check has found."""
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         self._operations = operations
-        self._suspects: set[type] = {NoneType, str, tuple}
+        self._suspects: set[type] = {str, tuple}
         self._traced: set[tuple[Any, ...]] = set()
 
     def types_after(self, model: Model, initial: Any) -> set[type]:
@@ -76,7 +96,7 @@ class FalseStates:
                 return None
             return _is_refusing_pair(outcome, before, initial) if type(after) is tuple else type(outcome) is type(after)
 
-        if after is not None and after in _parts((state, operation.argument, operation.result, operation.process)):
+        if after in _parts((state, operation.argument, operation.result, operation.process)):
             return False
         result = operation.result
         results = [other for other in self._results(state, operation) if has_form(state, other) is False]
@@ -84,8 +104,6 @@ class FalseStates:
         # Each result suits one state and not the other, so the model compares them.
         if any(has_form(*pair) for pair in product(states, results)):
             return True
-        if after is None:
-            return bool(states or results) and _returns_nothing(model, state, operation)
         if type(after) is tuple:
             return bool(states) and initial is not None
         return bool(states or results) and initial is not None and " " in after and not self._knows(model, after)

@@ -21,6 +21,8 @@ transition shows that a hint is wrong.
         Such a model needs no timely search.
     has_state_sets: bool
         Whether each state is a tuple of possible states, which a read-only operation may narrow.
+
+A user's `step` may return None only with `none_is_state = True`, and False only with `false_is_state = True`.
 """
 
 from array import array

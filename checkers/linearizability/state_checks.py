@@ -5,13 +5,12 @@ operation would pass.
 """
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import fields
 from enum import Enum
 from functools import cached_property
 from itertools import product
-from operator import not_
 from types import ModuleType
 from typing import Any
 
@@ -76,16 +75,16 @@ class _Traced(int):
     """Stands for a bool of the history, so that it can be recognised in the next state."""
 
 
-def _with_bools(value: Any, replace: Callable[[bool], Any]) -> Any:
+def _with_traced_bools(value: Any) -> Any:
     if isinstance(value, bool):
-        return replace(value)
+        return _Traced(value)
     if isinstance(value, dict):
-        return type(value)({name: _with_bools(item, replace) for name, item in value.items()})
-    return type(value)(_with_bools(item, replace) for item in value) if type(value) in (tuple, frozenset) else value
+        return type(value)({name: _with_traced_bools(item) for name, item in value.items()})
+    return type(value)(map(_with_traced_bools, value)) if type(value) in (tuple, frozenset) else value
 
 
 class FlaggedStates:
-    """Decides whether a False or a (bool, x) that `step` has returned is a state."""
+    """Decides whether a (bool, x) that `step` has returned is a state."""
 
     def __init__(self, model: Model, operations: Sequence[Operation]) -> None:
         self._model, self._operations = model, operations
@@ -97,18 +96,15 @@ class FlaggedStates:
 
     def is_state(self, after: Any, before: Any, operation: Operation) -> bool:
         """Return whether `after` has the form of an initial state, or its bool comes from the history."""
-        if after is True or any(_has_form(after, example) for example in self._examples):
+        if any(_has_form(after, example) for example in self._examples):
             return True
         with suppress(Exception):  # the model need not accept values that the history does not have
-            argument, result, state = _with_bools((operation.argument, operation.result, before), _Traced)
-            if after is not False and after[1] in self.members(before) and after != operation.result:
+            argument, result, state = _with_traced_bools((operation.argument, operation.result, before))
+            if after[1] in self.members(before) and after != operation.result:
                 result = operation.result  # in `return output["Ok"], state`, the pair is not from the history
             traced = self._flags(state, operation._replace(argument=argument, result=result))
             if _Traced in map(type, traced):
                 return True
-        with suppress(Exception):
-            flipped = self._flags(before, operation._replace(argument=_with_bools(operation.argument, not_)))
-            return after is False and all(flag is True for flag in flipped)
         return False
 
     def _flags(self, state: Any, operation: Operation) -> list[Any]:
@@ -140,8 +136,6 @@ class FlaggedStates:
 
 
 def _has_form(after: Any, example: Any) -> bool:
-    if after is False:
-        return isinstance(example, bool)
     if not isinstance(example, tuple):
         return False
     # The states are tuples, so the second item of a (bool, state) would be one too, and have their form.

@@ -6,6 +6,9 @@ function name `f`, an `argument` and a `result`. It is `crashed` if its outcome 
     class Light(SequentialModel):
         name = "light"
 
+        def init(self):
+            return "off"
+
         def step(self, state, operation):
             if operation.f == "switch":
                 return "on" if state == "off" else "off"

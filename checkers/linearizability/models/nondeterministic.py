@@ -34,6 +34,8 @@ _FORWARDED = (
     "describe_operation",
     "extra_fields",
     "raw_values",
+    "none_is_state",
+    "false_is_state",
 )
 #: Those that deal with states or models.
 _ADAPTED = ("init_part", "as_whole", "describe_state")

@@ -59,11 +59,12 @@ static int is_immutable(const Memo *memo, PyObject *state, int levels) {
     return holds;
 }
 
-/* Return whether the result of `step` is a bool or a (bool, state), as in Go, or is a set of states with one. */
-static int may_be_rejection(PyObject *after, int is_set) {
-    if (!PyTuple_CheckExact(after)) return PyBool_Check(after);
+/* Return whether the result of `step` is a refused value or a (bool, state), or is a set of states with one. */
+static int may_be_rejection(const Memo *memo, PyObject *after, int is_set) {
+    if (after == Py_None || after == Py_False) return PySet_Contains(memo->refused_values, after) > 0;
+    if (!PyTuple_CheckExact(after)) return 0;
     for (Py_ssize_t i = 0; is_set && i < PyTuple_GET_SIZE(after); i++)
-        if (may_be_rejection(PyTuple_GET_ITEM(after, i), 0)) return 1;
+        if (may_be_rejection(memo, PyTuple_GET_ITEM(after, i), 0)) return 1;
     return PyTuple_GET_SIZE(after) == 2 && PyBool_Check(PyTuple_GET_ITEM(after, 0));
 }
 
@@ -71,7 +72,7 @@ static int may_be_rejection(PyObject *after, int is_set) {
  * the first that does. */
 static int starts_checking(Memo *memo, PyObject *state) {
     if (!memo->contract || memo->step == memo->checked_step) return 0;
-    if (is_immutable(memo, state, MOST_STATE_LEVELS) && !may_be_rejection(state, memo->has_state_sets)) return 0;
+    if (is_immutable(memo, state, MOST_STATE_LEVELS) && !may_be_rejection(memo, state, memo->has_state_sets)) return 0;
     Py_SETREF(memo->step, Py_NewRef(memo->checked_step));
     return 1;
 }
@@ -100,6 +101,7 @@ Memo *memo_new(const ModuleState *module, PyObject *model, PyObject *effect, PyO
     memo->contract = Py_XNewRef(contract);
     memo->checked_step = optional(contract, "checked_step");
     memo->immutable_types = optional(contract, "immutable_types");
+    memo->refused_values = optional(contract, "refused_values");
     if (!memo->effect) {
         memo->readonly = optional(model, "readonly");
         memo->overwrites = optional(model, "overwrites");
@@ -122,7 +124,8 @@ void memo_release(Memo *memo) {
     if (!memo || --memo->references) return;
     for (int i = 0; i < memo->class_count; i++) Py_XDECREF(memo->classes[i].amount);
     PyObject *held[] = {memo->model, memo->step, memo->effect, memo->states, memo->values, memo->samples,
-                        memo->readonly, memo->overwrites, memo->contract, memo->checked_step, memo->immutable_types};
+                        memo->readonly, memo->overwrites, memo->contract, memo->checked_step, memo->immutable_types,
+                        memo->refused_values};
     for (size_t i = 0; i < sizeof held / sizeof *held; i++) Py_XDECREF(held[i]);
     PyMem_Free(memo->classes);
     PyMem_Free(memo->keys);

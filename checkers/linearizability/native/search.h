@@ -91,7 +91,7 @@ typedef struct {
     uint64_t asked, stamp; /* counts of model calls, with one for each state of a set, and of expansions */
     int has_state_sets; /* see ../operation.py */
     /* For a user's model, its Contract (../contract.py) and two attributes of it. Otherwise nullptr. */
-    PyObject *contract, *checked_step, *immutable_types;
+    PyObject *contract, *checked_step, *immutable_types, *refused_values;
 } Memo;
 
 constexpr int ASKING = 4; /* one model call costs as much work as this many configurations */

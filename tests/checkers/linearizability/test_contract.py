@@ -9,6 +9,7 @@ import pytest
 
 from fencepost.checkers.linearizability import Inconsistent, Operation, compiled, linearizable
 from fencepost.checkers.linearizability.models import Nondeterministic, SequentialModel
+from fencepost.checkers.linearizability.models.register import Register
 
 pytestmark = pytest.mark.parametrize("engine", ["pure", "compiled"][: 1 + compiled.is_available()])
 NO = Inconsistent("no")
@@ -19,6 +20,10 @@ class Given(SequentialModel):
 
     def __init__(self, initial: Any, step: Callable[[Any, Operation], Any], **methods: Any) -> None:
         vars(self).update({"init": lambda: initial, "step": step, "partition": lambda _: None} | methods)
+
+
+class Declaring(Given):
+    none_is_state = false_is_state = True
 
 
 def in_turn(*calls: tuple[Any, ...]) -> list[Operation]:
@@ -120,13 +125,13 @@ def test_a_rejection_in_the_style_of_go_is_refused(engine: Any, model: Any) -> N
 @pytest.mark.parametrize(
     "model",
     [
-        Given(None, lambda state, op: op.argument[0] if op.argument else state),
-        Given(0, lambda state, op: bool(op.argument[0]) if op.argument else state),
-        Given(None, lambda state, op: op.argument or state),
-        Given(True, lambda state, _: not state),
-        Given((False, 0), lambda state, _: (not state[0], state[1] + 1)),
-        Given(None, lambda held, op: NO if bool(held) == (op.f == "lock") else not held),
-        Nondeterministic(Given([True], lambda *_: (False, True))),
+        Declaring(None, lambda state, op: op.argument[0] if op.argument else state),
+        Declaring(0, lambda state, op: bool(op.argument[0]) if op.argument else state),
+        Declaring(None, lambda state, op: op.argument or state),
+        Declaring(True, lambda state, _: not state),
+        Declaring((False, 0), lambda state, _: (not state[0], state[1] + 1)),
+        Declaring(None, lambda held, op: NO if bool(held) == (op.f == "lock") else not held),
+        Nondeterministic(Declaring([True], lambda *_: (False, True))),
     ],
 )
 def test_a_bool_of_the_history_or_of_the_initial_form_is_a_state(engine: Any, model: Any) -> None:
@@ -201,17 +206,48 @@ def with_prepared_rejection(state: Any, op: Operation) -> Any:
 @pytest.mark.parametrize(
     "model",
     [
-        Given(0, with_prepared_rejection),
-        Given(None, with_prepared_rejection),
-        Given(0, lambda _, op: op.argument),
-        Given(0, lambda state, op: None if op.result else state),
-        Given(2, lambda state, _: state - 1 or None),
-        Given(0, lambda state, _: NO if state == "is full" else "is full" if state else 1),
-        Given(None, lambda state, _: None if state else "is on"),
-        Given(None, lambda _, op: (op.result, False)),
-        Given((None, False), lambda state, op: (None, False) if state[1] == op.result else (op.argument, True)),
-        Given((), lambda state, op: (state, bool(op.result))),
+        Declaring(0, with_prepared_rejection),
+        Declaring(None, with_prepared_rejection),
+        Declaring(0, lambda _, op: op.argument),
+        Declaring(0, lambda state, op: None if op.result else state),
+        Declaring(2, lambda state, _: state - 1 or None),
+        Declaring(0, lambda state, _: NO if state == "is full" else "is full" if state else 1),
+        Declaring(None, lambda state, _: None if state else "is on"),
+        Declaring(None, lambda _, op: (op.result, False)),
+        Declaring((None, False), lambda state, op: (None, False) if state[1] == op.result else (op.argument, True)),
+        Declaring((), lambda state, op: (state, bool(op.result))),
     ],
 )
 def test_none_a_text_and_a_pair_can_be_states(engine: Any, model: Any) -> None:
     assert linearizable(in_turn(("write", "a b"), ("clear", None, True)), model, engine=engine).verdict == "valid"
+
+
+@pytest.mark.parametrize("value", [None, False])
+@pytest.mark.parametrize("is_initial", [False, True])
+@pytest.mark.parametrize("has_choices", [False, True])
+def test_none_and_false_are_states_only_if_declared(
+    engine: Any, value: Any, is_initial: bool, has_choices: bool
+) -> None:
+    def model(**declarations: bool) -> Any:
+        initial = value if is_initial else 1
+        if has_choices:
+            return Nondeterministic(Given([initial], lambda *_: [value], **declarations))
+        return Given(initial, lambda *_: value, **declarations)
+
+    own, other = ("none_is_state", "false_is_state")[:: 1 if value is None else -1]
+    with pytest.raises(ValueError, match=rf"returned {value} .* `return Inconsistent\(reason\)`.* `{own} = True`"):
+        linearizable(in_turn(("f",)), model(**{other: True}), engine=engine)
+    assert linearizable(in_turn(("f",)), model(**{own: True}), engine=engine).verdict == "valid"
+
+
+def test_a_forgotten_return_is_found_although_none_is_a_state(engine: Any) -> None:
+    with pytest.raises(ValueError, match="built an Inconsistent"):
+        linearizable(STALE, Declaring(None, register(forgetting)), engine=engine)
+
+
+def test_a_built_in_step_needs_no_declaration(engine: Any) -> None:
+    class Whole(Register):
+        def partition(self, operation: Operation) -> None:
+            return None
+
+    assert linearizable(in_turn(("read",)), Whole(), engine=engine).verdict == "valid"

@@ -136,6 +136,8 @@ def test_raw_values_reach_the_model_untouched(path: Path, exchange: Any) -> None
 
 def test_an_exception_is_no_proof_that_a_model_can_reject(path: Path) -> None:
     class Indexing(Base):
+        none_is_state = True
+
         def step(self, value: int, op: Operation) -> Any:
             return op.result.get("Data")
 
