@@ -6,13 +6,14 @@ runs register themselves there, so that the hooks can fail a test that would oth
 - `unread`, `clusters`: the test has made a run or a cluster, and never looked at its verdict.
 - `examples`: too few examples of a Hypothesis test have exercised a subject, such as "faults" or "operations". An
   example that has not, for instance because its list of faults was empty, is set aside.
+- `required`: no example or run of the test has exercised a subject, such as a fault that its system declares.
 """
 
 from collections import Counter, deque
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     import pytest
@@ -30,11 +31,31 @@ class FencepostWarning(UserWarning):
     """A test passes, but did not test all that it seems to. The command line prints the same as a note."""
 
 
-@dataclass(frozen=True, slots=True)
-class Desirable:
-    """Something that at least one Hypothesis example should exercise. If none does, the test only gets a warning."""
+@dataclass(slots=True)
+class Requirements:
+    """What at least one example or run of a test must exercise, such as a fault.
 
-    subject: Hashable
+    reasons: by subject, why none has so far, or None once one has.
+    examples: the number of Hypothesis examples that have tried.
+    test, example: the Hypothesis test and its example that have tried last.
+    """
+
+    reasons: dict[Hashable, str | None] = field(default_factory=dict)
+    examples: int = 0
+    test: object = None
+    example: object = None
+
+    @property
+    def unmet(self) -> list[str]:
+        return [why for why in self.reasons.values() if why is not None]
+
+
+class Unread(NamedTuple):
+    """A run that no test has looked at, a function that describes it, and what the test should do."""
+
+    run: object
+    describe: Callable[[], str]
+    advice: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,33 +72,34 @@ class Examples:
 
 @dataclass(slots=True)
 class UnreadRuns:
-    """The runs that are not valid, and that no test has looked at.
+    """The runs and recordings that are not known to be valid, and that no test has looked at.
 
     is_watched: the pytest plugin is loaded, and will fail the test for such a run.
-    words: by the run's `id`, a function that describes it.
+    runs: by their `id`.
     shared: the ids of the runs of a fixture that later tests get too.
     """
 
     is_watched: bool = False
-    words: dict[int, Callable[[], str]] = field(default_factory=dict)
+    runs: dict[int, Unread] = field(default_factory=dict)
     shared: set[int] = field(default_factory=set)
 
-    def add(self, run: object, describe: Callable[[], str]) -> None:
-        """Remember a run until a test looks at it.
-
-        describe: a bound method of the run. It keeps the run alive, so that Python cannot reuse its `id`.
-        """
+    def add(self, run: object, describe: Callable[[], str], advice: str) -> None:
+        """Remember a run until a test looks at it."""
         if self.is_watched:
-            self.words[id(run)] = describe
+            self.runs[id(run)] = Unread(run, describe, advice)
+
+    def has(self, run: object) -> bool:
+        """Return whether no test has looked at the run yet."""
+        return id(run) in self.runs
 
     def discard(self, run: object) -> None:
         """Note that a test has looked at the run."""
-        self.words.pop(id(run), None)
+        self.runs.pop(id(run), None)
         self.shared.discard(id(run))
 
-    def take(self) -> list[Callable[[], str]]:
-        """Remove the runs that no later test can look at, and return the functions that describe them."""
-        return [self.words.pop(run) for run in list(self.words) if run not in self.shared]
+    def take(self) -> list[Unread]:
+        """Remove and return the runs that no later test can look at."""
+        return [self.runs.pop(run) for run in list(self.runs) if run not in self.shared]
 
 
 @dataclass(slots=True, eq=False)
@@ -104,6 +126,10 @@ class OpenedCluster:
         """Whether the cluster serves real clients."""
         return self.is_running is not None
 
+    def is_used_by(self, item: pytest.Item) -> bool:
+        """Return whether this test has made the cluster, or takes the fixture that has."""
+        return self.test == item.nodeid or self.fixture in getattr(item, "fixturenames", ())
+
     def release(self) -> None:
         """Note that the fixture which made the cluster has ended."""
         self.is_held = False
@@ -119,6 +145,7 @@ class PytestContext:
     test: pytest's id of the running test.
     width: the terminal's columns that a failure message may use; None without a terminal.
     examples: the evidence of the running test's Hypothesis examples, by subject (see `property.examples`).
+    required: what some example or run of the running test must exercise.
     notes: the notes that all runs of these examples have had; None before the first run.
     summary: what the valid runs of the session have shown; None before the first run.
     progress: the progress line of the running test; None without a terminal.
@@ -140,6 +167,7 @@ class PytestContext:
     test: str = ""
     width: int | None = None
     examples: dict[Hashable, Examples] | None = None
+    required: Requirements = field(default_factory=Requirements)
     notes: list[str] | None = None
     summary: SessionSummary | None = None
     progress: ExampleProgress | None = None

@@ -10,11 +10,13 @@ if it finds no other.
 A *subject* is any key for something that the test must exercise, such as "faults". For each example, a fixture calls
 `note_tested(subject)` or `defer(subject, why)`. The subject's `Series` counts the first as VALID (`tested`) and the
 second as UNKNOWN; `runs` is their sum. The counts are kept in `context`, the plugin's state.
+A subject of `require` needs only one example.
 """
 
+import sys
 import warnings
 from collections import Counter
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 
 from hypothesis import currently_in_test_context, event, reject, settings
 
@@ -23,13 +25,15 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, Series, is_by_chance
 from fencepost.checkers.core.verdict import UNKNOWN, VALID, Verdict
-from fencepost.harness.property.context import Desirable, Examples, FencepostWarning, context
+from fencepost.harness.property.context import Examples, FencepostWarning, Requirements, context
 from fencepost.harness.property.session import SessionSummary
-from fencepost.harness.runtime.frameworks.of_hypothesis import current_example
+from fencepost.harness.runtime.frameworks.of_hypothesis import after_example, current_example, is_final, test_of
 from fencepost.histories.text.escaping import printable
 
 #: If all examples that a test allows have tested nothing, Hypothesis is asked for up to this many more.
 _MORE_EXAMPLES = 10
+#: Likewise for a requirement, which only one example in three may meet. Hypothesis' health check allows 50.
+_MORE_FOR_REQUIREMENTS = 30
 
 
 def _show_progress() -> None:
@@ -76,12 +80,34 @@ def expect(subject: Hashable, reason: str) -> None:
         examples.reasons[reason] += 1
 
 
-def desire(subject: Hashable, is_tested: bool, note: str) -> None:
-    """Make the pytest plugin warn with this note, unless this or another example tests the subject."""
-    if is_tested:
-        note_tested(Desirable(subject))
-    else:
-        expect(Desirable(subject), note)
+def require(reasons: Mapping[Hashable, str | None]) -> bool:
+    """Make the test fail unless this or another of its examples or runs exercises each of these subjects.
+
+    reasons: by subject, why this run has not exercised it, or None.
+    Returns False without Hypothesis and without the plugin. Nothing follows then, so the caller must fail.
+    """
+    example, has_plugin = current_example(), context.item is not None
+    if example is None and not has_plugin:
+        return False
+    if not has_plugin and context.required.test is not test_of(example):
+        context.required = Requirements(test=test_of(example))
+    required = context.required
+    for subject, why in reasons.items():
+        required.reasons[subject] = why and required.reasons.get(subject, why)
+    if example is None or is_final(example):
+        return True
+    required.examples += example is not required.example
+    required.example, most = example, settings().max_examples
+    # Without the plugin, only Hypothesis can fail the test: if it has to reject every example.
+    if required.unmet and (not has_plugin or most <= required.examples < most + _MORE_FOR_REQUIREMENTS):
+        reject()
+    return True
+
+
+def forget_if_example_is_rejected(run: object) -> None:
+    """Forget an unread run if `assume` or an error ends its example, which then has no chance to read it."""
+    if currently_in_test_context():
+        after_example(lambda: None if sys.exception() is None else context.unread.discard(run))
 
 
 def note_run(verdict: Verdict, claims: Sequence[Claim]) -> None:

@@ -4,12 +4,13 @@ import gc
 import math
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.checkers.core.decision import Evidence
-from fencepost.checkers.core.verdict import Verdict, verdict_word
+from fencepost.checkers.core.claims import Claim
+from fencepost.checkers.core.decision import Evidence, verdict_of
+from fencepost.checkers.core.verdict import INVALID, Verdict, verdict_word
 from fencepost.checkers.linearizability.analysis import Analysis, AnalysisDetails, Undecided
 from fencepost.checkers.linearizability.check import Engine
 from fencepost.checkers.linearizability.operation import Model
@@ -137,11 +138,25 @@ def check_history(
     verdict = verdict_word(outcome.verdict)
     data: dict[str, Any] = outcome_to_data(outcome) | {"verdict": verdict}
     analysis = None if outcome.searched is None or not outcome.is_recording else outcome.searched.analysis
-    return HistoryResult(verdict, outcome.evidence, data["violations"], data, analysis, summary)
+    result = HistoryResult(verdict, outcome.evidence, data["violations"], data, analysis, summary)
+    return path.concluded(result) if isinstance(path, RecordedHistory) else result
 
 
-class _AnomalyAnalysis(Analysis):
-    """The result of an anomaly model, for the callers of `Recording.check`."""
+def with_claims(result: HistoryResult, claims: Sequence[Claim]) -> HistoryResult:
+    """Return the result that a history has together with further claims."""
+    gaps = [gap.message for claim in claims for gap in claim.gaps]
+    if not gaps:
+        return result
+    every = [*map(Claim.from_json, result.data["claims"]), *claims]
+    verdict, evidence = verdict_word(verdict_of(every)), Evidence.combined([result.evidence, Evidence(gaps=gaps)])
+    summary = result._summary if verdict == INVALID else replace(result._summary, words="\n".join(evidence.gaps))
+    data = result.data | {"verdict": verdict, "words": summary.words, "evidence": evidence.to_json()}
+    data["claims"] = [claim.to_json() for claim in every]
+    return replace(result, verdict=verdict, evidence=evidence, data=data, _summary=summary)
+
+
+class _AnalysisWithoutSearch(Analysis):
+    """The result of an anomaly model or of a system that has failed, for the callers of `Recording.check`."""
 
     def __init__(self, result: HistoryResult) -> None:
         summary = summary_of(result)
@@ -149,6 +164,9 @@ class _AnomalyAnalysis(Analysis):
         self._result = result
 
     def words(self) -> str:
+        return self._result.words()
+
+    def explain(self) -> str:
         return self._result.words()
 
     def to_json(self) -> dict[str, Any]:
@@ -163,8 +181,8 @@ def summary_of(result: HistoryResult) -> CheckSummary:
 def analysis_of(result: HistoryResult) -> Analysis:
     """Return the result of a recording as `linearizable` would, with its gaps."""
     search = result._analysis
-    if search is None:
-        return _AnomalyAnalysis(result)
+    if search is None or result.verdict == INVALID != search.verdict:
+        return _AnalysisWithoutSearch(result)
     if search.verdict == result.verdict:
         return search
     undecided = [Undecided(None, search.operations, 0, 0, f"the plan, because {gap}") for gap in result.evidence.gaps]

@@ -1,7 +1,7 @@
 """The state of reading one history: the user's name mapping, the limits, and a record of what was not read."""
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, NamedTuple
@@ -80,6 +80,7 @@ class ReadContext:
     watch_events: the changes that watches have seen, if the history is a report of etcd's robustness tests.
     shares_values: equal lists and maps may be one object, because nobody will change them.
     is_recording: Fencepost's `exercise` has recorded the history from the user's own system.
+    recorded_failures: that system's deadlock or exit, which no fault explains.
     counts_steps: the times of that recording count the steps of an interleaving, and not nanoseconds.
     is_verbatim: the model is the user's, and gets the inputs and outputs of Porcupine's format as they are written.
     is_raw: that model has `raw_values`, so not even a function, a key or an error is taken out of them.
@@ -113,6 +114,7 @@ class ReadContext:
     doubts: list[Doubt] = field(default_factory=list)
     shares_values: bool = False
     is_recording: bool = False
+    recorded_failures: list[str] = field(default_factory=list)
     counts_steps: bool = False
     is_verbatim: bool = False
     is_raw: bool = False
@@ -152,9 +154,10 @@ class ReadContext:
             self.found_when_empty.add(is_found)
         return value
 
-    def begin_recording(self, unit: str) -> None:
+    def begin_recording(self, unit: str, failures: Iterable[str]) -> None:
         """Note that `exercise` has recorded the history. `unit` is the unit of its times: "ns" or "steps"."""
         self.is_recording, self.counts_steps = True, unit == "steps"
+        self.recorded_failures = list(failures)
         self.time_unit_ns = 1
 
     @property

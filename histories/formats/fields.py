@@ -140,7 +140,9 @@ class _Reader:
             if position or written["recording"] > RECORDING_FORMAT:
                 advice = "check each recording by itself" if position else "it needs a newer Fencepost"
                 raise lines.error(f"this recording cannot be read; {advice}", number)
-            lines.reading.begin_recording(written["unit"])
+            if not isinstance(failures := written.get("failures", ()), list | tuple):
+                raise lines.error("the failures of a recording must be a list; save the recording again", number)
+            lines.reading.begin_recording(written["unit"], map(str, failures))
             return None
         data = renamed(written, lines.reading)
         given = data.get("type")

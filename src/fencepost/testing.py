@@ -20,7 +20,8 @@ from fencepost.harness.property.strategies.plans import calls, interleavings, pl
 from fencepost.harness.property.systems.exercise import exercise
 from fencepost.harness.property.systems.interleaving import Interleaving, pause
 from fencepost.harness.property.systems.process_system import ProcessSystem
-from fencepost.harness.property.systems.system import Call, NotLinearizable, Recording, Refused, System, Unclear
+from fencepost.harness.property.systems.recording import NotLinearizable, Recording
+from fencepost.harness.property.systems.system import Call, Refused, System, Unclear
 from fencepost.model.cluster.epoch_witness import StaleRequest
 
 __all__ = [

@@ -36,7 +36,7 @@ from fencepost.harness.property.cluster.run_spec import expect_workload, spec_of
 from fencepost.harness.property.cluster.steps import ClusterSteps
 from fencepost.harness.property.context import OpenedCluster, context
 from fencepost.harness.property.defaults import QUORUM, SIZES, TOPICS, ClusterSettings
-from fencepost.harness.property.examples import defer, desire, note_run, note_tested, warn, warn_of
+from fencepost.harness.property.examples import defer, note_run, note_tested, require, warn, warn_of
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
 from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.untraced import untraced
@@ -83,7 +83,7 @@ class ClusterRun:
 
     test: the test's id, under which a failing run is stored.
     expects_faults: the schedule was generated, so the test needs an example in which it is not empty.
-    by_chance: a state machine chose the steps. If they never test the operations, or have no fault, that is a warning.
+    by_chance: a state machine chose the steps. One example must test the operations, and one must have a fault.
     """
 
     _result: RunResult
@@ -211,8 +211,8 @@ class ClusterRun:
 
         untested: why it has not tested the subject, or None.
         """
-        if self.by_chance:
-            desire(subject, untested is None, untested or "")
+        if self.by_chance and currently_in_test_context():
+            require({subject: untested})
         if untested is None:
             note_tested(subject)
         elif not self.by_chance:
@@ -416,7 +416,7 @@ def handed_to_test(run: ClusterRun) -> ClusterRun:
     """Warn of a run's notes. If it is not valid, fail the test unless that looks at the verdict."""
     warn_of(run.notes)
     if run.verdict != VALID:
-        context.unread.add(run, run._words)
+        context.unread.add(run, run._words, "Add .assert_valid(), or read its .verdict.")
     return run
 
 

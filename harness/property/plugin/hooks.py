@@ -10,7 +10,7 @@ import inspect
 import sys
 import warnings
 from annotationlib import Format
-from collections.abc import Callable, Generator, Hashable, Iterator
+from collections.abc import Generator, Hashable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from fencepost.harness.property.context import Desirable, Examples, FencepostWarning, OpenedCluster, context
+from fencepost.harness.property.context import Examples, FencepostWarning, Requirements, Unread, context
 from fencepost.harness.property.plugin import fixtures, settings
 
 if TYPE_CHECKING:
@@ -40,6 +40,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     context.test, context.item, context.users = item.nodeid, item, {}
     context.on_failure.clear()
     context.unmatched.clear()
+    context.required = Requirements()
     fixtures.end_outdated(item)  # the last teardown has done that, unless a plugin has changed the order of the tests
     if not fixtures.may_request_by_name(item):
         settings.refuse_other_markers(item, {one: settings.FIXTURES[one] for one in settings.requested(item)})
@@ -61,6 +62,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     except Exception as error:
         if examples and _found_no_example(error):
             _judge_examples(examples, [], item)
+            _fail_for_unmet_requirements()
         raise
     finally:
         context.explain_failure(sys.exception())
@@ -76,6 +78,12 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
         pytest.fail("UNKNOWN: the test never called virtual_cluster.run, so nothing was tested", pytrace=False)
     if examples or context.notes:
         _judge_examples(examples, context.notes or [], item)
+    _fail_for_unmet_requirements()
+
+
+def _fail_for_unmet_requirements() -> None:
+    if unmet := context.required.unmet:
+        raise pytest.fail.Exception("\n".join(f"UNKNOWN: {why}" for why in unmet), pytrace=False) from None
 
 
 def _refuse_ignored_settings(item: pytest.Item) -> None:
@@ -91,17 +99,13 @@ def _refuse_ignored_settings(item: pytest.Item) -> None:
     if context.users or fixtures.may_request_by_name(item):  # `users` has the state machines that read a marker
         settings.refuse_other_markers(item, {one: settings.FIXTURES[one] for one in used} | context.users)
     # Without `request`, neither the test nor its fixtures can have passed the marker's arguments on.
-    elif not used and any(cluster.is_live and _is_used_by(item, cluster) for cluster in context.clusters):
+    elif not used and any(cluster.is_live and cluster.is_used_by(item) for cluster in context.clusters):
         for mark in item.iter_markers():
             if mark.name in settings.FIXTURES and (mark.args or mark.kwargs):
                 words = f"@pytest.mark.{mark.name} has no effect on your own LiveCluster; give that the arguments"
                 if mark in item.own_markers:
                     pytest.fail(words, pytrace=False)
                 item.warn(FencepostWarning(words))
-
-
-def _is_used_by(item: pytest.Item, opened: OpenedCluster) -> bool:
-    return opened.test == item.nodeid or opened.fixture in getattr(item, "fixturenames", ())
 
 
 @pytest.hookimpl(wrapper=True)
@@ -113,7 +117,7 @@ def pytest_fixture_setup(fixturedef: pytest.FixtureDef[Any]) -> Generator[None, 
     checks them.
     """
     unread = context.unread
-    earlier = set(unread.words)  # the ids of the unread runs so far
+    earlier = set(unread.runs)  # the ids of the unread runs so far
     clusters = list(context.clusters)
     steps = len(context.after_test)
     value = yield
@@ -122,7 +126,7 @@ def pytest_fixture_setup(fixturedef: pytest.FixtureDef[Any]) -> Generator[None, 
     if own_steps := context.after_test[steps:]:
         del context.after_test[steps:]
         fixturedef.addfinalizer(partial(context.after_test.extend, own_steps))
-    if own := unread.words.keys() - earlier - unread.shared:
+    if own := unread.runs.keys() - earlier - unread.shared:
         unread.shared |= own
         fixturedef.addfinalizer(partial(unread.shared.difference_update, own))
     for opened in context.clusters:
@@ -164,7 +168,7 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
             context.after_test.pop()()
         _judge_ended_clusters(item, is_last=nextitem is None)
     no_longer_shared = shared - context.unread.shared
-    if no_longer_shared & context.unread.words.keys():
+    if no_longer_shared & context.unread.runs.keys():
         item.stash[_SHARED_FAILURE] = True
     _fail_for_unread(context.unread.take(), "A fixture made this run, and no test looked at it")
 
@@ -211,7 +215,7 @@ def _failing_for_lost_assertions(item: pytest.Item) -> Iterator[None]:
 
         context.on_live = begin
         watching.callback(setattr, context, "on_live", None)
-        if any(cluster.is_live and _is_used_by(item, cluster) for cluster in context.clusters):
+        if any(cluster.is_live and cluster.is_used_by(item) for cluster in context.clusters):
             begin()
         yield
     if lost:
@@ -229,9 +233,9 @@ def _virtual_cluster_calls(item: pytest.Item) -> int | None:
     return None
 
 
-def _fail_for_unread(unread: list[Callable[[], str]], why: str) -> None:
-    for describe in unread:
-        pytest.fail(f"{describe()}\n{why}. Add .assert_valid(), or read its .verdict.", pytrace=False)
+def _fail_for_unread(unread: list[Unread], why: str) -> None:
+    for _, describe, advice in unread:
+        pytest.fail(f"{describe()}\n{why}. {advice}", pytrace=False)
 
 
 def _judge_live_cluster(live: LiveCluster) -> None:
@@ -264,22 +268,19 @@ def _found_no_example(error: Exception) -> bool:
 def _judge_examples(examples: dict[Hashable, Examples], notes: list[str], item: pytest.Item) -> None:
     """Fail a Hypothesis test if too few examples have tested a subject, such as the faults or the operations.
 
-    A subject that is only `Desirable` gets a warning, if no example has tested it. So does each of the notes.
+    Each of the notes is a warning.
     """
     from fencepost.histories.text.escaping import printable
     from fencepost.histories.text.plurals import count
 
-    desired = [example for subject, example in examples.items() if isinstance(subject, Desirable)]
-    short = [
-        example for subject, example in examples.items() if example.series.gaps and not isinstance(subject, Desirable)
-    ]
+    short = [example for example in examples.values() if example.series.gaps]
     if short:
         tested, runs = min((one.series.tested, one.series.runs) for one in short)
         how_many = f"only {tested} of {count(runs, 'example')}" if tested else "no example"
         reasons = [f"  {why} ({count(number, 'time')})" for one in short for why, number in one.reasons.items()]
         heading = f"UNKNOWN: {how_many} of this test could have found a violation"
         raise pytest.fail.Exception("\n".join([heading, *reasons]), pytrace=False) from None
-    for note in [*notes, *(next(iter(one.reasons)) for one in desired if not one.series.tested)]:
+    for note in notes:
         warnings.warn_explicit(printable(note), FencepostWarning, item.location[0], (item.location[1] or 0) + 1)
 
 

@@ -9,68 +9,94 @@ controls that too.
 import inspect
 import threading
 import time
-from collections.abc import Awaitable, Iterable, Iterator
+from collections.abc import Awaitable, Iterable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 from hypothesis import currently_in_test_context
 
 from fencepost.harness.property.systems.event_loop import SystemLoop
 from fencepost.harness.property.systems.interleaving import Interleaving, Turns, without_loop
-from fencepost.harness.property.systems.system import Call, CallOutcome, Recording, System, answered, outcome_of
+from fencepost.harness.property.systems.progress import Progress
+from fencepost.harness.property.systems.recording import Recording
+from fencepost.harness.property.systems.switching import CommonStart
+from fencepost.harness.property.systems.system import Call, CallOutcome, System, answered, outcome_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import as_seconds
 
 DEFAULT_TIMEOUT_S = 10.0
+#: After the last round, a call that has timed out gets the timeout again to return, and at least this time.
+_LEAST_GRACE_S = 2.0
 
 Plan = Interleaving | Iterable[Iterable[Call | tuple[Any, ...]]]
 
 
-def exercise(system: System, plan: Plan, timeout_s: float | str = DEFAULT_TIMEOUT_S) -> Recording:
+def exercise(
+    system: System,
+    plan: Plan,
+    timeout_s: float | str = DEFAULT_TIMEOUT_S,
+    *,
+    faults: Sequence[str] | None = None,
+    sequential: bool = False,
+) -> Recording:
     """Start the system, execute the plan, stop the system, and return the recorded history.
 
     plan: rounds of calls, or an Interleaving.
-    timeout_s: the limit for one round. A slower call is indeterminate: its thread is abandoned, and its client makes no
-    more calls. An Interleaving has no timeout.
+    timeout_s: the limit for one round. A slower call is indeterminate, and its client makes no more calls. After the
+    last round it gets this time again, and at least two seconds; then it counts as blocked. An Interleaving has no
+    timeout; there a call is blocked after 10,000 yields.
+    faults: those of the system's faults that the test must inject; by default all.
+    sequential: the test may pass although no two calls overlap.
     Raises InputError if a round has two calls of one client, or if a system awaits the event loop in an Interleaving.
-    Unexpected exceptions from `invoke` are raised again.
+    Unexpected exceptions from `invoke` are raised again. Under pytest, the test fails unless it checks the recording.
     """
-    if isinstance(system.faults, str):
-        raise InputError(f"{type(system).__qualname__}.faults is a text; write faults = ({system.faults!r},)")
+    name = type(system).__qualname__
+    for attribute, functions in (("faults", system.faults), ("blocking", system.blocking)):
+        if isinstance(functions, str):
+            raise InputError(f"{name}.{attribute} is a text; write {attribute} = ({functions!r},)")
+    if faults is not None and (isinstance(faults, str) or not set(faults) <= set(system.faults)):
+        raise InputError(f"faults={faults!r}: give a list of names from {name}.faults, which is {system.faults!r}")
     steps = plan if isinstance(plan, Interleaving) else _rounds(plan)
-    loop, timeout_s = SystemLoop(), as_seconds(timeout_s)
+    recording, progress = _execute(system, steps, as_seconds(timeout_s))
+    recording.failures = progress.failures()
+    if isinstance(steps, Interleaving) and progress.has_doubtful_block and not recording.failures:
+        # An interleaving repeats, so a run without its faults shows whether the deadlock needs them.
+        control = _execute(system, steps.without(system.faults), as_seconds(timeout_s))[1]
+        recording.failures = [f"also without the faults of this plan, {failure}" for failure in control.failures()]
+    recording.no_overlap = "" if sequential else _no_overlap(system, steps)
+    return recording.hand_to_test(system.faults if faults is None else faults)
+
+
+def _execute(system: System, steps: Interleaving | list[list[Call]], timeout_s: float) -> tuple[Recording, Progress]:
+    loop, progress = SystemLoop(), Progress(system)
     finish = without_loop if isinstance(steps, Interleaving) else loop.result_of
     with ExitStack() as cleanup:
         cleanup.callback(loop.close, timeout_s)
         cleanup.callback(lambda: finish(system.stop()))
         finish(system.start())
-        recording = (
-            Turns(system, steps).run()
-            if isinstance(steps, Interleaving)
-            else _run_rounds(system, steps, timeout_s, loop)
-        )
-    recording.faults = dict.fromkeys(system.faults, False) | recording.faults
-    recording.no_overlap = _no_overlap(system, steps)
-    return recording
+        if isinstance(steps, Interleaving):
+            return Turns(system, steps, progress).run(), progress
+        return _run_rounds(system, steps, timeout_s, loop, progress), progress
 
 
 def _no_overlap(system: System, steps: Interleaving | list[list[Call]]) -> str:
-    """Return the warning to give if no two calls overlap. It is empty if the plan has no concurrent calls.
-
-    Whether threads overlap is chance, so a plan of rounds gets this warning only under Hypothesis.
-    """
+    """Return the reason for `unknown` if no two calls overlap. It is empty if the plan has no concurrent calls."""
 
     def are_concurrent(calls: Iterable[Call]) -> bool:
         return len({client for client, f, *_ in calls if f not in system.faults}) > 1
 
-    note = f"no two calls of {type(system).__qualname__} overlapped, so races were not tested; "
-    if not isinstance(steps, Interleaving):
-        is_meant = currently_in_test_context() and any(map(are_concurrent, steps))
-        return f"{note}each returned before the next thread started, so use interleavings" if is_meant else ""
-    switches_calls = any(turn != 0 for turns in steps.turns for turn in turns)
-    is_meant = are_concurrent(steps.calls) and (currently_in_test_context() or switches_calls)
-    return f"{note}invoke must yield wherever other clients may run" if is_meant else ""
+    if isinstance(steps, Interleaving):
+        switches_calls = any(turn != 0 for turns in steps.turns for turn in turns)
+        is_meant = are_concurrent(steps.calls) and (currently_in_test_context() or switches_calls)
+    else:
+        is_meant = any(map(are_concurrent, steps))
+    reason = (
+        f"no two calls of {type(system).__qualname__} overlapped, so races were not tested; `invoke` must yield or "
+        "await wherever other clients may run. For a sequential test, give `exercise` the argument sequential=True"
+    )
+    return reason if is_meant else ""
 
 
 def _rounds(plan: Iterable[Iterable[Call | tuple[Any, ...]]]) -> list[list[Call]]:
@@ -86,12 +112,35 @@ def _rounds(plan: Iterable[Iterable[Call | tuple[Any, ...]]]) -> list[list[Call]
     return rounds
 
 
-def _run_rounds(system: System, rounds: list[list[Call]], timeout_s: float, loop: SystemLoop) -> Recording:
-    recording, timed_out, begin_ns = Recording(system=type(system).__qualname__), set[int](), time.monotonic_ns()
+def _run_rounds(
+    system: System, rounds: list[list[Call]], timeout_s: float, loop: SystemLoop, progress: Progress
+) -> Recording:
+    recording, begin_ns = Recording(system=type(system).__qualname__), time.monotonic_ns()
+    timeout = CallOutcome(known=False, kept=True, why=f"no answer within {timeout_s:g} s")
+    #: By client, the call that has timed out, and when it did.
+    late: dict[int, tuple[_Attempt, int]] = {}
     for calls in rounds:
-        attempts = [_Attempt(call, loop) for call in calls if call.client not in timed_out]
-        for call, called_ns, ended_ns, outcome in _round(system, attempts, timeout_s, timed_out):
-            recording.keep(system, call, called_ns - begin_ns, ended_ns - begin_ns, outcome)
+        attempts = [_Attempt(call, loop) for call in calls if call.client not in late]
+        start = CommonStart(len(attempts))
+        for attempt in attempts:
+            progress.before(attempt.call, time.monotonic_ns() - begin_ns)
+        for attempt in attempts:
+            threading.Thread(target=attempt.run, args=(system, start), daemon=True).start()
+        deadline = time.monotonic() + timeout_s
+        for attempt in attempts:
+            outcome = attempt.wait_until(deadline)
+            called, ended = attempt.called - begin_ns, (attempt.ended if outcome else time.monotonic_ns()) - begin_ns
+            recording.keep(system, attempt.call, called, ended, outcome or timeout)
+            if outcome is None:
+                late[attempt.call.client] = attempt, ended
+            # A slow fault has begun, and explains what follows.
+            progress.after(attempt.call, called, ended, outcome or timeout)
+    deadline = time.monotonic() + max(timeout_s, _LEAST_GRACE_S)
+    for attempt, ended in late.values():
+        if not progress.may_block(attempt.call, ended) and attempt.wait_until(deadline) is None:
+            blocked = timeout._replace(why="it still waited at the end of the plan", is_blocked=True)
+            progress.after(attempt.call, attempt.called - begin_ns, ended, blocked)
+    progress.look(time.monotonic_ns() - begin_ns)
     recording.operations.sort(key=lambda operation: operation.call)
     return recording
 
@@ -102,66 +151,51 @@ class _Attempt:
 
     call: Call
     loop: SystemLoop
-    called: int = 0
+    called: int = field(default_factory=time.monotonic_ns)
     ended: int = 0
     outcome: CallOutcome | None = None
     error: BaseException | None = None
     returned: threading.Event = field(default_factory=threading.Event)
 
-    def run(self, system: System, together: threading.Barrier) -> None:
-        """Make the call in the client's thread, as soon as all threads of the round are ready."""
-        together.wait()
+    def wait_until(self, deadline: float) -> CallOutcome | None:
+        """Return the outcome, or None at the deadline. Raises the call's unexpected error."""
+        if not self.returned.wait(max(0.0, deadline - time.monotonic())):
+            return None
+        if self.error is not None:
+            raise self.error
+        return self.outcome
+
+    def run(self, system: System, start: CommonStart) -> None:
+        """Make the call in the client's thread."""
         self.called = time.monotonic_ns()
         try:
-            self.outcome = self._invoke(system)
+            self.outcome = self._invoke(system, start)
         except BaseException as error:  # raised again in the test's thread
             self.error = error
-        self.ended = time.monotonic_ns()
+        self.ended = self.ended or time.monotonic_ns()
+        start.arrive(self.call.client)
         self.returned.set()
 
-    def _invoke(self, system: System) -> CallOutcome:
+    def _invoke(self, system: System, start: CommonStart) -> CallOutcome:
         try:
-            made = system.invoke(*self.call)
+            made = start.run_switching(self.call.client, partial(system.invoke, *self.call))
             if inspect.isawaitable(made):
-                outcome: CallOutcome = self.loop.result_of(_answer_of(made))
+                has_begun = not inspect.iscoroutinefunction(system.invoke)
+                outcome: CallOutcome = self.loop.result_of(self._answer_of(made, start, has_begun))
                 return outcome
-            return answered(_run_to_end(made) if inspect.isgenerator(made) else made)
+            return answered(made)
         except Exception as error:
             return outcome_of(system, error)
 
+    async def _answer_of(self, running: Awaitable[Any], start: CommonStart, has_begun: bool) -> CallOutcome:
+        """Await a call, and copy its result inside the event loop, before another call can change the result.
 
-async def _answer_of(running: Awaitable[Any]) -> CallOutcome:
-    """Await a call, and copy its result inside the event loop, before another call can change the result."""
-    return answered(await running)
-
-
-def _run_to_end(running: Any) -> Any:
-    """Run a generator to its end and return its result. In a thread, its yields are not needed."""
-    while True:
+        Its times are taken there too, because tasks that never wait do not overlap, although their threads do.
+        has_begun: `invoke` has done a part of the work in the thread.
+        """
+        await start.wait_in_loop(self.call.client)
+        self.called = self.called if has_begun else time.monotonic_ns()
         try:
-            running.send(None)
-        except StopIteration as end:
-            return end.value
-
-
-def _round(
-    system: System, attempts: list[_Attempt], timeout_s: float, timed_out: set[int]
-) -> Iterator[tuple[Call, int, int, CallOutcome]]:
-    """Run the calls of one round concurrently. Yield each with its start, its end and its outcome."""
-    together = threading.Barrier(len(attempts) + 1)
-    for attempt in attempts:
-        threading.Thread(target=attempt.run, args=(system, together), daemon=True).start()
-    began, deadline = time.monotonic_ns(), time.monotonic() + timeout_s
-    together.wait()
-    for attempt in attempts:
-        call = attempt.call
-        if attempt.returned.wait(max(0.0, deadline - time.monotonic())):
-            if attempt.error is not None:
-                raise attempt.error
-            outcome, called, ended = attempt.outcome, attempt.called, attempt.ended
-        else:
-            timed_out.add(call.client)
-            outcome = CallOutcome(known=False, kept=True, why=f"no answer within {timeout_s:g} s")
-            called, ended = attempt.called or began, 0
-        assert outcome is not None
-        yield call, called, ended, outcome
+            return answered(await running)
+        finally:
+            self.ended = time.monotonic_ns()

@@ -18,12 +18,14 @@ from itertools import zip_longest
 from types import CoroutineType, GeneratorType
 from typing import Any
 
-from fencepost.harness.property.systems.system import Call, CallOutcome, Recording, System, answered, outcome_of
+from fencepost.harness.property.systems.progress import Progress
+from fencepost.harness.property.systems.recording import Recording
+from fencepost.harness.property.systems.system import Call, CallOutcome, System, answered, outcome_of
 from fencepost.histories.errors import InputError
 
 #: A call that has yielded this many times in a row is assumed to wait for another client, which runs next.
 _MAX_CONSECUTIVE_TURNS = 100
-#: A call that has yielded this many times is abandoned as indeterminate.
+#: A call that has yielded this many times is abandoned as blocked.
 _MAX_TURNS = 10_000
 _NO_LOOP = (
     "an interleaving has no event loop, so the system may await only `pause()`, `asyncio.sleep(0)` and coroutines that "
@@ -53,9 +55,19 @@ class Interleaving:
             turns.pop()
         return f"Interleaving({list(self.calls)!r}{f', turns={turns!r}' if turns else ''})"
 
+    def without(self, functions: Sequence[str]) -> Interleaving:
+        """Return this interleaving without the calls of these functions."""
+        kept = [(call, own) for call, own in _with_turns(self) if call.f not in functions]
+        return Interleaving([call for call, _ in kept], [own for _, own in kept])
+
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
         """Make Hypothesis and IPython print `repr`."""
         printer.text(repr(self))
+
+
+def _with_turns(interleaving: Interleaving) -> list[tuple[Call, Sequence[int]]]:
+    turns = zip_longest(interleaving.calls, interleaving.turns[: len(interleaving.calls)], fillvalue=())
+    return [(Call(*call), own) for call, own in turns]
 
 
 class _YieldOnce:
@@ -104,7 +116,7 @@ class _Task:
         if self.yields < _MAX_TURNS:
             return None
         self.running.close()
-        return CallOutcome(known=False, kept=True, why="it never returned")
+        return CallOutcome(known=False, kept=True, why=f"it still waited after {_MAX_TURNS:,} yields", is_blocked=True)
 
 
 def _advance(running: Any) -> None:
@@ -144,10 +156,9 @@ def without_loop(returned: Any) -> None:
 class Turns:
     """Executes one interleaving."""
 
-    def __init__(self, system: System, interleaving: Interleaving) -> None:
-        self._system = system
-        turns = zip_longest(interleaving.calls, interleaving.turns[: len(interleaving.calls)], fillvalue=())
-        self._pending = [_Task(Call(*call), iter(own)) for call, own in turns]
+    def __init__(self, system: System, interleaving: Interleaving, progress: Progress) -> None:
+        self._system, self._progress = system, progress
+        self._pending = [_Task(call, iter(own)) for call, own in _with_turns(interleaving)]
         self._open: list[_Task] = []
         self._current: _Task | None = None
         self._step = 0
@@ -158,6 +169,7 @@ class Turns:
         try:
             while ready := self._ready():
                 self._turn(self._choose(ready), recording)
+            self._progress.look(self._step + 1)
         finally:
             for task in self._open:
                 if task.running is not None:
@@ -171,6 +183,7 @@ class Turns:
         task.last_ran, self._current = self._step, task
         if task in self._pending:
             task.called = self._step
+            self._progress.before(task.call, self._step)
             self._pending.remove(task)
             self._open.append(task)
         outcome = task.run(self._system)
@@ -178,6 +191,7 @@ class Turns:
             return
         self._open.remove(task)
         recording.keep(self._system, task.call, task.called, self._step, outcome)
+        self._progress.after(task.call, task.called, self._step, outcome)
 
     def _ready(self) -> list[_Task]:
         """Return the calls that can run, in the order that `Interleaving` documents."""

@@ -7,7 +7,8 @@ A request is `{"id": 1, "client": 0, "f": "put", "argument": ["x", "1"]}`. The r
     {"id": 1, "unclear": "why"}       it is indeterminate
 
 Responses may come in any order. The process should handle requests concurrently, or its clients never overlap. Requests
-that are open when it exits are indeterminate. It must exit when its standard input closes.
+that are open when it exits are indeterminate, and a fault must explain the exit. It must exit when its standard
+input closes.
 """
 
 import itertools
@@ -68,6 +69,18 @@ class ProcessSystem(System):
             process.wait()
         self._reader.join()
 
+    def why_down(self) -> str | None:
+        """Return how the process has ended, or None while it runs. Raises ValueError after an invalid response."""
+        if self.process is None:
+            return None
+        self._require_valid_lines()
+        if self._over:
+            with suppress(subprocess.TimeoutExpired):  # the end of its output comes first
+                self.process.wait(_EXIT_TIMEOUT_S)
+        if (status := self.process.poll()) is None:
+            return f"{self.command[0]} has closed its output" if self._over else None
+        return f"{self.command[0]} " + (f"was ended by signal {-status}" if status < 0 else f"has exited with {status}")
+
     def invoke(self, client: int, f: str, argument: Any) -> Any:
         """Send one request and wait for the response. Lists in the result become tuples.
 
@@ -88,16 +101,20 @@ class ProcessSystem(System):
             if not self._over:
                 number = next(self._ids)
                 self._waiting[number] = answers
-                self.process.stdin.write(json.dumps({"id": number, **request}) + "\n")
-                self.process.stdin.flush()
+                with suppress(BrokenPipeError):  # it has exited, which the reader reports
+                    self.process.stdin.write(json.dumps({"id": number, **request}) + "\n")
+                    self.process.stdin.flush()
             else:
                 answers.put(None)
         answer = answers.get()
         if answer is not None:
             return answer
+        self._require_valid_lines()
+        raise Unclear(f"{self.command[0]} has ended")
+
+    def _require_valid_lines(self) -> None:
         if self._invalid_line is not None:
             raise ValueError(f"{self.command[0]} wrote {self._invalid_line}, which is not a response to a request")
-        raise Unclear(f"{self.command[0]} has ended")
 
     def _read(self, lines: IO[str]) -> None:
         """Pass each response to the thread that waits for it. When the output ends, wake all remaining threads."""

@@ -41,7 +41,7 @@ def in_order_of_time(pairs: Iterable[tuple[HistoryOp, HistoryOp]], nemesis: Iter
 
 def save_recording(recording: RecordedHistory, path: Path) -> Path:
     """Write the file of `Recording.save`, and return its path."""
-    header = {Keyword(name): value for name, value in recording_header(recording.unit).items()}
+    header = {Keyword(name): value for name, value in recording_header(recording).items()}
     is_edn = path.suffix == ".edn"
     with output_file(path, _RECORDING) as file:
         file.write(f"{write_form(header) if is_edn else json.dumps(header)}\n")

@@ -157,6 +157,9 @@ def _conclude(reading: ReadContext, outcome: CheckOutcome, ended: str) -> None:
     summary = outcome.summary
     if ended and outcome.violated:
         summary.words = "a violation was found, but the check ended before it could be explained"
+    if reading.recorded_failures:
+        found = [summary.words] if outcome.violated else []
+        summary.words, outcome.violated = "\n".join([*found, *map(printable, reading.recorded_failures)]), True
     if ended:
         outcome.evidence.gap(ended if outcome.is_read else f"{ended}: the history is not yet read")
     evidence = Evidence.combined([Evidence({}, dict(reading.left_out), list(reading.gaps)), outcome.evidence])
@@ -194,7 +197,7 @@ def _lines(request: CheckRequest, reading: ReadContext) -> Iterator[HistoryOp]:
 def _recorded_lines(recording: RecordedHistory, request: CheckRequest, reading: ReadContext) -> Iterator[HistoryOp]:
     if request.format or request.names.fields:
         raise InputError("a recording has no format and no other names of fields; remove `format` and `fields`")
-    reading.begin_recording(recording.unit)
+    reading.begin_recording(recording.unit, recording.failures)
     events = recording.events()
     if request.reader is None:
         events = [event._replace(value=as_in_a_file(event.value)) for event in events]

@@ -31,6 +31,11 @@ def is_final(example: Any) -> bool:
     return example is not None and bool(example.is_final)
 
 
+def test_of(example: Any) -> object:
+    """Return the test function of an example, or None if this version of Hypothesis does not tell it."""
+    return reach(example, "wrapped_test")
+
+
 def after_example(step: Callable[[], None]) -> None:
     """Have a function called when the running example ends."""
     reach(hypothesis, "control.cleanup")(step)

@@ -13,7 +13,7 @@ from suite.plugged_pytest import run_pytest
 from fencepost.harness.judging.run import run
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterUnderTest
 from fencepost.harness.property.cluster.marker import specs_of
-from fencepost.harness.property.context import context
+from fencepost.harness.property.context import Requirements, context
 from fencepost.harness.property.strategies import specs as spec_strategies
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.operations.reading import read_operations
@@ -217,18 +217,22 @@ def test_none_after_a_write_is_a_lost_write(model: str) -> None:
 
 def test_without_the_plugin_hypothesis_fails_the_test(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(context, "examples", None)
+    monkeypatch.setattr(context, "item", None)
 
-    def run_test(**errors: Exception) -> None:
+    def run_test(faults: tuple[str, ...] = (), **errors: Exception) -> None:
         @settings(max_examples=5)
         @given(interleavings({"write": st.integers(1, 3), "read": st.none()}))
         def test(plan: Interleaving) -> None:
-            exercise(Register(False, **errors), plan).assert_linearizable("register")
+            exercise(Register(False, **errors), plan, faults=faults, sequential=True).assert_linearizable("register")
 
         test()
 
     run_test()
     with pytest.raises((Unsatisfiable, FailedHealthCheck)):
         run_test(read=Refused())
+    with pytest.raises((Unsatisfiable, FailedHealthCheck)):
+        run_test(("crash",))
+    context.required = Requirements()  # the plugin does run this test
 
 
 # --- whole Hypothesis tests ------------------------------------------------------------------------------------------
@@ -250,6 +254,7 @@ class Good(System):
     value, refuses = None, ()
 
     def invoke(self, client, f, argument):
+        yield
         if f in self.refuses:
             raise Refused("not now")
         if f == "read":

@@ -150,29 +150,7 @@ def test_a_lost_write_with_weak_acks_is_an_expected_loss(cluster):
 TESTS = """
 import pytest
 from hypothesis import given, settings, strategies as st
-from fencepost.testing import ClusterMachine, System, exercise, interleavings
-
-class Sequential(System):
-    faults = ("wipe",)
-    def start(self): self.value = 0
-    def invoke(self, client, f, argument):
-        self.value += argument or 0
-        return self.value if f == "read" else None
-
-class Concurrent(Sequential):
-    def invoke(self, *call):
-        yield
-        return super().invoke(*call)
-
-CALLS = {"add": st.just(1), "read": st.none()}
-
-@settings(max_examples=30)
-@given(interleavings(CALLS))
-def test_sequential(calls): exercise(Sequential(), calls).assert_linearizable("counter")
-
-@settings(max_examples=30)
-@given(interleavings({**CALLS, "wipe": st.none()}))
-def test_concurrent(calls): exercise(Concurrent(), calls).assert_linearizable("counter")
+from fencepost.testing import ClusterMachine
 
 @settings(max_examples=2)
 @given(st.integers(5, 9))
@@ -192,10 +170,6 @@ TestShort.settings = settings(max_examples=1, stateful_step_count=1)
 def test_the_examples_of_a_hypothesis_test_are_added_up(tmp_path: Path):
     output = run_pytest(tmp_path, f"WRITE = {WRITE}\n{TESTS}", "-vs", "-W", "default::UserWarning").stdout
     assert re.findall(r"FAILED \S+::(\w+)", output) == ["test_missing"], output
-    assert re.findall(r"FencepostWarning: (\w+ \w+ \w+ \w+ \w+)", output) == [
-        "Sequential declares the fault wipe",
-        "no two calls of Sequential",
-    ]
     assert "injected 1" in output
 
 

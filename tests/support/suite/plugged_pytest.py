@@ -25,8 +25,6 @@ raise SystemExit(pytest.main(plugins=[Lean()]))
 def run_pytest(folder: Path, source: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     """Write the source as a test module into the folder and run pytest there; warnings are errors.
 
-    The one about calls that never overlapped is not, because with threads it depends on the operating system.
-
     As in continuous integration, Hypothesis draws the same whenever it is asked, and no machine is too slow for it.
     """
     (folder / "test_kafka.py").write_text(source, encoding="utf-8")
@@ -36,7 +34,7 @@ def run_pytest(folder: Path, source: str, *arguments: str) -> subprocess.Complet
     environment["HYPOTHESIS_STORAGE_DIRECTORY"] = str(ROOT / ".hypothesis")
     environment.pop("PYTEST_ADDOPTS", None)
     return subprocess.run(
-        [sys.executable, "-c", _PYTEST, "--strict-markers", "-W", "error", "-W", "default:no two calls", *arguments],
+        [sys.executable, "-c", _PYTEST, "--strict-markers", "-W", "error", *arguments],
         cwd=folder,
         env=environment,
         capture_output=True,

@@ -9,8 +9,15 @@ import pytest
 
 from fencepost import check_history
 from fencepost.checkers.linearizability import Operation
+from fencepost.harness.property.context import context
 from fencepost.histories.errors import InputError
 from fencepost.testing import Call, Interleaving, NotLinearizable, Recording, Refused, System, exercise, pause
+
+
+@pytest.fixture(autouse=True)
+def _unchecked_recordings(monkeypatch: pytest.MonkeyPatch) -> None:
+    """These tests look at what is recorded, and not at its verdict."""
+    monkeypatch.setattr(context.unread, "is_watched", False)
 
 
 class Snapshots(System):
@@ -67,7 +74,7 @@ WRITE, READ = Call(0, "write", (1, ":a")), Call(0, "read")
 )
 def test_a_saved_recording_gets_the_same_result(tmp_path: Path, name: str, calls: list[Call], verdict: str) -> None:
     for plan in (Interleaving(calls), [[call] for call in calls]):
-        recording = exercise(Forgetful(), plan)
+        recording = exercise(Forgetful(), plan, faults=())
         saved = check_history(recording.save(tmp_path / name), "register")
         assert saved.verdict == recording.check("register").verdict == verdict
         assert saved.words() == check_history(recording, "register").words()
@@ -77,7 +84,7 @@ def test_the_first_format_is_read_and_a_later_one_refused(tmp_path: Path) -> Non
     text = '{"type": "meta", "recording": 1, "unit": "steps"}\n{"time":1,"type":"invoke","process":0,"f":"read"}\n'
     (path := tmp_path / "h").write_text(text + '{"time":2,"type":"ok","process":0,"f":"read","value":3}\n')
     assert "called at step 1" in check_history(path, "register").words()
-    path.write_text(text.replace('"recording": 1', '"recording": 2'))
+    path.write_text(text.replace('"recording": 1', '"recording": 3'))
     with pytest.raises(InputError, match="newer Fencepost"):
         check_history(path, "register")
 
@@ -132,7 +139,9 @@ def test_an_async_system_runs_on_one_loop(is_racy: bool, verdict: str) -> None:
 
 
 def test_an_async_call_that_hangs_is_indeterminate() -> None:
-    assert exercise(Counter(False), [[Call(0, "add", 1)]], timeout_s=0.2).operations[0].crashed
+    counter = Counter(False)
+    counter.blocking = ("add",)
+    assert exercise(counter, [[Call(0, "add", 1)]], timeout_s=0.2).operations[0].crashed
 
 
 @pytest.mark.parametrize("call", [READ, Call(0, "add", 1)])

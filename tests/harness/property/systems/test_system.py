@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 from suite.locations import ROOT
 from suite.plugged_pytest import draw_less, run_pytest
 
+from fencepost.harness.property.context import context
 from fencepost.histories.errors import InputError
 from fencepost.testing import (
     Call,
@@ -32,6 +33,12 @@ from fencepost.testing import (
 
 EXAMPLE = ROOT / "examples" / "replicated_store"
 CALM = settings(max_examples=2_000, database=None, deadline=None)
+
+
+@pytest.fixture(autouse=True)
+def _unchecked_recordings(monkeypatch: pytest.MonkeyPatch) -> None:
+    """These tests look at what is recorded, and not at its verdict."""
+    monkeypatch.setattr(context.unread, "is_watched", False)
 
 
 class Register(System):
@@ -114,7 +121,7 @@ def test_an_unexpected_error_is_raised_and_the_system_stopped(plan: Any) -> None
 
 def test_a_timed_out_call_is_indeterminate_and_ends_its_client() -> None:
     class Stuck(Register):
-        over = threading.Event()
+        over, blocking = threading.Event(), ("hang",)
 
         def invoke(self, client: int, f: str, argument: Any) -> Any:
             return self.over.wait() if f == "hang" else super().invoke(client, f, argument)
@@ -123,7 +130,7 @@ def test_a_timed_out_call_is_indeterminate_and_ends_its_client() -> None:
             self.over.set()
 
     plan = [[Call(0, "hang"), Call(1, "write", 1)], [Call(0, "read"), Call(1, "read")]]
-    assert sorted(seen(Stuck(), plan, timeout_s=3)) == [
+    assert sorted(seen(Stuck(), plan, timeout_s=1)) == [
         ("hang", True, None),
         ("read", False, 1),
         ("write", False, None),
@@ -169,7 +176,7 @@ def test_a_process_that_ends_at_once_fails() -> None:
     class Gone(ProcessSystem):
         command = (sys.executable, "-S", "-c", "")
 
-    with pytest.raises(NotLinearizable, match=r"never answered \(.* has ended\)"):
+    with pytest.raises(NotLinearizable, match="has exited with 0, and no fault explains that"):
         exercise(Gone(), [[Call(0, "read")]]).assert_linearizable("register")
 
 
