@@ -41,9 +41,10 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
         help="Where the runs of failing tests are stored (default: .fencepost).",
     )
     of_pytest.stop_rewriting(pluginmanager)
-    from fencepost.harness.property.plugin import fixtures, hooks, summary, unused_rules
+    from fencepost.harness.property.plugin import fixtures, hooks, idle_assertions, summary, unused_rules
 
     pluginmanager.register(hooks, "fencepost-hooks")
+    pluginmanager.register(idle_assertions, "fencepost-assertions")
     pluginmanager.register(summary, "fencepost-summary")
     pluginmanager.register(unused_rules.UnusedRules(), "fencepost-rules")
     pluginmanager.register(fixtures, "fencepost-fixtures")
