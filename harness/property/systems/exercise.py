@@ -63,7 +63,7 @@ def exercise(
     recording.failures = progress.failures()
     if isinstance(steps, Interleaving) and progress.has_doubtful_block and not recording.failures:
         # An interleaving repeats, so a run without its faults shows whether the deadlock needs them.
-        control = _execute(system, steps.without(system.faults), as_seconds(timeout_s))[1]
+        control = _execute(system, steps.without_calls(system.faults), as_seconds(timeout_s))[1]
         recording.failures = [f"also without the faults of this plan, {failure}" for failure in control.failures()]
     recording.no_overlap = "" if sequential else _no_overlap(system, steps)
     return recording.hand_to_test(system.faults if faults is None else faults)

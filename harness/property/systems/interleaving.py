@@ -55,7 +55,7 @@ class Interleaving:
             turns.pop()
         return f"Interleaving({list(self.calls)!r}{f', turns={turns!r}' if turns else ''})"
 
-    def without(self, functions: Sequence[str]) -> Interleaving:
+    def without_calls(self, functions: Sequence[str]) -> Interleaving:
         """Return this interleaving without the calls of these functions."""
         kept = [(call, own) for call, own in _with_turns(self) if call.f not in functions]
         return Interleaving([call for call, _ in kept], [own for _, own in kept])
