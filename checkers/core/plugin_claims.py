@@ -20,7 +20,7 @@ from fencepost.histories.text.plurals import count
 _NOT_CALLED, _NO_DIFFERENCE = "not-called", "no-difference"
 PATCH_WORDS, _DIFFERENCE_WORDS = "the patch", "the difference of the patch"
 #: The command that tests a patch of any module.
-WHOLE_KAFKA = "fencepost real kafka --virtual-time --kafka-code"
+WHOLE_KAFKA = "fencepost campaign --real-kafka --kafka-code"
 #: Between the name of a changed line and the number of a further branch or lambda in it.
 PART = " part "
 _OF_PATCH = (ClaimKind.PATCH, ClaimKind.CHANGED_CODE, ClaimKind.DIFFERENCE)

@@ -25,14 +25,11 @@ from fencepost.harness.spec.obstacles.virtual_obstacles import (
     written_part,
 )
 from fencepost.harness.spec.reading import spec_from_data
-from fencepost.harness.spec.run_spec import RunSpec, has_own_files, modelled_release
-from fencepost.harness.spec.schedules.schedule_file import GivenSchedule, is_spec
+from fencepost.harness.spec.run_spec import RunSpec, modelled_release
+from fencepost.harness.spec.schedules.schedule_file import GivenSchedule, is_spec, own_fields
 from fencepost.harness.spec.whole_kafka import DEFAULT_RATE, MAX_RATE, WholeKafka
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import ABSOLUTE
-
-#: The default of `fencepost real kafka --virtual-time` for a cluster that the user describes.
-REAL_RATE = 100
 
 
 class ChosenKafka(NamedTuple):
@@ -68,7 +65,7 @@ def chosen_kafka(options: SimulationOptions, schedule: GivenSchedule | None) -> 
         raise InputError(f"--rate {options.rate}: must be at most {MAX_RATE:,}")
     version, home = options.kafka_version, options.kafka_home
     if version is not None and is_version(version) and version.count(".") == 1:
-        version = with_patch(version) if options.has_real_defaults else f"{version}.0"
+        version = with_patch(version)
     if home is not None and (version or options.kafka_code):
         raise InputError(
             "--kafka-version: cannot be used with --kafka-home, which fixes the version"
@@ -150,14 +147,13 @@ def on_whole_kafka(
     if spec.kafka_code is not None and chosen.code is None:
         spec.kafka_code.require_paths()
         spec = spec if earlier and chosen.kafka is None else replace(spec, kafka_code=None)
-    kafka = chosen.kafka or earlier or WholeKafka(_default_release(spec, options, schedule, in_files))
+    kafka = chosen.kafka or earlier or WholeKafka(_default_release(spec, schedule, in_files))
     kafka = replace(earlier or kafka, release=kafka.release, is_local_build=kafka.is_local_build, home=kafka.home)
     if options.rate is not None and options.rate != (earlier and earlier.rate):
         if spec.workload is not None and not kafka.has_generated_load:
             raise InputError("--rate: it adds to a generated workload, but the schedule has its own; leave --rate out")
         spec = replace(spec, workload=None) if spec.workload is not None else spec
-    has_real_defaults = options.has_real_defaults and not spec.draws_cluster
-    usual_rate = earlier.rate if earlier else REAL_RATE if has_real_defaults else DEFAULT_RATE
+    usual_rate = earlier.rate if earlier else DEFAULT_RATE
     kafka = replace(kafka, rate=usual_rate if options.rate is None else options.rate)
     kafka = replace(kafka, has_given_duration=options.duration is not None)
     if options.upgrade_to is not None:
@@ -171,8 +167,6 @@ def on_whole_kafka(
         if kafka.release != earlier.release and (lacked := settings_of_model(spec)):
             spec = without_settings(spec, lacked)
             notes.append(f"left out, because Kafka {kafka.release} lacks them: {some_of(lacked)}")
-    if has_real_defaults and options.schedule is None:
-        spec = _with_real_defaults(spec, options)
     spec = spec.with_kafka_code(chosen.code)
     refuse_obstacles(spec, source)
     return spec, notes
@@ -183,17 +177,14 @@ def _source(schedule: GivenSchedule | None) -> str:
     return schedule.source if schedule is not None and is_spec(schedule.data) else "--real-kafka"
 
 
-def _default_release(
-    spec: RunSpec, options: SimulationOptions, schedule: GivenSchedule | None, in_files: str | None
-) -> str:
+def _default_release(spec: RunSpec, schedule: GivenSchedule | None, in_files: str | None) -> str:
     from fencepost.harness.results.runs.on_real_brokers import release_for
 
     if spec.release is None and has_failed(schedule):
         return release_for(spec)
-    # The model's seeds choose between its oldest and its newest release of a mode.
-    if spec.release is None and (options.has_real_defaults or spec.draws_cluster):
+    if spec.release is None:
         return RELEASES["kraft" if spec.mode == "kraft" else "zk"]
-    if options.has_real_defaults and in_files and in_files == spec.release.name:  # type: ignore[union-attr]
+    if in_files == spec.release.name:
         return with_patch(in_files)
     return exact_release(spec)
 
@@ -202,7 +193,8 @@ def _from_model(spec: RunSpec, kafka: WholeKafka, schedule: GivenSchedule | None
     if schedule is not None and has_failed(schedule) and "target" not in schedule.data:
         return _following(spec, kafka, schedule)
     spec = replace(repaired(spec), steady=False, coordinator_hash=ABSOLUTE).on_whole_kafka(kafka)
-    refuse_obstacles(written_part(spec), _source(schedule))
+    is_written = schedule is not None and not is_spec(schedule.data) and "workload" in own_fields(schedule.data)
+    refuse_obstacles(written_part(spec, is_written), _source(schedule))
     if not (obstacles := virtual_obstacles(spec)):
         return spec, []
     return without_obstacles(spec), [f"left out, because whole Kafka cannot follow them: {some_of(obstacles)}"]
@@ -224,12 +216,3 @@ def _following(spec: RunSpec, kafka: WholeKafka, schedule: GivenSchedule) -> tup
     if missing := failure.missing_in(release, simulated.rules, simulated.checked):
         notes.append(f"{missing}; so the run cannot be VALID")
     return following(simulated._replace(spec=followed), failure.rules, kafka), notes
-
-
-def _with_real_defaults(spec: RunSpec, options: SimulationOptions) -> RunSpec:
-    """With Kafka's own timeouts, generated faults need more time, and logs would never roll."""
-    from fencepost.harness.engines.kafka.generated_settings import BUSY_LOGS, LONG_DURATION_US, with_default_settings
-
-    if spec.faults is None and options.duration is None:
-        spec = replace(spec, duration_us=LONG_DURATION_US)
-    return spec if has_own_files(spec) else with_default_settings(spec, BUSY_LOGS)

@@ -17,7 +17,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.harness.options.given import ClusterOptions
+from fencepost.harness.options.given import ClusterOptions, SimulationOptions
 from fencepost.harness.runtime.extras import install_hint
 from fencepost.harness.spec.procedures.reading import is_procedure
 from fencepost.harness.spec.schedules.schedule_file import GivenSchedule, mode_for, own_mode
@@ -152,6 +152,14 @@ def properties_of(path: Path, form: Form) -> list[Property]:
     if file.form is not form:
         raise file.refusal(form.value)
     return file.properties
+
+
+def describes_cluster(options: SimulationOptions) -> bool:
+    """Whether an option fixes the cluster. A property of the consumer before Kafka 0.9 does that too."""
+    shape = (options.controllers, options.zookeepers, options.brokers, options.combined)
+    of_brokers = (options.profile, options.broker_property, options.topic_config)
+    of_clients = (options.producer_properties, options.producer_property, options.consumer_properties)
+    return options.has_own_cluster or any((*shape, *of_brokers, *of_clients, *consumer_options(options)[0]))
 
 
 def mode_of_nodes(nodes: Iterable[Node]) -> Mode | None:

@@ -141,8 +141,6 @@ class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptio
     real_kafka: bool = False
     rate: int | None = None
     upgrade_to: str | None = None
-    #: The command is `real kafka --virtual-time`, whose defaults are Kafka's own timeouts and its newest release.
-    has_real_defaults: bool = False
     #: The command has set `workload_kind`, and not the user.
     has_own_workload: bool = False
     #: `clients` was given, perhaps with its default value.
@@ -151,11 +149,6 @@ class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptio
     @classmethod
     def of(cls, parameters: dict[str, Any]) -> Self:
         return super().of({**parameters, "has_clients": parameters.get("clients") is not None})
-
-    @property
-    def chosen_profile(self) -> str | None:
-        """The value of --profile, or the command's default."""
-        return self.profile or ("kafka-timeouts" if self.has_real_defaults and self.schedule is None else None)
 
 
 class SearchOptions(VerdictOptions):

@@ -8,6 +8,7 @@ from fencepost.harness.options.given import SimulationOptions
 from fencepost.harness.simulation.plugin_use import check_plugins, is_unused, unused_parts
 from fencepost.harness.spec.fault_times import fit, ready_at, ready_with_files
 from fencepost.harness.spec.generators.own_workload import with_workload_file
+from fencepost.harness.spec.obstacles.virtual_obstacles import CLIENT_PROTOCOL
 from fencepost.harness.spec.plugins.plugin import Plugin, changes_in, other_code
 from fencepost.harness.spec.run_spec import DEFAULT_DURATION_US, RunSpec
 from fencepost.harness.spec.schedules.bug_reproductions import scenario_named
@@ -44,13 +45,13 @@ def read_schedule_option(options: SimulationOptions) -> GivenSchedule | None:
             return schedule_of(list(options.fault), "--fault", of_plugins, ready)
         return given_schedule(options.schedule, takes_steps=True, spec=of_plugins, lines=options.fault, ready=ready)
 
-    schedule = read(ready_at(options.chosen_profile))
+    schedule = read(ready_at(options.profile))
     if not schedule.has_lines:
         return schedule
     # The file's duration, which decides when a line begins, is known only now.
     given_us = options.duration or (None if schedule.is_example else own_duration_us(schedule.data, schedule.source))
     has_files = options.has_own_cluster and options.profile is None
-    is_late = given_us and ready_at(options.chosen_profile) == SLOW_START and not fit(schedule.of_lines, spec, given_us)
+    is_late = given_us and ready_at(options.profile) == SLOW_START and not fit(schedule.of_lines, spec, given_us)
     return (
         read(ready_with_files(spec, given_us, lambda ready: read(ready).of_lines)) if has_files or is_late else schedule
     )
@@ -64,9 +65,11 @@ def _other_spec(given: Path) -> tuple[dict[str, Any], str] | None:
     data = read_json(path) if path.is_file() else None
     if not isinstance(data, dict) or "target" not in data or data.get("workload") is None:
         return None
-    from fencepost.harness.engines.servers.real_spec import written_data
-
-    return written_data(data), str(path)
+    # Until 0.10, real time followed written workloads too. Its clients had only version 1 of the protocol.
+    followed = data["follows"] if isinstance(data.get("follows"), dict) else {}
+    if isinstance(producers := followed.get("producer_properties"), dict):
+        producers.pop(CLIENT_PROTOCOL, None)
+    return followed | {"workload": data["workload"]}, str(path)
 
 
 def with_plugins(spec: RunSpec, plugins: Sequence[Plugin], is_stored_run: bool = False) -> tuple[RunSpec, list[str]]:

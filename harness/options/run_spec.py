@@ -17,8 +17,8 @@ from fencepost.harness.options.chosen_engine import (
 from fencepost.harness.options.chosen_model import is_written, with_chosen_code, with_model
 from fencepost.harness.options.configuration_files import (
     Configuration,
-    consumer_options,
     describe_cluster,
+    describes_cluster,
     mode_of,
     read_configuration,
     shape_of,
@@ -298,7 +298,7 @@ def _spec(
         producer_properties=producers.modelled,
         consumer_properties=configuration.consumers.modelled,
         sources={name: given.origins[name] for given in (producers, brokers) for name in given.modelled},
-        draws_cluster=schedule is None and not _describes_cluster(options),
+        draws_cluster=schedule is None and not describes_cluster(options),
         workload_kind=options.workload_kind,
     )
 
@@ -408,7 +408,7 @@ def _with_schedule(
     generated one if an option asks for another run.
     """
     data, source, version = schedule.data, schedule.source, options.transaction_version
-    describes = _describes_cluster(options)
+    describes = describes_cluster(options)
     has_cluster = describes or options.clients != DEFAULT_CLIENTS
     has_duration = options.duration is not None
     if is_spec(data):  # of a run on real servers, of which only the faults can be simulated
@@ -484,14 +484,6 @@ def _with_users_topics(spec: RunSpec, schedule: GivenSchedule | None) -> RunSpec
     )
 
 
-def _describes_cluster(options: SimulationOptions) -> bool:
-    """Whether an option fixes the cluster. A property of the consumer before Kafka 0.9 does that too."""
-    shape = (options.controllers, options.zookeepers, options.brokers, options.combined)
-    of_brokers = (options.profile, options.broker_property, options.topic_config)
-    of_clients = (options.producer_properties, options.producer_property, options.consumer_properties)
-    return options.has_own_cluster or any((*shape, *of_brokers, *of_clients, *consumer_options(options)[0]))
-
-
 def _profile(options: SimulationOptions, schedule: GivenSchedule | None) -> str:
     """Choose the profile: the set of defaults and the time scale of the simulation.
 
@@ -500,15 +492,14 @@ def _profile(options: SimulationOptions, schedule: GivenSchedule | None) -> str:
     times are never scaled.
     """
     if not options.has_own_cluster:
-        is_seeds_choice = schedule is None and not _describes_cluster(options)
-        return (None if is_seeds_choice else options.chosen_profile) or "campaign"
-    if options.chosen_profile is None and schedule is not None:
+        return options.profile or "campaign"
+    if options.profile is None and schedule is not None:
         stored = schedule.data.get("profile") if is_spec(schedule.data) else None
         return AS_CONFIGURED if schedule.written or stored == AS_CONFIGURED else SHORTENED
     if options.profile in (AS_CONFIGURED, SHORTENED):  # a marker of pytest may name these
         return options.profile
     return {None: SHORTENED, KAFKA_TIMEOUTS: AS_CONFIGURED, "kafka-defaults": AS_CONFIGURED}.get(
-        options.chosen_profile, "campaign"
+        options.profile, "campaign"
     )
 
 

@@ -8,8 +8,7 @@ import pytest
 from suite.command_line import in_process
 from suite.prerequisites import providing
 
-from fencepost.harness.engines.kafka import jvms
-from fencepost.harness.engines.servers.pace import Pace
+from fencepost.harness.engines.kafka import jvms, setup
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK
@@ -51,8 +50,8 @@ def test_a_broker_accepts_a_write_that_a_retried_acl_denies(
     with providing("kafka"):
         kafka_artifacts("3.9.1")
     monkeypatch.chdir(tmp_path)
-    usual = Pace.server_settings
-    monkeypatch.setattr(Pace, "server_settings", lambda pace: usual(pace) | AUTHORIZER)
+    usual = setup.server_settings
+    monkeypatch.setattr(setup, "server_settings", lambda spec: usual(spec) | AUTHORIZER)
     Path("acl.json").write_text(json.dumps({"mode": "zk", "duration": "16s", "faults": faults, "workload": WORKLOAD}))
     options = ("--virtual-time", "--kafka-version", "3.9.1", "--seed", "1", "--schedule", "acl.json", "--json")
     try:

@@ -15,7 +15,7 @@ _CONFIRMED = _PAGE.partition("\n## Reproduced on real brokers\n")[2].partition("
 #: A flaw's heading -> its text, and the ids of a row -> its command.
 _FLAWS = dict(section.split("\n", 1) for section in _CONFIRMED.split("\n### ")[1:]) | commands(_PAGE)
 _REAL_RUNS = ROOT / "tests/harness/tools/real_time/kafka/managed/test_target.py"
-_OF_CATALOGUE = _REAL_RUNS.parents[1] / "written" / "test_on_real_brokers.py"
+_OF_CATALOGUE = ROOT / "tests/harness/engines/kafka/test_catalogue.py"
 #: The flaws that real servers have shown, and for which the page has no command -> the reason.
 WITHOUT_COMMAND = {
     "KAFKA-14397": "a flaw of the Java client, outside the table; no schedule was written",
@@ -31,8 +31,8 @@ def is_run_on_real_brokers(command: str) -> bool:
     if words[0] == "pytest":
         return "pytest.mark.conformance" in (ROOT / words[1]).read_text()
     name = next(words[place + 1] for place, word in enumerate(words) if word in ("--schedule", "--flaw"))
-    if f'"{name}"' in _OF_CATALOGUE.read_text().partition("_FIVE = ")[2].partition(")")[0]:
-        return True
+    if "--real-kafka" in words:
+        return f'"{name}": ' in _OF_CATALOGUE.read_text()
     return any(
         form in _REAL_RUNS.read_text() for form in (f'"{name}": ', f'"--schedule={name}"', f'"--flaw", "{name}"')
     )
@@ -44,7 +44,9 @@ def test_the_page_lists_confirmed_flaws() -> None:
 
 @pytest.mark.parametrize("flaw", _FLAWS)
 def test_a_confirmed_flaw_has_a_command(flaw: str) -> None:
-    shown = re.findall(r"^ *((?:pytest|fencepost real kafka) .*)", _FLAWS[flaw], re.MULTILINE)
+    shown = re.findall(
+        r"^ *((?:pytest|fencepost real kafka|fencepost run --real-kafka) .*)", _FLAWS[flaw], re.MULTILINE
+    )
     assert shown
     assert all(map(is_run_on_real_brokers, shown))
 
@@ -75,7 +77,7 @@ def test_the_table_says_which_flaws_have_no_command(bug: KnownBug) -> None:
         if link.endswith(".md"):
             report = (PAGE.parent / link).read_text()
             has_command = "No command runs" not in report
-            assert not has_command or re.search(r"pytest |fencepost real kafka ", report)
+            assert not has_command or re.search(r"pytest |fencepost real kafka |fencepost run --real-kafka ", report)
         else:
             has_command = any(bug.bug_id in heading for heading in _FLAWS)
         assert has_command != ("no command" in bug.releases.caveat)

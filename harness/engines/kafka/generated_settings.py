@@ -6,10 +6,9 @@ Most seeds have the model's timeouts, a tenth of Kafka's, which fit many faults 
 from collections.abc import Mapping
 from dataclasses import replace
 
+from fencepost.harness.engines.kafka.model_settings import as_whole_time
 from fencepost.harness.engines.kafka.setup import VirtualSetup
-from fencepost.harness.engines.servers.connection.consumer_settings import FETCH_BYTES
 from fencepost.harness.engines.servers.kafka_servers import known
-from fencepost.harness.engines.servers.pace import Pace
 from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.generated_cluster import GENERATED, with_generated_cluster
 from fencepost.harness.spec.obstacles.virtual_obstacles import settings_of_model, within_range, without_settings
@@ -40,8 +39,6 @@ _SHORT_CONNECTS = {"socket.connection.setup.timeout.ms": "1000", "socket.connect
 _MAX_POLL = "max.poll.interval.ms"
 #: Once a minute, each node deletes the segments of the metadata log that a snapshot covers.
 _SHORT_METADATA_LOG = {"metadata.log.segment.ms": "3000", "metadata.max.retention.ms": "1"}
-#: Segments roll and fetches fill within a run.
-BUSY_LOGS = {"log.segment.bytes": "1048576", "log.roll.ms": "5000", "replica.fetch.max.bytes": str(FETCH_BYTES)}
 
 
 def with_cluster_of_seed(spec: RunSpec) -> RunSpec:
@@ -91,9 +88,10 @@ def _is_long(spec: RunSpec) -> bool:
 def _with_kafkas_timeouts(spec: RunSpec, generated: list[str]) -> RunSpec:
     """Leave out the seed's timeouts. Its other times, such as the retention, keep their ratio to the timeouts."""
     timeouts = [name for name in generated if any(word in name for word in _OF_TIMEOUTS) and "cleaner" not in name]
-    spec, pace = without_settings(spec, timeouts), Pace(spec, is_virtual=True)
-    pace.factor = SHORTENED_BY
-    longer = {name: pace.setting(name, text) for name, text in spec.properties.items() if name.endswith(".ms")}
+    spec = without_settings(spec, timeouts)
+    longer = {
+        name: as_whole_time(name, text, SHORTENED_BY) for name, text in spec.properties.items() if name.endswith(".ms")
+    }
     return replace(
         spec,
         profile=KAFKA_TIMEOUTS,

@@ -4,11 +4,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from fencepost.harness.engines.kafka.model_settings import TIME_UNITS, feature_levels, server_settings
 from fencepost.harness.engines.kafka.share_groups import PERSISTER_US, share_settings
 from fencepost.harness.engines.servers.connection.consumer_settings import FETCH_BYTES
 from fencepost.harness.engines.servers.kafka_servers import known
 from fencepost.harness.engines.servers.node_settings import FEW_THREADS, NEEDED, given_settings, replaced_in
-from fencepost.harness.engines.servers.pace import TIME_UNITS, Pace
 from fencepost.harness.spec.further_settings import Reason
 from fencepost.harness.spec.generated_cluster import GENERATED, given_producer_properties
 from fencepost.harness.spec.obstacles.virtual_obstacles import OF_STORAGE
@@ -54,7 +54,7 @@ class VirtualSetup:
         if spec.profile == AS_CONFIGURED:
             return usual | given
         of_model = known(spec.properties, OF_STORAGE) | known(given, server_fields())
-        of_profile = _with_busy_quorum(Pace(_with_properties(spec, of_model), is_virtual=True).server_settings())
+        of_profile = _with_busy_quorum(server_settings(_with_properties(spec, of_model)))
         if self._has_share_groups:
             assert spec.release is not None
             of_profile |= share_settings(self.config, spec.release.name)
@@ -79,13 +79,13 @@ class VirtualSetup:
     @cached_property
     def properties(self) -> dict[str, str]:
         """The servers' settings for the checkers, with the defaults of those that the model has."""
-        defaults = Pace(self.spec, is_virtual=True).server_settings()
+        defaults = server_settings(self.spec)
         return defaults | known(self.spec.properties, OF_STORAGE) | self.servers()
 
     @cached_property
     def levels(self) -> dict[str, int]:
         """The feature levels of the format that differ from those of a new cluster."""
-        return Pace(self.spec, is_virtual=True).features() if self.spec.mode == "kraft" else {}
+        return feature_levels(self.spec) if self.spec.mode == "kraft" else {}
 
     def has_old_group_coordinator(self, release: str) -> bool:
         """Whether its brokers run the group coordinator from before KIP-848, which is the default in Kafka 3."""

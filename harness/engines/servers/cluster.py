@@ -18,11 +18,16 @@ from fencepost.harness.engines.servers.links import Links
 from fencepost.harness.engines.servers.recorder import RunRecorder
 from fencepost.harness.engines.servers.redaction import redacted
 from fencepost.harness.engines.servers.server_host import ServerHost
-from fencepost.harness.spec.obstacles.real_obstacles import NOT_ON_SERVERS
+from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.group_partitions import ABSOLUTE, CoordinatorHash
 from fencepost.histories.workload import Op
 from fencepost.model.procedures.operated import Faults
 
+#: Kind of fault -> why no real server gets it.
+NOT_ON_SERVERS: Mapping[str, str] = {
+    **dict.fromkeys(kinds_with(Trait.SIMULATION_ONLY), "only the simulation can inject this fault"),
+    **dict.fromkeys(kinds_with(Trait.FAILS_LOG_DIRECTORY), "real brokers run with one log directory"),
+}
 #: How much of its log is recorded when a server exits.
 _TAIL_LINES, _TAIL_COLUMNS = 3, 200
 #: How long each restart of a server that exits after the heal waits for the one before. Together they outlast a

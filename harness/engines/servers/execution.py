@@ -8,22 +8,18 @@ the faults from callbacks of the cluster's clock. The heal ends all faults, and 
 import sys
 import threading
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
 from functools import partial
 from typing import Protocol, runtime_checkable
 
-from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.engines.servers.cluster import RealCluster
-from fencepost.harness.engines.servers.real_spec import RealRunSpec
 from fencepost.harness.engines.servers.redaction import RedactedError, redacted
-from fencepost.harness.results.runs.cluster_under_test import ServersUnderTest
-from fencepost.harness.results.runs.result import RunResult, finish
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.spec.run_spec import RunSpec, forced_in_header
+from fencepost.harness.spec.run_spec import forced_in_header
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
+from fencepost.histories.modes import HistoryMode
 from fencepost.histories.store import THREADS
 from fencepost.histories.text.durations import seconds
 from fencepost.model.kernel.randomness import Stream
@@ -44,19 +40,17 @@ _BEYOND_RECOVERY_US = 1_000_000
 _EXAMINATION_US = 10_000_000
 
 
-@dataclass
-class RealRunResult(RunResult):
-    """The result of a run on real servers."""
-
-    spec: RealRunSpec  # type: ignore[assignment]  # it has the fields that the store and the reports use
+class Scheduled(Protocol):
+    """What a run needs of its spec, in real or in virtual time."""
 
     @property
-    def broken_rules(self) -> list[str]:
-        """The rules that have violations, each once."""
-        return list(dict.fromkeys(str(violation.rule) for one in self.results for violation in one.violations))
-
-    def _cluster(self) -> ServersUnderTest:
-        return ServersUnderTest(self.header.release)
+    def mode(self) -> HistoryMode: ...
+    @property
+    def seed(self) -> int: ...
+    @property
+    def duration_us(self) -> int: ...
+    @property
+    def schedule(self) -> Sequence[Fault]: ...
 
 
 class Clients(Protocol):
@@ -102,7 +96,7 @@ class Prolonging(Protocol):
 def execute(
     cluster: RealCluster,
     clients: Clients,
-    spec: RealRunSpec | RunSpec,
+    spec: Scheduled,
     recovery_us: int,
     watch: ProgressListener,
     interrupted: threading.Event,
@@ -154,7 +148,7 @@ class _Phases:
         self,
         cluster: RealCluster,
         clients: Clients,
-        spec: RealRunSpec | RunSpec,
+        spec: Scheduled,
         recovery_us: int,
         watch: ProgressListener,
         interrupted: threading.Event,
@@ -307,7 +301,7 @@ def start_servers(cluster: RealCluster, clients: Clients) -> None:
         host.disk.mark_synced()
 
 
-def recorded_history(cluster: RealCluster, spec: RealRunSpec | RunSpec) -> tuple[Header, list[Event]]:
+def recorded_history(cluster: RealCluster, spec: Scheduled) -> tuple[Header, list[Event]]:
     """Kill the servers, so that the checkers have the whole machine, and return the history."""
     for host in cluster.hosts.values():
         host.kill()
@@ -337,14 +331,3 @@ def logs_of(cluster: RealCluster) -> dict[str, str]:
     files = {f"{node}.log": host.log_text() for node, host in cluster.hosts.items()}
     files |= {f"{node}{THREADS}": text for node, text in cluster.stacks.items()}
     return {name: redacted(text, cluster.secrets) for name, text in files.items() if text}
-
-
-def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: ProgressListener) -> RealRunResult:
-    """Check the history of a run in real time. header: the target's entries for the history's header."""
-    recorded, events = recorded_history(cluster, spec)
-    if spec.is_directed:
-        heal = next((event for event in events if event.f == "heal"), events[-1])
-        spec = replace(spec, duration_us=round(heal.time_us, -5))
-    whole = with_claims(recorded.updated(Header(target=spec.target)).updated(header))
-    make = partial(RealRunResult, spec, end_us=round(events[-1].time_us, -5), logs=logs_of(cluster))
-    return finish(make, whole, events, watch=watch)

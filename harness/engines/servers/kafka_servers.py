@@ -13,9 +13,9 @@ from fencepost.harness.engines.servers.server_host import ServerHost
 from fencepost.harness.java.exceptions import first_exception
 from fencepost.harness.java.properties import write_properties
 from fencepost.harness.spec.further_settings import Reason
-from fencepost.harness.spec.obstacles.real_obstacles import NOT_ON_BROKERS
 from fencepost.harness.spec.run_spec import RunSpec, config_of
 from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.modes import Mode
 from fencepost.histories.partition_names import in_base64
 from fencepost.model.configuration.effective import AS_CONFIGURED, EffectiveConfig
@@ -23,6 +23,12 @@ from fencepost.model.configuration.known import client_fields, modelled_fields
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.kinds import KINDS
 
+#: Beside `NOT_ON_SERVERS`, the kinds of fault that a Kafka cluster which Fencepost starts does not get.
+NOT_ON_BROKERS: Mapping[str, str] = {
+    "power-loss": "Kafka may lose unsynced data, and real brokers do not report which",
+    **dict.fromkeys(kinds_with(Trait.CHANGES_BROKERS), "brokers are neither added nor removed here"),
+    **dict.fromkeys(kinds_with(Trait.CHANGES_VOTERS), "the voters do not change here"),
+}
 MAIN_CLASS, SERVER_PROPERTIES = "kafka.Kafka", "server.properties"
 BROKER_PORT, CONTROLLER_PORT = 9092, 9093
 #: Defaults for a small cluster with segments that roll and fetches that fill. The user's settings override them.

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from fencepost.checkers.core.findings import Violation
 from fencepost.checkers.kafka.registers.rules import ACKNOWLEDGED, LINEARIZABLE
 from fencepost.checkers.suite.checker_set import run_checkers
-from fencepost.checkers.suite.registry import REAL_KAFKA_RULES, WHOLE_KAFKA_RULES
+from fencepost.checkers.suite.registry import WHOLE_KAFKA_RULES
 from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.java.kafka_code.choice import is_version
 from fencepost.harness.results.runs.loading import stored_report
@@ -72,14 +72,11 @@ class Failure(NamedTuple):
         return None
 
 
-def checked_rules(
-    violations: Iterable[Violation | ReportedViolation], events: Sequence[Event], is_virtual: bool = False
-) -> list[str]:
-    """Return the rules of those simulated violations that a real run would find."""
-    rules = WHOLE_KAFKA_RULES if is_virtual else REAL_KAFKA_RULES
+def checked_rules(violations: Iterable[Violation | ReportedViolation], events: Sequence[Event]) -> list[str]:
+    """Return the rules of those simulated violations that whole Kafka would find."""
     of_topics = {event.index for event in events if _changes_topic(event)}
     found = (one for one in violations if one.rule not in _ONLY_OF_TOPICS or of_topics.intersection(one.events[-1:]))
-    return list(dict.fromkeys(str(one.rule) for one in found if one.rule in rules))
+    return list(dict.fromkeys(str(one.rule) for one in found if one.rule in WHOLE_KAFKA_RULES))
 
 
 def _changes_topic(event: Event) -> bool:
@@ -166,7 +163,7 @@ def simulated_failure(spec: RunSpec, release: str, failure: Failure, run_directo
     if spec.kafka_code is not None:
         stored = [] if run_directory is None else list(read_history(run_file(run_directory, HISTORY)).events)
         reported = () if run_directory is None else stored_report(run_directory).violations
-        checked = checked_rules(reported, stored, is_virtual=True)
+        checked = checked_rules(reported, stored)
         return Simulated(replace(spec, kafka_code=None), (), stored, failure.rules, checked)
     possible = without_obstacles(spec)
     if virtual_obstacles(possible):
@@ -175,7 +172,7 @@ def simulated_failure(spec: RunSpec, release: str, failure: Failure, run_directo
     rules = list(dict.fromkeys(str(violation.rule) for violation in violations))
     if obstacles and set(rules).isdisjoint(failure.rules):
         return Simulated(spec, (), (), ())
-    return Simulated(possible, obstacles, events, rules, checked_rules(violations, events, is_virtual=True))
+    return Simulated(possible, obstacles, events, rules, checked_rules(violations, events))
 
 
 def real_command(run_directory: Path, shown: str | None = None) -> str | None:
@@ -200,7 +197,7 @@ def real_command(run_directory: Path, shown: str | None = None) -> str | None:
     except InputError:
         return None
     run = shlex.quote(shown or str(run_directory))
-    return f"fencepost real kafka --virtual-time --schedule {run}{plugin_options(spec.plugins)}"
+    return f"fencepost run --real-kafka --schedule {run}{plugin_options(spec.plugins)}"
 
 
 def _simulation_of(spec: RunSpec) -> tuple[Sequence[Event], list[Violation]]:

@@ -1,1 +1,1 @@
-"""The parts of a spec that real Kafka cannot follow, in real time and in virtual time."""
+"""The parts of a spec that whole Kafka cannot follow."""

@@ -1,4 +1,4 @@
-"""Finds the parts of a spec that whole Kafka in virtual time cannot follow, like `real_obstacles` for real time.
+"""Finds the parts of a spec that whole Kafka in virtual time cannot follow.
 
 What a user has written is refused with these names. What a seed or a strategy has generated is left out.
 """
@@ -10,17 +10,11 @@ from functools import cache
 
 from fencepost.harness.java.upgrade_paths import why_unsupported
 from fencepost.harness.spec.generated_cluster import GENERATED
-from fencepost.harness.spec.obstacles.real_obstacles import (
-    CLIENT_PROTOCOL,
-    FIELDS,
-    LEAST_CLIENTS,
-    ignored_fields,
-    ignored_settings,
-)
 from fencepost.harness.spec.obstacles.virtual_points import has_counterpart
 from fencepost.harness.spec.operations.kinds import OF_JAVA
 from fencepost.harness.spec.plugins.plugin import change_names
 from fencepost.harness.spec.run_spec import (
+    SHORTCUTS,
     TIERED,
     TRANSACTIONS,
     RunSpec,
@@ -38,8 +32,10 @@ from fencepost.histories.transaction_steps import LoseGroup, Send
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.known import (
     DYNAMIC_QUORUM,
+    KAFKA_VERSION,
     LOG_DIRECTORIES,
     RELEASES,
+    TRANSACTION_VERSION,
     client_fields,
     definitions,
 )
@@ -58,6 +54,13 @@ from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC
 OF_OTHER_MODE = "the cluster runs in another mode"
 #: The model's names for what Kafka has in its format and in `log.dirs`.
 OF_STORAGE = (DYNAMIC_QUORUM, LOG_DIRECTORIES, "fencepost.metadata.log.directory")
+ELIGIBLE_LEADERS = "eligible.leader.replicas.enable"
+#: The prefixes of the settings of features that the servers get only if the run uses them.
+UNUSED_FEATURES = ("authorizer.", "remote.", "log.local.", "share.", "group.share.")
+#: The model's clients can keep to version 1 of the transaction protocol. Java's take the newest of their servers.
+CLIENT_PROTOCOL = "fencepost.client.transaction.version"
+#: One client writes the input, one transforms it, and one runs the other transactions.
+LEAST_CLIENTS = 3
 
 #: The operator of an upgrade restarts the nodes with which the cluster begins.
 NOT_IN_UPGRADES = kinds_with(Trait.CHANGES_VOTERS | Trait.CHANGES_BROKERS)
@@ -66,7 +69,17 @@ _WITH_KAFKA = ("hold-message", "reset-at-message", "add-partition", "move-contro
 #: Each needs a new log directory, whose format depends on the stage of its node.
 _NOT_IN_MIGRATION = ("add-broker", "wiped-disk", "log-directory-failure")
 _ACL = ("key", "principal", "operation", "permission")
-_MEMBER = ("protocol", "assignor", "auto_commit", "by_regex", "second_consumer")
+_MEMBER = (
+    "group",
+    "topics",
+    "instance",
+    "isolation_level",
+    "protocol",
+    "assignor",
+    "auto_commit",
+    "by_regex",
+    "second_consumer",
+)
 #: The servers take these, although no operation uses them.
 _OF_FEATURES = ("authorizer.", "super.users", "allow.everyone.", "share.", "group.share.", "log.local.", "remote.log.m")
 #: The limits of the servers' settings, by the ends of their names.
@@ -75,14 +88,29 @@ _LEAST = re.compile(r"\[(\d+),\.\.\.")
 #: More names would make a refusal hard to read. All operations are kept in memory, so a mistyped rate could fill it.
 _MOST_NAMED, _MOST_OPERATIONS = 4, 1_000_000
 _VOTER = ("key", "directory", "describe_first")
-_FURTHER = {
-    "produce": ("retries", "batches", "linger_us", "restart"),
-    "poll": _MEMBER,
-    "subscribe": _MEMBER,
-    "unsubscribe": (*FIELDS["commit-offsets"], *_MEMBER, "keep"),
+#: The operations of Java's clients, with the fields that they obey beside `_OF_ALL_OPERATIONS`.
+_FIELDS = {
+    "produce": ("topic", "partition", "count", "acks", "idempotent", "retries", "batches", "linger_us", "restart"),
+    "poll": (*_MEMBER, "restart", "busy_us"),
+    "subscribe": (*_MEMBER, "restart"),
+    "unsubscribe": (*_MEMBER, "keep"),
     "commit-offsets": (*_MEMBER, "offsets"),
-    "describe-group": ("protocol",),
-    "txn": _MEMBER,
+    "fetch-offsets": ("group", "partitions", "require_stable"),
+    "final-offsets": ("group", "partitions", "require_stable"),
+    "describe-group": ("group", "protocol"),
+    "delete-records": ("topic", "partition", "offset"),
+    "final-read": ("topic", "partition", "isolation_level"),
+    "init-transactions": ("key", "timeout_us", "attempts"),
+    "txn": (*_MEMBER, "restart", "key", "timeout_us", "attempts", "steps", "end", "output"),
+    "create-topic": ("key", "partition_count", "replication_factor", "configs", "assignments"),
+    "delete-topic": ("key",),
+    "describe-topics": (),
+    "describe-config": ("key",),
+    "alter-config": ("key", "name", "value"),
+    "alter-group-config": ("key", "name", "value"),
+    "alter-broker-config": ("key", "name", "value"),
+    "elect-leader": ("key", "election_type"),
+    "reassign": ("key", "replicas"),
     "create-partitions": ("key", "count"),
     "create-acl": _ACL,
     "delete-acl": _ACL,
@@ -99,11 +127,19 @@ _FURTHER = {
     "share-acknowledge": ("group", "answers"),
     "share-close": ("group", "crash"),
 }
-#: The operations of Java's clients, with the fields that they obey.
-_FIELDS = {
-    f: (*(field.name for field in OF_JAVA), "queue", *FIELDS.get(f, ()), *_FURTHER.get(f, ()))
-    for f in (*FIELDS, *_FURTHER)
-}
+#: These say when and how often an operation runs, and what only Java's clients have.
+_OF_ALL_OPERATIONS = (
+    *("f", "at_us", "client", "asked", "quiet", "pause_us", "retry", "repeat_until_us", "queue"),
+    *(field.name for field in OF_JAVA),
+)
+#: The model's own names for the release and for feature levels, and a switch that changes only its speed.
+_TRANSLATED = (KAFKA_VERSION, TRANSACTION_VERSION, ELIGIBLE_LEADERS, SHORTCUTS)
+
+
+class CannotFollowError(InputError):
+    """Whole Kafka cannot follow a part of a spec. why: which part, without the spec's source and the advice."""
+
+    why: str = ""
 
 
 @cache
@@ -154,7 +190,10 @@ def refuse_obstacles(spec: RunSpec, where: str) -> None:
             unsupported_in(spec.mode)[kind] for kind in kinds if found == [f"the fault {kind}"] and kind in KINDS
         ]
         why = f" ({reasons[0]})" if reasons else ""
-        raise InputError(f"{where}: whole Kafka cannot follow {some_of(found)}{why}; take that out, or use the model")
+        why = f"whole Kafka cannot follow {some_of(found)}{why}"
+        refusal = CannotFollowError(f"{where}: {why}; take that out, or use the model")
+        refusal.why = why
+        raise refusal
     if spec.whole_kafka is None:
         return
     if spec.workload is None and spec.whole_kafka.rate * spec.duration_us > _MOST_OPERATIONS * 1_000_000:
@@ -204,10 +243,17 @@ def some_of(obstacles: Sequence[str]) -> str:
     return f"{', '.join(obstacles[:_MOST_NAMED])}{more}"
 
 
-def written_part(spec: RunSpec) -> RunSpec:
-    """Return the spec without the faults, operations and settings that a seed has generated."""
+def written_part(spec: RunSpec, has_written_workload: bool) -> RunSpec:
+    """Return the spec without the faults, operations and settings that a seed has generated.
+
+    has_written_workload: that is known. In a stored run, only an operation that is `asked` shows it.
+    """
     spec = without_settings(spec, [name for name, source in spec.sources.items() if source == GENERATED])
-    if spec.workload is not None and not any(operation.asked for operation in spec.operations):
+    if (
+        spec.workload is not None
+        and not has_written_workload
+        and not any(operation.asked for operation in spec.operations)
+    ):
         spec = spec.with_operations([])
     if spec.faults is None:
         return spec
@@ -257,9 +303,19 @@ def possible_operations(operations: Iterable[Op]) -> list[Op]:
 
 def settings_of_model(spec: RunSpec) -> list[str]:
     """Return the names of the spec's settings that Kafka and its Java clients would ignore."""
-    of_servers = (name for name in spec.properties if name.startswith(_OF_FEATURES))
-    of_clients = client_fields().keys() - CLIENT_PROTOCOL.keys()
-    return list(ignored_settings(spec, {*of_clients, *of_servers, *OF_STORAGE}, {}))
+    of_brokers = definitions("broker", spec.release.name if spec.release else RELEASES[-1])
+    obeyed = {
+        *(client_fields().keys() - {CLIENT_PROTOCOL}),
+        *(name for name in spec.properties if name.startswith(_OF_FEATURES)),
+        *(name for name in of_brokers if not name.startswith(UNUSED_FEATURES)),
+        *_TRANSLATED,
+        *OF_STORAGE,
+    }
+    # A setting that only repeats the value which the run would have without it is no obstacle.
+    release = {name: value for name, value in spec.properties.items() if name == KAFKA_VERSION}
+    usual = config_of(RunSpec(seed=0, mode=spec.mode, profile=spec.profile, properties=release)).properties
+    given = (*spec.properties.items(), *spec.producer_properties.items(), *spec.consumer_properties.items())
+    return [name for name, value in given if name not in obeyed and value != usual.get(name)]
 
 
 def _out_of_range(spec: RunSpec) -> Iterator[str]:
@@ -295,7 +351,12 @@ def fault_obstacles(fault: Fault, mode: Mode) -> Iterator[str]:
 
 def operation_obstacles(operation: Op) -> Iterator[str]:
     """Yield the parts of an operation that Java's clients cannot follow."""
-    yield from ignored_fields(operation, _FIELDS)
+    if operation.f not in _FIELDS:
+        yield f"the operation {operation.f}"
+        return
+    for name, value in vars(operation.without(*_OF_ALL_OPERATIONS, *_FIELDS[operation.f])).items():
+        if value != getattr(Op, name):
+            yield f"the field {name} of {operation.f}"
     if operation.restart == "bump":
         yield "restart=bump of produce"
     if operation.f == "alter-client" and operation.name in SCRAM_MECHANISMS:

@@ -12,8 +12,8 @@ from fencepost.harness.cli.commands.application.command import exec_command
 from fencepost.harness.cli.commands.application.options import ExecOptions
 from fencepost.harness.cli.commands.application.stored_cluster import with_stored_cluster
 from fencepost.harness.cli.commands.real.kafka import kafka
-from fencepost.harness.engines.servers.real_spec import RealRunSpec
 from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 from fencepost.harness.wire.spec import live_defaults
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.releases import FOR_REAL_CLIENTS
@@ -53,7 +53,7 @@ def test_real_brokers_do_not_drop_the_settings_of_a_simulation(
 ) -> None:
     spec = RunSpec(1, "zk", properties={UNCLEAN: "true"}, sources={UNCLEAN: "a file"}, faults=[], workload=[])
     (tmp_path / "spec.json").write_text(json.dumps(spec.to_data()))
-    code, _, error = in_process(monkeypatch, capsys)("real", "kafka", "--schedule", tmp_path, "--store", tmp_path)
+    code, _, error = in_process(monkeypatch, capsys)("real", "kafka", "--schedule", tmp_path, "--rate=5")
     assert (code, error.endswith(f"--broker-property {UNCLEAN}=true\n")) == (254, True)
 
 

@@ -33,9 +33,9 @@ from fencepost.histories.text.plurals import count
 
 if TYPE_CHECKING:
     from fencepost.harness.engines.servers.cluster import RealCluster
-    from fencepost.harness.engines.servers.real_spec import RealRunSpec
     from fencepost.harness.results.terminal.screen import Screen
     from fencepost.harness.tools.real_time.run.lifecycle import RealTarget, RunRequest
+    from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 
 #: The options that hold the user's commands. These may hold tokens, so stored runs have the placeholder instead.
 COMMANDS = ("kill", "stop", "start", "pause", "unpause")
@@ -189,7 +189,7 @@ def run_and_report(target: RealTarget, options: WorkloadOptions, request: RunReq
 
 def stored_setup() -> dict[str, Any]:
     """Return the options that describe the target and differ from their defaults, by their flags' names."""
-    from fencepost.harness.engines.servers.real_spec import setup_name
+    from fencepost.harness.tools.real_time.run.spec import setup_name
 
     context, setup = click.get_current_context(), dict[str, Any]()
     of_run = {option.name for option in (*REAL_RUN, shared.FAULT, *REAL_CAMPAIGN)} - {shared.STRICT.name}
@@ -224,7 +224,7 @@ def _add_setup(screen: Screen, target: RealTarget, cluster: RealCluster, spec: R
     from fencepost.nemesis.schedule.reading import kinds_of
 
     reasons: dict[str, list[str]] = {}
-    if not spec.is_directed:
+    if not spec.is_reproduction:
         for kind in kinds_of(target.kinds_mode):
             why = cluster.cannot(kind, (*cluster.brokers, *cluster.zookeepers)[0])
             if why is not None and why != cluster.NOT_APPLICABLE:

@@ -1,14 +1,12 @@
 """`fencepost real kafka`: test a Kafka cluster that Fencepost starts, or an existing one.
 
-The options choose one of four targets: brokers that are started here (`_managed`), the same for a schedule with a
-workload (`_written`), a cluster that runs already (`_existing`, with `--bootstrap-server`), or the scripted
-reproduction of a flaw (`--flaw`). The first three are returned as a function that makes the target, because a campaign
-makes a new one for each run, in another process.
+The options choose one of three targets: brokers that are started here (`_managed`), a cluster that runs already
+(`_existing`, with `--bootstrap-server`), or the scripted reproduction of a flaw (`--flaw`). The first two are returned
+as a function that makes the target, because a campaign makes a new one for each run, in another process.
 
-With `--virtual-time`, the command is `run` or `campaign` with `--real-kafka`.
+With `--virtual-time` or a written workload, the command is `run` or `campaign` with `--real-kafka` (`virtual_time`).
 """
 
-import os
 import re
 from dataclasses import replace
 from functools import partial
@@ -40,17 +38,16 @@ from fencepost.harness.cli.options import (
     refuse,
 )
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Text
-from fencepost.harness.options.given import DEFAULT_SEED, reads
-from fencepost.harness.options.real_releases import RELEASES, with_patch
+from fencepost.harness.options.given import reads
+from fencepost.harness.options.real_releases import RELEASES
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 
 if TYPE_CHECKING:
-    from fencepost.harness.cli.commands.real.written import WrittenSchedule
     from fencepost.harness.engines.servers.clients.choice import ClientChoice
     from fencepost.harness.options.configuration_files import Configuration
-    from fencepost.harness.tools.real_time.run.lifecycle import RealTarget, RunRequest
+    from fencepost.harness.tools.real_time.run.lifecycle import RealTarget
 
 _FLAWS = (
     "late-end-txn",
@@ -97,7 +94,7 @@ _OF_VIRTUAL_TIME = (
     ),
 )
 _OWN = {
-    "schedule": shared.SCHEDULE.here("Also the id of a known bug. In real time, a workload is simulated first."),
+    "schedule": shared.SCHEDULE.here("Also the id of a known bug. That, or a workload, implies --virtual-time."),
     "duration": shared.DURATION.here(unset="the schedule's, or 30s; virtual: 60s or 2m"),
 }
 #: The default fault period of an upgrade is this long for each restart, and twice more.
@@ -106,13 +103,13 @@ _UPGRADE_STEP_US = 30_000_000
 
 @click.command(
     cls=RealCommand,
-    first=("virtual-time", "kafka-version", "duration", "faults"),
+    first=("fault", "kafka-version", "duration", "faults"),
     short_help="Test a Kafka cluster.",
 )
 @Option(
     "--virtual-time",
     FLAG,
-    "Run all servers and clients in one JVM, so that a run replays exactly. It needs JDK 25.",
+    "Short for `run --real-kafka` or `campaign --real-kafka`, with further options. It needs JDK 25.",
 )
 @declared(*_MANAGED, shared.CLIENTS, shared.WORKLOAD.here(unset="plain, without a transactional.id"))
 @Option("--rate", IntRange(0, 100), "Writes and reads per second, in addition to the random operations.", default=100)
@@ -136,7 +133,6 @@ def kafka(options: RealKafkaOptions) -> int:
     """Test a real Kafka cluster under faults.
 
     \b
-    fencepost real kafka --virtual-time --runs 20
     fencepost real kafka --fault "kill leader orders-0 for 10s"
     fencepost real kafka --kafka-version 3.9.1 --upgrade-to 4.4.0
     fencepost real kafka --workload transactions
@@ -147,102 +143,45 @@ def kafka(options: RealKafkaOptions) -> int:
     Acknowledged records must survive, in one order. Commits, settings and topics must survive, too. After the faults,
     all clients must be served again.
     """
-    is_campaign = options.until_failure or (options.runs, options.time_limit) != (None, None)
-    if not is_campaign and options.scenario is None:
+    from fencepost.harness.cli.commands.real.virtual_time import run_in_virtual_time, run_written_workload
+
+    if not options.is_campaign and options.scenario is None:
         refuse(["accept", *(option.name for option in REAL_CAMPAIGN)], "use it with --runs or --time-limit")
     if options.virtual_time:
         refuse((*_NOT_IN_VIRTUAL_TIME, "control"), "cannot be used with --virtual-time")
-        return _in_virtual_time(options, is_campaign)
+        return run_in_virtual_time(options)
+    if options.scenario is None:
+        refuse(["control"], "use it with --flaw")
+    if options.bootstrap_server is None and options.scenario is None:
+        refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
+    match [] if options.scenario else run_written_workload(options):
+        case int(exit_code):
+            return exit_code
+        case notes:
+            return _in_real_time(options, notes)
+
+
+def _in_real_time(options: RealKafkaOptions, notes: list[str]) -> int:
+    """Perform the run or the campaign, and return the exit code. notes: about the schedule. Raises InputError."""
     refuse([option.name for option in _OF_VIRTUAL_TIME], "use it with --virtual-time")
     if options.mode == "migration":
         raise InputError("--mode migration: use it with --virtual-time")
     require_packages("kafka-python", "kio", "kazoo")
     if options.scenario is not None:
         return _reproduce(options.scenario, options)
-    refuse(["control"], "use it with --flaw")
-    make_target, request = _planned(options)
-    if not is_campaign:
+    if options.bootstrap_server is None:
+        cluster = described_cluster(options)
+        make_target, duration_us = _managed(replace(options, kafka_version=cluster.release), cluster)
+        notes = [*notes, *cluster.notes]
+    else:
+        make_target, duration_us = _existing(options, options.bootstrap_server), options.duration
+    request = request_of(replace(options, duration=duration_us), options.fault)._replace(notes=tuple(notes))
+    if not options.is_campaign:
         return run_and_report(make_target(), options, request)
     from fencepost.harness.cli.commands.real.campaign import run_and_print
 
     remark(*request.notes)
-    if request.written is not None:  # without one of its faults, it would be another simulation
-        options = replace(options, shrinks=False)
     return run_and_print(make_target, request, options, options.bootstrap_server is None)
-
-
-def _in_virtual_time(options: RealKafkaOptions, is_campaign: bool) -> int:
-    """Be `run --real-kafka` or `campaign --real-kafka`, with the defaults of this command."""
-    from fencepost.harness.cli.commands.campaign.command import CampaignOptions, run_seeds
-    from fencepost.harness.cli.commands.runs.run import run_once
-
-    given = {name: value for name, value in vars(options).items() if name in vars(CampaignOptions())}
-    given |= dict.fromkeys(name for name in ("rate", "clients") if not shared.typed_parameters([name]))
-    given |= {
-        "real_kafka": True,
-        "has_real_defaults": True,
-        "first": DEFAULT_SEED if options.seed is None else options.seed,
-    }
-    return run_seeds(CampaignOptions.of(given)) if is_campaign else run_once(CampaignOptions.of(given))
-
-
-def _planned(options: RealKafkaOptions) -> tuple[partial[Any], RunRequest]:
-    """Return a factory for the target, and what to run on it. Raises InputError."""
-    from fencepost.harness.cli.commands.real.written import CannotFollow, Origin, written_schedule
-
-    notes: tuple[str, ...] = ()
-    if (schedule := written_schedule(options.schedule)) is not None:
-        try:
-            return _written(options, schedule)
-        except InputError as refusal:
-            if schedule.origin is not Origin.SIMULATED_RUN:
-                raise
-            schedule.require_settings(options)
-            why = refusal.why if isinstance(refusal, CannotFollow) else str(refusal)
-            notes = (f"{schedule.name}: only its faults are used, without its workload: {why}",)
-    if options.bootstrap_server is None:
-        refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
-        cluster = described_cluster(options)
-        make_target, duration_us = _managed(replace(options, kafka_version=cluster.release), cluster)
-        options, notes = replace(options, duration=duration_us), (*notes, *cluster.notes)
-    else:
-        make_target = _existing(options, options.bootstrap_server)
-    return make_target, request_of(options, options.fault)._replace(notes=notes)
-
-
-def _written(options: RealKafkaOptions, schedule: WrittenSchedule) -> tuple[partial[Any], RunRequest]:
-    """Like `_planned`, for a schedule with a workload."""
-    from fencepost.harness.cli.commands.real.written import as_simulated
-    from fencepost.harness.engines.servers.clients.choice import require_librdkafka
-    from fencepost.harness.java.class_paths import release_of
-    from fencepost.harness.results.runs.store import check_store
-    from fencepost.harness.runtime.text.plain import remark
-    from fencepost.harness.spec.as_released import exact_release
-    from fencepost.harness.tools.real_time.run.lifecycle import RunRequest
-
-    schedule.check_options()
-    refuse(("command_config", *COMMANDS), "use it with --bootstrap-server")
-    refuse(["faults"], "cannot be used with --schedule, which lists all faults; use one of them")
-    check_store(options.store)
-    spec, unmodelled = schedule.spec(as_simulated(options, options.fault))
-    if spec.release is not None and not (options.kafka_version or options.kafka_home or os.environ.get("KAFKA_HOME")):
-        options = replace(options, kafka_version=exact_release(spec))
-    if options.kafka_version is not None:
-        schedule.on_release(spec, with_patch(options.kafka_version))  # only to refuse it before a download
-    class_path = class_path_for(options, "kraft")
-    spec = schedule.on_release(spec, release_of(class_path))
-    require_librdkafka()
-    from fencepost.harness.tools.real_time.kafka.written.rehearsal import rehearse
-    from fencepost.harness.tools.real_time.kafka.written.target import WrittenTarget, fault_period_limit_us
-
-    failure = schedule.failure()
-    rehearsal = rehearse(spec)
-    if missing := failure.missing_in(exact_release(spec), rehearsal.broken_rules, rehearsal.checked_rules):
-        remark(f"{missing}; so the run cannot be VALID")
-    make_target = partial(
-        WrittenTarget, written=spec, class_path=class_path, unmodelled=unmodelled, setup=stored_setup(), failure=failure
-    )
-    return make_target, RunRequest(spec.seed, fault_period_limit_us(spec), [], excuses=spec.excuses, written=spec)
 
 
 def _managed(options: RealKafkaOptions, cluster: DescribedCluster) -> tuple[partial[Any], int | None]:

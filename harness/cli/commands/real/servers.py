@@ -1,11 +1,17 @@
 """The options of `fencepost real kafka`, and which servers they ask for: their release, mode and number."""
 
 import os
-from dataclasses import replace
+from dataclasses import fields, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from fencepost.harness.options.given import ClusterOptions, CodeOptions, SearchOptions, WorkloadOptions
+from fencepost.harness.options.given import (
+    ClusterOptions,
+    CodeOptions,
+    SearchOptions,
+    SimulationOptions,
+    WorkloadOptions,
+)
 from fencepost.harness.options.real_releases import RELEASES, with_patch
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
@@ -30,6 +36,11 @@ class RealKafkaOptions(SearchOptions, WorkloadOptions, ClusterOptions, CodeOptio
     pause: str | None = None
     unpause: str | None = None
 
+    @property
+    def is_campaign(self) -> bool:
+        """Whether an option asks for several runs."""
+        return self.until_failure or (self.runs, self.time_limit) != (None, None)
+
 
 class DescribedCluster(NamedTuple):
     """The cluster that `fencepost run` would derive from the options, for servers in real time.
@@ -48,7 +59,6 @@ class DescribedCluster(NamedTuple):
 
 def described_cluster(options: RealKafkaOptions) -> DescribedCluster:
     """Read the options that describe the servers. Raises InputError."""
-    from fencepost.harness.cli.commands.real.written import as_simulated
     from fencepost.harness.engines.servers.kafka_servers import REPLACED_IN_REAL_TIME
     from fencepost.harness.engines.servers.node_settings import given_settings, replaced_in
     from fencepost.harness.java.kafka_code.choice import is_version
@@ -69,7 +79,9 @@ def described_cluster(options: RealKafkaOptions) -> DescribedCluster:
     if mode not in RELEASES:
         raise InputError(f"--schedule {schedule}: is for --mode {mode}, which is simulated only; use `fencepost run`")
     only_cluster = replace(options, mode=mode, schedule=None, faults="all", duration=None, workload_kind="")
-    simulated = replace(as_simulated(only_cluster, ()), kafka_version=options.kafka_version or RELEASES[mode])
+    shared = [field.name for kind in (WorkloadOptions, ClusterOptions) for field in fields(kind)]
+    simulated = SimulationOptions(**{name: getattr(only_cluster, name) for name in shared if name != "kafka_home"})
+    simulated = replace(simulated, kafka_version=options.kafka_version or RELEASES[mode])
     built = build_spec(
         0, replace(simulated, profile="kafka-timeouts"), prints_notes=False, any_release=True, description=description
     )

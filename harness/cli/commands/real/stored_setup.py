@@ -59,7 +59,7 @@ def _inherited(run: Path, target: str, typed: dict[str, list[Any]]) -> list[str]
 
 def _stored_options(run: Path, target: str) -> dict[str, list[Any]]:
     """Return the values of each option of a stored run on this target. Anything else has none."""
-    from fencepost.harness.engines.servers.real_spec import setup_flag
+    from fencepost.harness.tools.real_time.run.spec import setup_flag
     from fencepost.histories.store import SPEC, read_json
 
     file = run / SPEC if run.is_dir() else run

@@ -21,7 +21,7 @@ from fencepost.harness.engines.servers.connection.consumer_settings import (
 from fencepost.harness.engines.servers.connection.tls import allows_tls_1_2
 from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.runtime.extras import install_hint
-from fencepost.harness.spec.obstacles.real_obstacles import LEAST_CLIENTS
+from fencepost.harness.spec.obstacles.virtual_obstacles import LEAST_CLIENTS
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.model.client.operation import READ_COMMITTED

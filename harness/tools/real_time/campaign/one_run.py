@@ -27,7 +27,6 @@ from typing import IO, NamedTuple
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.engines.servers.cluster import RealCluster
-from fencepost.harness.engines.servers.execution import RealRunResult
 from fencepost.harness.engines.servers.redaction import redacted
 from fencepost.harness.results.report.writing import SHRUNK
 from fencepost.harness.results.terminal.notes import checker_notes
@@ -35,6 +34,7 @@ from fencepost.harness.runtime import linux
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.overdue import overdue_outcome
 from fencepost.harness.tools.real_time.hosts import namespaces
+from fencepost.harness.tools.real_time.run.checking import RealRunResult
 from fencepost.harness.tools.real_time.run.lifecycle import RealTarget, RunRequest, real_run
 from fencepost.harness.tools.real_time.run.sandbox_cluster import SandboxCluster
 from fencepost.histories.errors import FencepostError

@@ -14,8 +14,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.harness.engines.servers.cluster import RealCluster
-from fencepost.harness.engines.servers.execution import Clients, RealRunResult, check_run, execute, start_servers
-from fencepost.harness.engines.servers.real_spec import RealRunSpec
+from fencepost.harness.engines.servers.execution import Clients, execute, start_servers
 from fencepost.harness.results.analysis.upgrade_phases import PhaseCounts, phases_in
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.report import RunReport, StoredAt
@@ -25,10 +24,12 @@ from fencepost.harness.results.terminal.output import warn_unstored
 from fencepost.harness.results.terminal.progress import ProgressDisplay
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.runtime.signals import deferred, interruptible
-from fencepost.harness.spec.run_spec import DEFAULT_DURATION_US, RunSpec
+from fencepost.harness.spec.run_spec import DEFAULT_DURATION_US
 from fencepost.harness.spec.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
 from fencepost.harness.spec.validation import check_duration
+from fencepost.harness.tools.real_time.run.checking import RealRunResult, check_run
 from fencepost.harness.tools.real_time.run.schedule import kinds_for
+from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -86,7 +87,6 @@ class RunRequest(NamedTuple):
 
     faults: those of a schedule, or None to generate the kinds of `selection`.
     is_one_of_many: it belongs to a campaign, which shows the progress, and needs each named kind only in some run.
-    written: the spec whose workload and faults the target follows. The duration is then only a limit.
     notes: what the user must know about the schedule.
     """
 
@@ -96,7 +96,6 @@ class RunRequest(NamedTuple):
     selection: str = "all"
     excuses: bool = True
     is_one_of_many: bool = False
-    written: RunSpec | None = None
     notes: tuple[str, ...] = ()
 
 
@@ -185,7 +184,6 @@ def real_run(
             faults = [parse_fault(fault, "generated") for fault in target.generate_schedule(seed, duration_us, kinds)]
         faults = occurrences(faults, partial(Stream, seed), duration_us)
         spec = RealRunSpec(target.name, target.mode, target.nodes, seed, duration_us, faults, target.setup)
-        spec = replace(spec, written=request.written and replace(request.written, seed=seed))
         announce(cluster, spec)
         with nullcontext(NO_PROGRESS) if request.is_one_of_many else ProgressDisplay() as watch:
             clients = target.clients(cluster, spec)

@@ -8,12 +8,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.engines.servers.real_spec import RealRunSpec
 from fencepost.harness.engines.servers.redaction import secrets_in
 from fencepost.harness.engines.servers.zookeeper_servers import TICK_MS
 from fencepost.harness.tools.real_time.hosts.sandbox import Sandbox
 from fencepost.harness.tools.real_time.run.sandbox_cluster import SandboxTarget
 from fencepost.harness.tools.real_time.run.schedule import random_schedule
+from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 from fencepost.harness.tools.real_time.run.wall_clock import WallClock
 from fencepost.harness.tools.real_time.zookeeper.clients import ZooKeeperClients
 from fencepost.harness.tools.real_time.zookeeper.ensemble import Ensemble

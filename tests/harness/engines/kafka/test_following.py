@@ -52,7 +52,7 @@ def torn() -> Simulated:
 def test_only_some_acknowledged_metadata_writes_are_checked(torn: Simulated, request_f: str, is_checked: bool) -> None:
     answer = next(event for event in torn.events if (event.f, event.type) == (request_f, OK))
     violation = Violation("AcknowledgedMetadataWrite", "", (answer.index,), answer.time_us)
-    assert checked_rules([violation], torn.events, is_virtual=True) == [violation.rule] * is_checked
+    assert checked_rules([violation], torn.events) == [violation.rule] * is_checked
 
 
 def test_topics_get_the_replicas_of_the_simulation(torn: Simulated) -> None:

@@ -86,7 +86,7 @@ def test_a_method_that_never_ran_is_named_until_it_is_excluded(fencepost):
     code, out = fencepost(*RUN)
     assert code == 2
     assert f"the patch changes {REPLICATION}.handleAssignReplicasToDirs:2366," in out
-    assert "fencepost real kafka --virtual-time --kafka-code" in out
+    assert "fencepost campaign --real-kafka --kafka-code" in out
     assert fencepost("check", "store/kraft-1")[0] == 2
     assert fencepost(*RUN, f"--exclude-class={REPLICATION}.handleAssignReplicasToDirs")[0] == 0
     code, out = fencepost(*RUN, f"--exclude-class={REPLICATION}.handleAssignReplicasToDirs:2366")

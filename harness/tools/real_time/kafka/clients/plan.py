@@ -17,11 +17,11 @@ from fencepost.harness.engines.servers.clients.workload import (
 )
 from fencepost.harness.engines.servers.connection.codecs import installed_codecs
 from fencepost.harness.engines.servers.connection.consumer_settings import ISOLATION
-from fencepost.harness.engines.servers.real_spec import RealRunSpec
 from fencepost.harness.spec.generators.clients import Operations, generate_workload, sent_as_configured
 from fencepost.harness.spec.timing import Phases
 from fencepost.harness.tools.real_time.kafka.clients.share_workload import ShareWorkload
 from fencepost.harness.tools.real_time.kafka.clients.transactions_workload import TransactionsWorkload
+from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
 from fencepost.model.configuration.effective import EffectiveConfig

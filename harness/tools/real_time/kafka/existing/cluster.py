@@ -25,7 +25,6 @@ from fencepost.harness.engines.servers.connection.codecs import require_codec
 from fencepost.harness.engines.servers.connection.connector import Connector, api_keys
 from fencepost.harness.engines.servers.connection.failures import FAILURES, name_of
 from fencepost.harness.engines.servers.observation.metadata import OBSERVATIONS
-from fencepost.harness.engines.servers.real_spec import RealRunSpec
 from fencepost.harness.engines.servers.recorder import RunRecorder
 from fencepost.harness.runtime.deadlines import within
 from fencepost.harness.spec.run_spec import RunSpec, config_of
@@ -40,6 +39,7 @@ from fencepost.harness.tools.real_time.kafka.observation.observer import Metadat
 from fencepost.harness.tools.real_time.kafka.observation.polled_cluster import Operators, PolledCluster
 from fencepost.harness.tools.real_time.kafka.schedule import random_kafka_schedule
 from fencepost.harness.tools.real_time.run.sandbox_cluster import SandboxTarget
+from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 from fencepost.harness.tools.real_time.run.wall_clock import WallClock
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK, Event

@@ -10,10 +10,10 @@ from concurrent.futures import Future, wait
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.engines.servers.real_spec import RealRunSpec
 from fencepost.harness.runtime.deadlines import stop_clients
 from fencepost.harness.tools.real_time.kafka.clients.application import Application
 from fencepost.harness.tools.real_time.kafka.managed.kraft_cluster import KafkaCluster
+from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 from fencepost.histories.tiered_storage import TIERED_BROKERS
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.kinds import KINDS

@@ -11,7 +11,6 @@ from fencepost.harness.engines.servers.clients.choice import SHARE_LOCK, ClientC
 from fencepost.harness.engines.servers.execution import Clients
 from fencepost.harness.engines.servers.kafka_servers import generator_config, known, settings_for
 from fencepost.harness.engines.servers.observation.metadata import OBSERVATIONS
-from fencepost.harness.engines.servers.real_spec import RealRunSpec
 from fencepost.harness.engines.servers.redaction import public, secrets_in
 from fencepost.harness.java.class_paths import release_of
 from fencepost.harness.java.distributions import with_local_store
@@ -37,6 +36,7 @@ from fencepost.harness.tools.real_time.kafka.managed.zk_cluster import KafkaOnZo
 from fencepost.harness.tools.real_time.kafka.observation.figures import figures
 from fencepost.harness.tools.real_time.kafka.schedule import random_kafka_schedule
 from fencepost.harness.tools.real_time.run.sandbox_cluster import SandboxTarget
+from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 from fencepost.harness.tools.real_time.run.wall_clock import WallClock
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event

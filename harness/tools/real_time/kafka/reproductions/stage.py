@@ -9,7 +9,6 @@ from contextlib import suppress
 from typing import Any
 
 from fencepost.harness.engines.servers.connection.failures import RequestFailed
-from fencepost.harness.engines.servers.real_spec import RealRunSpec
 from fencepost.harness.spec.generators.clients import partitions_of, topic_creations
 from fencepost.harness.spec.topics import PARTITIONS, TOPICS
 from fencepost.harness.tools.real_time.kafka.clients.consumer import parse_partition
@@ -18,6 +17,7 @@ from fencepost.harness.tools.real_time.kafka.clients.librdkafka.transactions imp
 from fencepost.harness.tools.real_time.kafka.clients.transactions_workload import committed_reads
 from fencepost.harness.tools.real_time.kafka.managed.directed import PATIENCE_S, DirectedClients, StepFailed
 from fencepost.harness.tools.real_time.kafka.managed.kraft_cluster import KafkaCluster
+from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 from fencepost.histories.workload import Op
 from fencepost.model.protocol import errors
 from fencepost.nemesis.core.faults import Fault

@@ -9,7 +9,6 @@ from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from fencepost.harness.engines.servers.clients.choice import SHARE_LOCK, ClientChoice, require_share_consumer
-from fencepost.harness.engines.servers.real_spec import RealRunSpec
 from fencepost.harness.java.class_paths import is_before, release_of
 from fencepost.harness.tools.real_time.kafka.managed.dynamic_quorum import DynamicQuorumCluster
 from fencepost.harness.tools.real_time.kafka.managed.kraft_cluster import KafkaCluster
@@ -23,6 +22,7 @@ from fencepost.harness.tools.real_time.kafka.reproductions.partial_load import S
 from fencepost.harness.tools.real_time.kafka.reproductions.stage import Stage
 from fencepost.harness.tools.real_time.kafka.reproductions.unreplicated_decision import unreplicated_decision
 from fencepost.harness.tools.real_time.kafka.reproductions.unstored_start import LOCK_MS, unstored_start
+from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.faults import Fault

@@ -18,7 +18,6 @@ from reports.summaries import because
 
 from fencepost.harness.engines.servers.connection.connector import Connector
 from fencepost.harness.engines.servers.connection.failures import RequestFailed
-from fencepost.harness.engines.servers.real_spec import RealRunSpec
 from fencepost.harness.engines.servers.recorder import RunRecorder
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.report.lanes import partition_lanes
@@ -26,6 +25,7 @@ from fencepost.harness.spec.run_spec import RunSpec, config_of
 from fencepost.harness.tools.real_time.kafka.clients.application import Application
 from fencepost.harness.tools.real_time.kafka.clients.plan import WorkloadPlan
 from fencepost.harness.tools.real_time.kafka.observation.figures import figures
+from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 from fencepost.harness.tools.real_time.run.wall_clock import WallClock
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header

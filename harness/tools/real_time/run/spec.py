@@ -4,7 +4,6 @@ import shlex
 from dataclasses import dataclass, field
 from typing import Any
 
-from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.modes import HistoryMode
 from fencepost.nemesis.core.faults import Fault, schedule_data
 
@@ -12,14 +11,6 @@ VERSION = 1
 
 #: Stored runs keep the earlier names of these options.
 _RENAMED = {"scenario": "--flaw", "nodes": "--zookeepers", "resume": "--unpause"}
-#: The field of `spec.json` with the simulated spec that a run has followed, without its workload.
-_FOLLOWS = "follows"
-
-
-def written_data(stored: dict[str, Any]) -> dict[str, Any]:
-    """Return the simulated spec in the `spec.json` of a real run with a workload."""
-    written = stored.get(_FOLLOWS)
-    return {**(written if isinstance(written, dict) else {}), "workload": stored["workload"]}
 
 
 def setup_name(flag: str) -> str:
@@ -41,7 +32,6 @@ class RealRunSpec:
     nodes: a description of the cluster.
     duration_us: the length of the fault period.
     setup: the target's options that were given, by name.
-    written: the spec with a workload that the run follows. `schedule` then lists its faults as they happened.
     """
 
     target: str
@@ -52,12 +42,9 @@ class RealRunSpec:
     schedule: list[Fault]
     setup: dict[str, Any] = field(default_factory=dict)
     bugs: tuple[str, ...] = ()
-    written: RunSpec | None = None
 
     def to_data(self) -> dict[str, Any]:
         """Return the content of `spec.json`."""
-        written = {} if self.written is None else self.written.to_data()
-        own = {"workload": written.pop("workload"), _FOLLOWS: written} if written else {}
         return {
             "version": VERSION,
             "target": self.target,
@@ -66,7 +53,6 @@ class RealRunSpec:
             "duration_us": self.duration_us,
             "setup": self.setup,
             "faults": schedule_data(self.schedule),
-            **own,
         }
 
     @property
@@ -80,11 +66,6 @@ class RealRunSpec:
     def is_reproduction(self) -> bool:
         """Whether a script has injected the faults. `schedule` then lists them as they happened."""
         return "scenario" in self.setup
-
-    @property
-    def is_directed(self) -> bool:
-        """Whether the clients' thread decides when the faults begin and end. `duration_us` is then only a limit."""
-        return self.is_reproduction or self.written is not None
 
     @property
     def replay_command(self) -> str:

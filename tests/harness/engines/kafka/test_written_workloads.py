@@ -1,0 +1,39 @@
+"""Schedules with a workload that show flaws which the model lacks. `real kafka` gives them to whole Kafka."""
+
+import json
+from pathlib import Path
+
+import pytest
+from suite.command_line import in_process
+from suite.prerequisites import providing
+
+from fencepost.harness.java.distributions import kafka_class_path
+
+pytestmark = [pytest.mark.conformance, pytest.mark.needs("java")]
+
+
+@pytest.mark.parametrize(
+    ("name", "version", "broken"),
+    [
+        ("leaderless-marker", "4.4.0", "TxnAtomicity"),
+        ("leaderless-marker", "4.2.0", None),
+        ("removed-setting-returns", "4.4.0", "NoAckedRecordLost"),
+        ("inherited-log-start", "4.4.0", "NoAckedRecordLost"),
+    ],
+)
+def test_a_file_shows_a_flaw_of_its_release(
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    tmp_path: Path,
+    name: str,
+    version: str,
+    broken: str | None,
+) -> None:
+    with providing("kafka"):
+        kafka_class_path(version=version)
+    monkeypatch.chdir(tmp_path)
+    schedule = Path(__file__).with_name("schedules") / f"{name}.json"
+    options = ("--json", "--schedule", schedule, "--kafka-version", version, "--controllers", "1")
+    report = json.loads(in_process(monkeypatch, capsys)("real", "kafka", *options)[1])
+    assert report["verdict"] == ("invalid" if broken else "valid"), report["gaps"]
+    assert broken is None or broken in {violation["rule"] for violation in report["violations"]}
