@@ -78,18 +78,24 @@ def _lz4(data: bytes, max_bytes: int) -> bytes:
             data = b""
     except RuntimeError as error:
         raise DecompressionError(str(error)) from None
+    if not stream.eof and len(result) < max_bytes:
+        raise DecompressionError("the lz4 frame is incomplete")
     return bytes(result)
 
 
 def _zstd(data: bytes, max_bytes: int) -> bytes:
-    import zstandard
+    from compression import zstd
 
-    stream, result = zstandard.ZstdDecompressor().stream_reader(data, read_across_frames=True), bytearray()
-    try:
-        while len(result) < max_bytes and (chunk := stream.read(_CHUNK_BYTES)):
-            result += chunk
-    except zstandard.ZstdError as error:
-        raise DecompressionError(str(error)) from None
+    result = bytearray()
+    while data and len(result) < max_bytes:  # a batch may have several frames
+        frame = zstd.ZstdDecompressor()
+        try:
+            result += frame.decompress(data, max_bytes - len(result))
+        except zstd.ZstdError as error:
+            raise DecompressionError(str(error)) from None
+        if not frame.eof and len(result) < max_bytes:
+            raise DecompressionError("the zstd frame is incomplete")
+        data = frame.unused_data
     return bytes(result)
 
 
@@ -111,7 +117,7 @@ def compress(codec: int, data: bytes) -> bytes:
 
         return bytes(lz4.frame.compress(data, block_linked=False, store_size=False))
     if codec == ZSTD:
-        import zstandard
+        from compression import zstd
 
-        return zstandard.ZstdCompressor().compress(data)
+        return zstd.compress(data)
     return data
