@@ -2,7 +2,8 @@
 
 A server outside the run keeps real time. If the clock jumps while it prepares an answer, a correct program times out.
 So a failure of a program that has called such a server counts only once its *cause* has shown in real time: the same
-rule, in the same service, after the same kind of trouble. The result is that of the repeat.
+rule, in the same service, after the same kind of trouble. The result is that of the repeat. If the repeat passes,
+it is UNKNOWN, because a rare race looks the same.
 """
 
 import fcntl
@@ -80,7 +81,11 @@ def _repeat(
             say(f"fencepost: {failed}; repeating the run in real time, for about {rough_duration(time_us)}", err=True)
     real = plan.run(run, watch)
     if real.verdict == "valid":
-        return real, Confirmation.PASSED
+        why = (
+            f"{failed}, and passed in real time: either a call timed out when the clock jumped, or the program has a "
+            "rare race; test it with --no-skip-waits"
+        )
+        return real.with_gap(Gap(GapKind.NOT_CHECKED, why)), Confirmation.PASSED
     if real.record.services.is_cut_off:
         return real, Confirmation.UNDECIDED
     if real.record.checks.has_old_output or (real.verdict == "invalid" and not _begins_afresh(plan, run, watch)):

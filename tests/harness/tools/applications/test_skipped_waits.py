@@ -145,7 +145,7 @@ def hesitant_port() -> Iterator[int]:
     [
         ("recv", (), 0, "VALID"),
         ("tls", (), 0, "VALID"),
-        ("select", ("--setup", ": > calls"), 0, "with skipped waits, and passed in real time"),
+        ("select", ("--setup", ": > calls"), 2, "or the program has a rare race"),
         ("select", (), 2, "its state may have spoilt the repeat"),
         ("select", ("--setup", "echo late > calls"), 1, "confirmed in real time"),
         ("select", ("--setup", "echo late > calls", "--json", "--schedule", "lost-ack,lost-ack"), 1, '"same-cause"'),
