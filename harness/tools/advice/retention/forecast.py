@@ -91,12 +91,12 @@ class RetentionForecast:
         stores = {
             policy.topic.name for policy in self.policies if policy.purpose and policy.topic.name not in KAFKAS_TOPICS
         }
-        if not stores and not lost:
+        caveats = tuple(one.text for one in self.having(Harm.UNFIT, Harm.MAY_DELETE))
+        if not stores and not lost and not caveats:
             return {}
         outcome = FailureOutcome(Evidence({"topics": len(stores) or len(lost)}))
         if lost:
             outcome = replace(outcome, records=DataLoss.NO_COPY, example=lost[0].text)
-        caveats = tuple(one.text for one in self.having(Harm.UNFIT, Harm.MAY_DELETE))
         return {EXPIRED_RECORDS: RowResult((outcome,), caveats)}
 
     def applied_to(self, table: Table) -> Table:
@@ -253,13 +253,13 @@ def _policies(description: Description, options: RetentionOptions, brokers: dict
 
 
 def _of_undescribed(description: Description, brokers: dict[str, Property]) -> Iterator[RetentionRisk]:
-    """Warn of state topics whose settings are not known. One that a client uses first gets the brokers' defaults."""
+    """Yield a risk for state topics of unknown settings. One that a client uses first gets the brokers' defaults."""
     described, defaults = {topic.name for topic in description.topics}, Policy(DescribedTopic(""), {}, brokers)
     names = list(dict.fromkeys(store.topic for store in description.stores if store.topic not in described))
     if names and (time_ms := defaults.limit(TIME)) is not None:
         text = f"{some_topics(names)} must last, but the brokers' default retention is {time_words(time_ms)}"
         yield RetentionRisk(
-            Harm.WARNING,
+            Harm.MAY_DELETE,
             f"{text}; give the output of kafka-topics --describe to check",
             tuple(map(DescribedTopic, names)),
         )

@@ -84,13 +84,18 @@ def test_the_limits_are_compared_with_the_volumes(text, expected):
         (cluster() + topic(config=f"{COMPACT}, retention.ms: 5"), "no retention applies to orders"),
         (cluster(config="log.retention.bytes: 99") + topic(config=FOR_EVER), "although time does not"),
         (cluster(config="log.retention.ms: 5, log.retention.hours: 9"), "overrides log.retention.hours=9"),
-        (cluster() + STRIMZI.format("KafkaConnect", "c", "offsetStorageTopic: places"), "places must last"),
     ],
     ids=lambda _: "",
 )
 def test_warnings(text, words):
     assert any(words in one.text for one in forecast(text).having(Harm.WARNING))
     assert not forecast(cluster() + sized(1, 1)).findings
+
+
+def test_a_state_topic_that_is_not_described_does_not_pass():
+    found = forecast(cluster() + STRIMZI.format("KafkaConnect", "c", "offsetStorageTopic: places"))
+    assert any("places must last" in risk.text for risk in found.having(Harm.MAY_DELETE))
+    assert found.own_rows()["expired-records"].verdict == "unknown"
 
 
 SET = """\
