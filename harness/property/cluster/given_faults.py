@@ -45,7 +45,10 @@ def read_faults(faults: Faults, spec: RunSpec, where: str, ready: str) -> GivenS
         check_field_names(file, where)
         for name in (*own_fields(file), *file.keys() & {"simulation"}):
             place = "cluster.run" if name == "workload" else "the marker"
-            warn(f"{where}: only the faults of the schedule are used; give its {name} to {place}")
+            raise InputError(
+                f"{where}: only the faults of a schedule can be given here; take out its {name} and give that to "
+                f"{place}, or give the file to the marker as schedule="
+            )
         faults = file["faults"]
     if isinstance(faults, Mapping | str) or not isinstance(faults, Iterable):
         raise InputError(f"{where}: faults must be a list, such as [Fault(...)], not {faults!r:.60}")

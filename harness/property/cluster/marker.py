@@ -30,6 +30,7 @@ from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.user_rule import UserRule
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.checked import GivenProperties, read_server_properties, read_topic_properties
+from fencepost.model.configuration.cluster.unmodelled import UNMODELLED, Reach, is_unmodelled
 from fencepost.model.configuration.effective import PROFILES
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.shape import Shape
@@ -180,8 +181,9 @@ def _located(where: str) -> Iterator[None]:
 
 
 def read_properties(properties: Mapping[str, Any], where: str, earlier: Mapping[str, str]) -> dict[str, str]:
-    """Return the modelled broker properties, and warn about the others. Raises InputError for a bad name or value.
+    """Return the modelled broker properties, and warn about the others.
 
+    Raises InputError for a bad name or value, and for a setting that is not modelled and can change the verdict.
     earlier: the marker's properties. `properties` overrides them, and removes one with the value None.
     """
     if not isinstance(properties, Mapping):
@@ -200,6 +202,11 @@ def _check_unset(properties: Mapping[str, Any], where: str, earlier: Mapping[str
 
 
 def _modelled(properties: GivenProperties, where: str) -> dict[str, str]:
+    for name in (*properties.not_modelled, *properties.plugins):
+        if (item := properties.items.get(name)) and is_unmodelled(item) and UNMODELLED[name].reach is not Reach.NOTHING:
+            raise InputError(
+                f"{where}: {name} is not modelled, and can change the verdict: {UNMODELLED[name].effect}; take it out"
+            )
     if ignored := [*properties.not_modelled, *properties.plugins]:
         warn(f"{where}: not modelled (accepted, without effect): {', '.join(ignored)}")
     return properties.modelled

@@ -106,11 +106,18 @@ def test_a_fault_can_name_a_topic_of_the_workload(cluster: ClusterUnderTest) -> 
         cluster.run([pause], [])
 
 
+def test_input_that_can_change_the_verdict_is_not_dropped(cluster: ClusterUnderTest) -> None:
+    with pytest.raises(InputError, match="take out its duration and give that to the marker"):
+        cluster.run({"faults": [], "duration": "9s"}, [WRITE])
+    with pytest.raises(InputError, match="is not modelled, and can change the verdict"):
+        specs_of({"properties": {"cordoned.log.dirs": "*"}}, None, "marker")
+    with pytest.raises(InputError, match="is not modelled, and can change the verdict"):
+        cluster.run([], [WRITE], properties={"cordoned.log.dirs": "*"})
+
+
 def test_arguments_without_effect_get_a_warning(cluster: ClusterUnderTest) -> None:
     with pytest.warns(FencepostWarning, match="give zookeepers"):
         specs_of({"mode": "zk", "controllers": 3}, None, "marker")
-    with pytest.warns(FencepostWarning, match="give its duration to the marker"):
-        cluster.run({"faults": [], "duration": "9s"}, [WRITE])
     with pytest.warns(FencepostWarning, match="idempotent has no effect"):
         ClusterMachine().produce(acks=1, idempotent=True)
 
