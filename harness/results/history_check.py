@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
+from weakref import WeakValueDictionary
 
 from fencepost.checkers.core.claims import Claim
 from fencepost.checkers.core.decision import Evidence, verdict_of
@@ -30,6 +31,8 @@ from fencepost.histories.text.escaping import printable
 
 #: The default limits.
 TIMEOUT_S, MEMORY_BYTES = 60.0, 2 * 1024**3
+#: The recordings that a test has saved and not checked, by their files. A check of the file is one of the recording.
+SAVED_RECORDINGS = WeakValueDictionary[Path, RecordedHistory]()
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,7 +142,8 @@ def check_history(
     data: dict[str, Any] = outcome_to_data(outcome) | {"verdict": verdict}
     analysis = None if outcome.searched is None or not outcome.is_recording else outcome.searched.analysis
     result = HistoryResult(verdict, outcome.evidence, data["violations"], data, analysis, summary)
-    return path.concluded(result) if isinstance(path, RecordedHistory) else result
+    recording = SAVED_RECORDINGS.pop(Path(path).resolve(), None) if isinstance(path, str | Path) else path
+    return recording.concluded(result) if isinstance(recording, RecordedHistory) else result
 
 
 def with_claims(result: HistoryResult, claims: Sequence[Claim]) -> HistoryResult:

@@ -28,7 +28,14 @@ from fencepost.harness.property.systems.recorded_events import in_order_of_time,
 from fencepost.harness.property.systems.system import Call, CallOutcome, System
 from fencepost.harness.property.systems.unread_results import watched_analysis, watched_result
 from fencepost.harness.property.untraced import untraced
-from fencepost.harness.results.history_check import HistoryResult, analysis_of, check_history, summary_of, with_claims
+from fencepost.harness.results.history_check import (
+    SAVED_RECORDINGS,
+    HistoryResult,
+    analysis_of,
+    check_history,
+    summary_of,
+    with_claims,
+)
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp
 from fencepost.histories.text.escaping import printable
@@ -42,7 +49,7 @@ class NotLinearizable(AssertionError):
     """The history violates the model, or it tests nothing. The message has the reason and the history."""
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, weakref_slot=True)
 class Recording:
     """The history that the clients recorded.
 
@@ -140,7 +147,10 @@ class Recording:
         Only EDN keeps sets, and keys of maps that are no strings. Returns the path.
         Raises InputError if a value is not plain data or another file has this name, and StoreError if writing fails.
         """
-        return save_recording(self, Path(path))
+        saved = save_recording(self, Path(path))
+        if context.unread.has(self):
+            SAVED_RECORDINGS[saved.resolve()] = self
+        return saved
 
     def report(self, path: Path | str, model: str | Model, initial: Any = None, **options: Any) -> Path:
         """Check the history as `check` does, write the HTML page that draws it, and return the path.

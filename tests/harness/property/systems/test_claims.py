@@ -198,6 +198,7 @@ PLAN = [[Call(0, "add", 1)], [Call(0, "read")]]
 
 def test_unchecked(): print(exercise(Good(), PLAN).words())
 def test_only_saved(tmp_path): exercise(Good(), PLAN).save(tmp_path / "h.edn")
+def test_checked_as_a_file(tmp_path): assert check_history(exercise(Good(), PLAN).save(tmp_path / "h"), "counter")
 def test_only_reported(tmp_path): exercise(Wrong(), PLAN).report(tmp_path / "h.html", "counter")
 def test_valid_report(tmp_path): exercise(Good(), PLAN).report(tmp_path / "h.html", "counter")
 def test_unread_analysis(): print(exercise(Wrong(), PLAN).check("counter").words())
