@@ -250,6 +250,13 @@ def generate_late_requests(rng: RandomSource, timing: FaultTiming) -> list[Fault
     ]
 
 
+def generate_last_round(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
+    """Return three series of general episodes for the last third of the faults. The others keep a healthy cluster."""
+    swarm, from_us = _swarm_of(rng, timing, GENERAL), (timing.begin_us + 2 * timing.end_us) // 3
+    faults = [fault for _ in range(3) for fault in swarm.narrowed().back_to_back(from_us)]
+    return without_dangling(in_time(faults, timing.end_us, 0))
+
+
 def generate_at_rare_messages(rng: RandomSource, timing: FaultTiming, quiet_us: int | None) -> list[Fault]:
     """Return faults at the rare messages of a few elections and, unless the seed falls quiet, of the whole run.
 

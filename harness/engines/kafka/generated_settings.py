@@ -1,6 +1,6 @@
 """The cluster that a seed chooses for whole Kafka: the model's, with Kafka's limits, and the tasks that only Kafka has.
 
-Most seeds have the model's timeouts, a tenth of Kafka's, which fit many faults into a short run. Some have Kafka's own.
+Most seeds have short timeouts, which fit many faults into a run, with `slow_polls`. Some have Kafka's own.
 """
 
 from collections.abc import Mapping
@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from fencepost.harness.engines.kafka.model_settings import as_whole_time
 from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.engines.kafka.slow_polls import with_slow_polls
 from fencepost.harness.engines.servers.kafka_servers import known
 from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.generated_cluster import GENERATED, with_generated_cluster
@@ -17,9 +18,12 @@ from fencepost.harness.spec.setting_ranges import CONSUMER_RANGES, Ranges, rando
 from fencepost.model.configuration.effective import KAFKA_TIMEOUTS, SHORTENED_BY
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.kernel.randomness import Stream
+from fencepost.nemesis.generators.themes import Theme
 
 #: With Kafka's own timeouts, a much shorter fault period would end before a slow follower leaves the ISR.
 LONG_DURATION_US = 60_000_000
+#: Other seeds have so many of the model's fault periods, which share one start and one recovery.
+_ROUNDS = 2
 #: One of this many seeds has Kafka's own timeouts, unless it has a theme. More would leave a campaign fewer faults.
 _LONG_ONE_IN = 16
 #: The words by which the name of a setting shows that it is a timeout, or belongs to one.
@@ -57,6 +61,9 @@ def with_cluster_of_seed(spec: RunSpec) -> RunSpec:
         chosen = _with_kafkas_timeouts(chosen, generated)
     else:
         chosen = _with_short_waits(chosen, is_users=bool(spec.consumer_properties))
+        if spec.profile == "campaign" and spec.mode != "migration":  # whose operator restarts servers throughout
+            chosen = with_slow_polls(chosen, spec)
+            chosen = replace(chosen, duration_us=_ROUNDS * spec.duration_us) if _has_open_duration(spec) else chosen
     fitted = {name: within_range(name, text, spec) for name, text in chosen.properties.items() if name in generated}
     rng = Stream(spec.seed, "servers")
     tasks = random_settings(rng, _TASK_RANGES, 2) | (_SHORT_METADATA_LOG if rng.chance(1, 2) else {})
@@ -69,20 +76,23 @@ def _with_short_waits(spec: RunSpec, is_users: bool) -> RunSpec:
     spec = replace(spec, further=FurtherSettings(servers=_SHORT_CONNECTS) | spec.further)
     # Clients have a setting of this name too, so the profile does not pass it on to the servers.
     spec = with_default_settings(spec, {"request.timeout.ms": str(config_of(spec).kafka.request_timeout_us // 1_000)})
-    if is_users or spec.profile != "campaign" or theme_in(spec) is not None:
+    if is_users or spec.profile != "campaign" or theme_in(spec) in (Theme.PRODUCER, Theme.CONSUMER):
         return spec
     drawn = random_settings(Stream(spec.seed, "patience"), {_MAX_POLL: CONSUMER_RANGES[_MAX_POLL]}, 1)
     sources = spec.sources | {_MAX_POLL: GENERATED}
     return replace(spec, consumer_properties=drawn | spec.consumer_properties, sources=sources)
 
 
+def _has_open_duration(spec: RunSpec) -> bool:
+    assert spec.whole_kafka is not None
+    return not spec.whole_kafka.has_given_duration and spec.duration_us == default_duration_us(spec)
+
+
 def _is_long(spec: RunSpec) -> bool:
     """A seed with a theme would need several minutes."""
-    assert spec.whole_kafka is not None
-    is_open = not spec.whole_kafka.has_given_duration and spec.duration_us == default_duration_us(spec)
     rounds, turn = divmod(spec.seed, _LONG_ONE_IN)
     is_chosen = Stream(rounds, "timeouts").below(_LONG_ONE_IN) == turn
-    return is_open and is_chosen and spec.profile == "campaign" and theme_in(spec) is None
+    return _has_open_duration(spec) and is_chosen and spec.profile == "campaign" and theme_in(spec) is None
 
 
 def _with_kafkas_timeouts(spec: RunSpec, generated: list[str]) -> RunSpec:

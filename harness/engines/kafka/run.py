@@ -24,9 +24,7 @@ from fencepost.harness.engines.kafka.principals import principals_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.engines.kafka.upgrade import UpgradingCluster
 from fencepost.harness.engines.servers.clients.choice import ClientChoice
-from fencepost.harness.engines.servers.connection.consumer_settings import SUPPORTED
 from fencepost.harness.engines.servers.execution import execute, logs_of, recorded_history, start_servers
-from fencepost.harness.engines.servers.kafka_servers import known
 from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.analysis.history_index import HistoryIndex
@@ -136,7 +134,7 @@ class KafkaRun(EngineRun):
             observations=[*_OF_POLLS_AND_CLIENTS, "server-examined", *(evidence.observations or ())],
             voters=list(cluster.first_voters),
             properties=setup.properties,
-            producer_properties=setup.given_producer,
+            producer_properties=setup.checked_producer,
         )
         header = evidence.updated(header).updated(_header_of_clients(setup))
         return header if self.build is None else header.updated(self.build.end(cluster))
@@ -188,7 +186,7 @@ def _kind_of_cluster(setup: VirtualSetup) -> type[VirtualCluster]:
 
 def _header_of_clients(setup: VirtualSetup) -> Header:
     operations = setup.spec.operations
-    header = ClientChoice(uses_transactions(setup.spec), known(setup.consumer, SUPPORTED)).header
+    header = ClientChoice(uses_transactions(setup.spec), setup.checked_consumer).header
     if uses_share_groups(setup.spec):
         header.workload, header.transactions = SHARE, header.has_transactions
     if principals := principals_of(setup.spec):

@@ -6,7 +6,7 @@ from functools import cached_property
 
 from fencepost.harness.engines.kafka.model_settings import TIME_UNITS, feature_levels, server_settings
 from fencepost.harness.engines.kafka.share_groups import PERSISTER_US, share_settings
-from fencepost.harness.engines.servers.connection.consumer_settings import FETCH_BYTES
+from fencepost.harness.engines.servers.connection.consumer_settings import FETCH_BYTES, SUPPORTED
 from fencepost.harness.engines.servers.kafka_servers import known
 from fencepost.harness.engines.servers.node_settings import FEW_THREADS, NEEDED, given_settings, replaced_in
 from fencepost.harness.spec.further_settings import Reason
@@ -21,11 +21,15 @@ from fencepost.model.configuration.modelled import ClientConfig
 
 #: The recovery period is this much longer than the clients' timeouts.
 _RECOVERY_MARGIN_US = 120_000_000
-#: With generated faults and short timeouts, the margin is so many recovery periods of the model, and at least this
-#: long. A stuck seed would otherwise cost as much as three others.
-_PERIODS_IN_MARGIN, _LEAST_MARGIN_US = 3, 60_000_000
+#: Java remembers the address of a name for so long (`core/Resolver.java`), and then needs a new connection.
+_OLD_ADDRESS_US = 40_000_000
 _REBALANCE_PROTOCOLS = "group.coordinator.rebalance.protocols"
 _IDLE_INTERVAL, _IDLE_FETCH_MS = "metadata.max.idle.interval.ms", 500
+#: They decide how soon a client gives up a request, repeats it, and learns of a change.
+_CLIENT_TIMES = (
+    *("request.timeout.ms", "delivery.timeout.ms", "default.api.timeout.ms", "max.block.ms"),
+    *("retry.backoff.ms", "retry.backoff.max.ms", "metadata.max.age.ms"),
+)
 #: A ZooKeeper server keeps these to itself. It makes any other setting a property of the whole JVM.
 _OF_ONE_ZOOKEEPER = ("tickTime", "initLimit", "syncLimit", "minSessionTimeout", "maxSessionTimeout")
 
@@ -113,9 +117,15 @@ class VirtualSetup:
         return _client_settings(self.config.producer) | dict(self.spec.further.producers)
 
     @property
-    def given_producer(self) -> dict[str, str]:
-        """The producers' settings that the model has too, if the user has given any."""
-        return known(self.producer, client_fields()) if given_producer_properties(self.spec) else {}
+    def checked_producer(self) -> dict[str, str]:
+        """The producers' settings for the checkers: their times, and the model's others if the user has given any."""
+        settings = known(self.producer, client_fields())
+        return settings if given_producer_properties(self.spec) else known(settings, _CLIENT_TIMES)
+
+    @property
+    def checked_consumer(self) -> dict[str, str]:
+        """The consumers' settings for the checkers."""
+        return known(self.consumer, (*SUPPORTED, *_CLIENT_TIMES))
 
     @cached_property
     def consumer(self) -> dict[str, str]:
@@ -128,14 +138,20 @@ class VirtualSetup:
     def recovery_us(self) -> int:
         """The time within which all clients must be served after the faults. A rebalance waits for a slow member."""
         config, margin_us = self.config, _RECOVERY_MARGIN_US
-        if self.kafka.has_generated_faults:
-            periods_us = _PERIODS_IN_MARGIN * recovery_period_us(self.spec.mode, config)
-            margin_us = min(margin_us, max(periods_us, _LEAST_MARGIN_US))
+        clients_us = config.producer.delivery_timeout_us + config.client.max_poll_interval_us
+        if self.kafka.has_generated_faults:  # a stuck seed would otherwise cost as much as several others
+            servers_us = recovery_period_us(self.spec.mode, config)
+            if self.spec.mode == "migration":
+                servers_us += steps_us(self.spec.shape, config)
+            if any(fault.new_address for fault in self.spec.schedule):
+                servers_us += _OLD_ADDRESS_US
+            # The rules give the servers the first half of the period.
+            margin_us = min(margin_us, max(servers_us, 2 * servers_us - clients_us))
         if self._has_share_groups:  # for both drains
             margin_us += PERSISTER_US + config.kafka.group_share_session_timeout_us + config.kafka.group_share_lock_us
         if self.kafka.upgrade_to is not None:
             margin_us += steps_us(self.spec.shape, config)
-        return margin_us + config.producer.delivery_timeout_us + config.client.max_poll_interval_us
+        return margin_us + clients_us
 
 
 def _with_properties(spec: RunSpec, properties: Mapping[str, str]) -> RunSpec:

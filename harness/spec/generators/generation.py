@@ -77,6 +77,7 @@ from fencepost.nemesis.generators.selection import (
     ALL,
     generate_at_rare_messages,
     generate_episodes,
+    generate_last_round,
     generate_late_requests,
     generate_schedule,
     named_kinds,
@@ -97,6 +98,8 @@ _GROUPS_PERCENT = 35
 _ASKED_TRANSACTIONS_FACTOR = 2
 #: Faults aim at no more than this many partitions of `__transaction_state`.
 _TARGETED_TRANSACTION_PARTITIONS = 3
+#: With fewer faults in a default duration, a costly run would spend most of its time on its start and its recovery.
+_FEW_FAULTS = 12
 _LEAPS_US = (60_000_000, 3_600_000_000)
 _LEAP_SHORTFALL_US = 10_000_000
 _EPISODES = {
@@ -132,6 +135,8 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
             # Partitions move between members only while their coordinator works.
             generated = faults_after(generated, (timing.begin_us + timing.end_us) // 2, named_kinds(kinds))
         added = _faults_of_features(spec, timing) if has_features else []
+        if has_features and spec.whole_kafka is not None and len(generated) + len(added) < timing.scaled(_FEW_FAULTS):
+            added += generate_last_round(Stream(spec.seed, "last round"), _until_quiet(spec, timing))
         generated, added = fitted_faults(generated, spec), fitted_faults(added, spec)
         added += generate_plugin_faults(spec, timing)
         if (opening := opening_of(spec, config, _whole_timing(spec, config, times))) and opening.faults:

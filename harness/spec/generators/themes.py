@@ -43,6 +43,10 @@ def _planned(spec: RunSpec, config: EffectiveConfig, timing: FaultTiming) -> Ope
         return None
     if timing.is_migration:
         timing = replace(timing, quorum="zookeepers", session_timeout_us=config.zookeeper_session_timeout_us)
+    if spec.draws_cluster and theme not in (Theme.CONTROLLER, Theme.PARTITIONS):
+        # These wait for no election, so their steps stay short where a seed has a longer fetch timeout.
+        fetch_us = min(timing.fetch_timeout_us, 2 * config.kafka.controller_quorum_election_timeout_us)
+        timing = replace(timing, fetch_timeout_us=fetch_us)
     opening = Opening(Stream(spec.seed, "theme"), timing.normalized(), spec.shape.broker_ids())
     if theme in _OF_SERVERS:
         _OF_SERVERS[theme](opening)

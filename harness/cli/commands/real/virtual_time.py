@@ -28,7 +28,7 @@ from fencepost.histories.store import SPEC, read_json, run_file
 from fencepost.model.configuration.effective import KAFKA_TIMEOUTS
 
 #: With these, segments roll and fetches fill within a run.
-_BUSY_LOGS = {"log.segment.bytes": "1048576", "log.roll.ms": "5000", "replica.fetch.max.bytes": str(FETCH_BYTES)}
+BUSY_LOGS = {"log.segment.bytes": "1048576", "log.roll.ms": "5000", "replica.fetch.max.bytes": str(FETCH_BYTES)}
 #: Beside a simulated run, each of these asks for its faults under a generated workload in real time.
 _OF_REAL_TIME = ("workload_kind", "rate", "upgrade_to", "bootstrap_server")
 
@@ -61,7 +61,7 @@ def spelled_out(options: RealKafkaOptions) -> CampaignOptions:
 def _busy_logs(options: RealKafkaOptions) -> list[str]:
     given = {item.name for item in named("--broker-property", options.broker_property)}
     given |= {"log.roll.ms"} if "log.roll.hours" in given else set()  # Kafka would ignore the hours
-    return [f"{name}={text}" for name, text in _BUSY_LOGS.items() if name not in given and not options.has_own_cluster]
+    return [f"{name}={text}" for name, text in BUSY_LOGS.items() if name not in given and not options.has_own_cluster]
 
 
 def _may_have_workload(schedule: Path) -> bool:

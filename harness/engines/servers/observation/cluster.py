@@ -5,14 +5,18 @@ an observer polls their metadata, and `ObservedCluster` answers from what it saw
 operator's request, such as a reassignment.
 """
 
+import threading
 from collections.abc import Container, Iterable, Sequence
 from typing import Any
 
 from fencepost.checkers.kafka.black_box.returns import absences
 from fencepost.checkers.state.event_index import EventIndex
+from fencepost.harness.engines.servers.clock import RunClock
 from fencepost.harness.engines.servers.cluster import RealCluster
+from fencepost.harness.engines.servers.links import Links
 from fencepost.harness.engines.servers.observation.metadata import ObservedMetadata
 from fencepost.harness.engines.servers.observation.metadata_znodes import metadata_records
+from fencepost.harness.engines.servers.recorder import RunRecorder
 from fencepost.harness.engines.servers.transaction_log import committed_changes
 from fencepost.histories.event import OK, Event
 from fencepost.histories.vocabulary import Heal
@@ -44,6 +48,11 @@ class ObservedCluster(RealCluster):
     observer: ObservedMetadata
     prefix = ""
 
+    def __init__(self, links: Links | None, clock: RunClock, recorder: RunRecorder) -> None:
+        super().__init__(links, clock, recorder)
+        #: The first so many events, for `has_recovered`. In real time, the threads of several clients call that.
+        self._index, self._indexed, self._indexing = EventIndex(), 0, threading.Lock()
+
     @property
     def retired(self) -> list[int]:
         """The servers that an operator has stopped, or has not started."""
@@ -51,9 +60,11 @@ class ObservedCluster(RealCluster):
 
     def has_recovered(self) -> bool:
         """Whether the history shows every broker to be back since the heal, which is the end of all faults."""
-        events = EventIndex()
-        events.take_all(list(self.recorder.events))
-        return self._shows_recovery(events)
+        with self._indexing:
+            new = self.recorder.events[self._indexed :]
+            self._index.take_all(new)
+            self._indexed += len(new)
+            return self._shows_recovery(self._index)
 
     def _shows_recovery(self, events: EventIndex, removed: Container[str] = ()) -> bool:
         return all(one.node in self.retired for one in absences(events, events.all(Heal)[-1], self.brokers, removed))

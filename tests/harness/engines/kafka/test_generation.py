@@ -7,9 +7,10 @@ from pathlib import Path
 import pytest
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.engines.kafka import generation
+from fencepost.harness.cli.commands.real.virtual_time import BUSY_LOGS
+from fencepost.harness.engines.kafka import generated_settings, generation
 from fencepost.harness.engines.kafka.clients import longest_transaction_us, must_begin
-from fencepost.harness.engines.kafka.generated_settings import BUSY_LOGS, with_cluster_of_seed, with_default_settings
+from fencepost.harness.engines.kafka.generated_settings import with_cluster_of_seed, with_default_settings
 from fencepost.harness.engines.kafka.generation import completed
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.search.outcome import SeedOutcome
@@ -27,6 +28,7 @@ from fencepost.harness.spec.obstacles.virtual_obstacles import (
 )
 from fencepost.harness.spec.reading import spec_from_data
 from fencepost.harness.spec.run_spec import RunSpec, config_of, uses_share_groups
+from fencepost.harness.spec.timing import recovery_period_us
 from fencepost.harness.spec.validation import check_spec
 from fencepost.harness.spec.whole_kafka import WholeKafka
 from fencepost.histories.modes import Mode
@@ -49,10 +51,18 @@ def test_seeds_have_points_and_held_messages_but_no_obstacle(mode: Mode, release
     assert not [name for spec in specs for one in spec.operations for name in operation_obstacles(one)]
 
 
+@pytest.fixture
+def _at_the_models_pace(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(generated_settings, "with_slow_polls", lambda chosen, _: chosen)
+    monkeypatch.setattr(generated_settings, "_ROUNDS", 1)
+
+
+@pytest.mark.usefixtures("_at_the_models_pace")
 def test_a_seed_has_the_cluster_and_the_operations_that_it_has_on_the_model() -> None:
     spec = spec_in("kraft", Theme.LEADER.value, "4.4.0")
     whole, model = completed(spec), Execution(replace(spec, whole_kafka=None)).spec
-    assert (whole.shape, whole.consumer_properties) == (model.shape, model.consumer_properties)
+    assert whole.shape == model.shape
+    assert model.consumer_properties.items() <= whole.consumer_properties.items()
     writes = [one for one in model.operations if one.f == "produce" and one.at_us < 1_500_000]
     assert writes
     assert all(one in whole.operations for one in writes)
@@ -62,7 +72,10 @@ def test_a_short_seed_waits_less_for_a_lost_join_and_for_a_stuck_cluster() -> No
     drawn = spec_in("kraft", 7, "4.4.0")
     short, written = (VirtualSetup(completed(spec)) for spec in (drawn, replace(drawn, faults=[])))
     assert short.config.client.max_poll_interval_us <= 12_000_000 < written.config.client.max_poll_interval_us
-    assert 60_000_000 < short.recovery_us < 90_000_000 < 120_000_000 < written.recovery_us
+    assert 2 * recovery_period_us("kraft", short.config) == short.recovery_us < 60_000_000
+    assert written.recovery_us > 120_000_000
+    moved = short.spec.with_schedule([Fault("kill", 1_000, at_us=1, target={"role": "broker"}, new_address=True)])
+    assert VirtualSetup(moved).recovery_us // 2 > 30_000_000 + short.recovery_us // 2
     assert short.servers()["request.timeout.ms"] == str(short.config.kafka.request_timeout_us // 1_000) != "30000"
     own = replace(drawn, consumer_properties={"session.timeout.ms": "200000"})
     assert "max.poll.interval.ms" not in with_cluster_of_seed(own).consumer_properties
@@ -73,6 +86,32 @@ def test_each_theme_fits_in_kraft_mode(theme: Theme) -> None:
     spec = spec_in("kraft", theme.value, "4.4.0")
     steps = [fault.part_of for fault in Execution(replace(spec, whole_kafka=None)).spec.schedule if fault.part_of]
     assert [fault.part_of for fault in completed(spec).schedule if fault.part_of] == steps
+
+
+def test_most_seeds_poll_slowly_and_some_fast() -> None:
+    specs = (with_cluster_of_seed(spec_in("kraft", seed, "4.4.0")) for seed in range(90))
+    setups = [VirtualSetup(spec) for spec in specs if spec.profile == "campaign"]
+    fetch_timeouts = [int(setup.properties["controller.quorum.fetch.timeout.ms"]) for setup in setups]
+    backoffs = [int(setup.checked_consumer["retry.backoff.ms"]) for setup in setups]
+    for slow in ([ms >= 700 for ms in fetch_timeouts], [ms >= 100 for ms in backoffs]):
+        assert len(setups) * 2 // 3 < sum(slow) < len(setups) - 3
+
+
+def test_slow_polls_are_stored_and_leave_the_users_settings() -> None:
+    drawn = spec_in("kraft", Theme.PARTITIONS.value, "4.4.0")
+    stored = VirtualSetup(spec_from_data(json.loads(json.dumps(completed(drawn).to_data(), default=list)), "spec.json"))
+    assert stored.properties["controller.quorum.fetch.timeout.ms"] == "700"
+    assert (stored.checked_producer["retry.backoff.ms"], stored.checked_consumer["fetch.max.wait.ms"]) == ("100", "400")
+    own = {"replica.fetch.wait.max.ms": "30", "broker.session.timeout.ms": "500"}
+    chosen = with_cluster_of_seed(replace(drawn, properties=drawn.properties | own))
+    assert own.items() <= chosen.properties.items()
+
+
+@pytest.mark.parametrize("seed", [113, 118, 128])
+def test_a_seed_with_one_long_sequence_gets_a_last_round_of_faults(seed: int) -> None:
+    spec = completed(spec_in("kraft", seed, "4.4.0"))
+    early = [fault for fault in spec.schedule if fault.begin_us < spec.duration_us * 2 // 3]
+    assert len(early) < 10 < 15 < len(spec.schedule)
 
 
 def test_only_named_kinds_are_generated() -> None:
@@ -91,6 +130,7 @@ def test_a_default_seed_has_share_groups_from_kafka_4_2_on(release: str, has_sha
     assert uses_share_groups(completed(spec_in("kraft", seed, release))) is has_share_groups
 
 
+@pytest.mark.usefixtures("_at_the_models_pace")
 def test_a_seed_with_small_limits_has_the_polls_that_it_has_on_the_model() -> None:
     seed = next(seed for seed in range(16) if Feature.SMALL_LIMITS in features_of("kraft", seed))
     spec = spec_in("kraft", seed, "4.4.0")
