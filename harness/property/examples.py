@@ -96,7 +96,8 @@ def require(reasons: Mapping[Hashable, str | None]) -> bool:
         required.reasons[subject] = why and required.reasons.get(subject, why)
     if example is None or is_final(example):
         return True
-    required.examples += example is not required.example
+    if example is not required.example:
+        required.examples += 1
     required.example, most = example, settings().max_examples
     # Without the plugin, only Hypothesis can fail the test: if it has to reject every example.
     if required.unmet and (not has_plugin or most <= required.examples < most + _MORE_FOR_REQUIREMENTS):
