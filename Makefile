@@ -71,6 +71,7 @@ lint: $(VENV)/.installed-dev
 	$(BIN)/lint-imports
 	$(BIN)/python tests/support/determinism_lint.py model nemesis checkers
 	$(BIN)/python tests/support/isolation_lint.py
+	$(BIN)/python tests/support/engine_lint.py
 	$(BIN)/python -m docs.generate --check docs/reference
 
 format: $(VENV)/.installed-dev

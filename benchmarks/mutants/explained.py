@@ -20,7 +20,7 @@ from benchmarks.mutants.processes import limit_cpu, run_forked
 from benchmarks.mutants.search import Outcome, baselines, try_mutants
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.judging.explanation import explain
-from fencepost.harness.judging.run import examined, run
+from fencepost.harness.judging.run import judge, run
 from fencepost.harness.results.runs.report import StoredAt
 from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import RunResult
@@ -85,7 +85,7 @@ def _shrunk(code: LoadedCode, mutant: Mutant, spec: RunSpec, rule: str) -> Itera
     code.apply(mutant)
     limit_cpu(_HANG_S)
     with CandidateRunner() as runner:
-        shrinker = begin(examined(CheckedExecution(spec, (), is_search=True)).spec, rule, math.inf, count, runner)
+        shrinker = begin(judge(CheckedExecution(spec, (), is_search=True)).spec, rule, math.inf, count, runner)
         yield shrinker.spec  # in case that a smaller run hangs
         shrink(shrinker)
     yield shrinker.spec

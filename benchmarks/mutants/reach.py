@@ -20,7 +20,7 @@ from benchmarks.mutants.settings import Setting, modelled_settings, varied_setti
 from benchmarks.mutants.timers import TimerSite, TimerTracer, report_timers, timers_in
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.judging.run import examined
+from fencepost.harness.judging.run import judge
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -168,7 +168,7 @@ def measure(code: LoadedCode, first: int, limit_s: float, jobs: int, progress: C
                 spec_run = CheckedExecution(RunSpec(seed, mode, draws_cluster=True), is_search=True)
                 execution = spec_run.execution
                 execution.cluster.simulation.scheduler.tracer = tracer
-                result = examined(spec_run)
+                result = judge(spec_run)
             reached = {reach.guards[index] for index in entered} | tracer.fired
             reached |= varied_settings(result.spec, result.events)
             used_s = time.process_time() - began_s

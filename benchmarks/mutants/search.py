@@ -14,7 +14,7 @@ from benchmarks.mutants.patching import LoadedCode
 from benchmarks.mutants.processes import Finished, limit_cpu, run_forked
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, is_by_chance
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.judging.run import examined
+from fencepost.harness.judging.run import judge
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import Event
@@ -80,7 +80,7 @@ def baselines(
             starting(index)
             reached.clear()
             started_s = time.process_time()
-            result = examined(CheckedExecution(spec, (), is_search=True))
+            result = judge(CheckedExecution(spec, (), is_search=True))
             problem = None if result.verdict == "valid" else _rule(result) or result.evidence.reasons[0]
             yield Baseline(
                 spec,
@@ -118,7 +118,7 @@ def _runs(code: LoadedCode, mutant: Mutant, runs: Sequence[Baseline]) -> Iterato
     for baseline in runs:
         limit_cpu(_HANG_FACTOR * baseline.cpu_s + 1)
         try:
-            result = examined(CheckedExecution(baseline.spec, (), is_search=True))
+            result = judge(CheckedExecution(baseline.spec, (), is_search=True))
         except Exception as error:
             yield Outcome.UNKNOWN, f"the run crashed: {type(error).__name__}: {error}"
             return

@@ -20,6 +20,7 @@ _MODULES = ("fencepost", "fencepost.strategies", "fencepost.testing")
 _FIXTURES = {"cluster": (ClusterUnderTest, ClusterRun), "virtual_cluster": (CoroutineCluster, CoroutineRun)}
 #: Other parts of Fencepost call these methods; users do not.
 _INTERNAL = {
+    "abilities",
     "end_setup",
     "has_unchecked_faults",
     "keep",

@@ -255,7 +255,6 @@ SHRINK = Option(
     default=True,
 )
 BUDGET = Option("--budget", TIME, "Wall-clock limit for shrinking one failure. Whole Kafka gets 10m.", default="1m")
-REAL_BUDGET_US = 600_000_000
 RESUME = Option("--resume", FLAG, "Continue an interrupted test. Give the same options and store as before.")
 
 
@@ -458,7 +457,7 @@ SIMULATED_CLUSTER = (
     ZOOKEEPER_PROPERTIES,
     *CLIENT_SETTINGS,
 )
-#: What `build_spec` reads.
+#: What `plan_run` reads.
 SIMULATED_RUN = (
     DURATION.here(unset="15s; 30s with a schedule, for a migration, and with Kafka's own timeouts"),
     FAULTS.here(

@@ -1,13 +1,14 @@
-"""What an engine offers: it says which parts of a spec it cannot follow, and performs and checks the others."""
+"""What an engine offers: it makes a spec of a request, and performs that. `spec.abilities` says what it can do."""
 
 from abc import ABC, abstractmethod
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
 from typing import NamedTuple, Protocol
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.gaps import GapKind
+from fencepost.harness.engines.request import Plan, Request
 from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.java.kafka_code.part import Act
 from fencepost.harness.results.analysis.causes.trace import Trace
@@ -20,6 +21,7 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.simulation.crash import Crash
 from fencepost.harness.spec.further_settings import Fate
 from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.header import Header
@@ -30,7 +32,7 @@ class EngineRun(ABC):
     """One run with its checkers, and without any extra run. `advance`, `breaks` or `concluded` starts it.
 
     spec: complete, with the generated cluster, faults and operations.
-    header: complete once the run has ended. Extra runs add what they have shown.
+    header: complete once the run has ended.
     crash: an exception of the model or of a plugin.
     is_warm: it has used a JVM in which earlier runs may have left something behind.
     """
@@ -65,8 +67,11 @@ class EngineRun(ABC):
         """What the code of `--kafka-code` has done, or None without that."""
 
     @abstractmethod
-    def concluded(self, until_us: int | None = None) -> RunResult:
-        """Advance, and return the verdict on the history and its header. With the model, call it once."""
+    def concluded(self, until_us: int | None = None, header: Header | None = None) -> RunResult:
+        """Advance, and return the verdict on the history. With the model, call it once.
+
+        header: in place of its own, with the answers of extra runs.
+        """
 
     @property
     def has_stopped(self) -> bool:
@@ -93,16 +98,30 @@ class EngineRun(ABC):
             return False
         return any(violation.rule == rule for result in self.results for violation in result.violations)
 
-    def compare_with(self, baseline: EngineRun) -> None:  # noqa: B027  The model asks a baseline at each decision.
-        """Note in the header and in `findings` where a patch has differed from its baseline. Both runs have ended."""
+    def code_activity(self) -> Header:
+        """Return what the classes behind the bridges have done, for the header. Call it before any other run."""
+        return Header()
+
+    @property
+    def missed_stop(self) -> str | None:
+        """A sentence if Kafka's code behind a bridge would have stopped its node, and the model has gone on."""
+        return None
+
+    @property
+    def refusals(self) -> Counter[str]:
+        """In a search, how often each fencing check has refused a request, if the engine sees that."""
+        return Counter()
+
+    def compared_with(self, baseline: EngineRun) -> Header:
+        """Return where a patch has differed from its baseline, and add that to `findings`. Both runs have ended.
+
+        The model asks a baseline at each decision, so it has nothing to add.
+        """
+        return Header()
 
     def trace_for(self, violation: ReportedViolation) -> Trace | None:
         """Return the messages that have led to a violation. The model keeps none, because it can trace a replay."""
         return None
-
-    def leave_open(self, kind: GapKind, why: str) -> None:
-        """Note in the header why a run with a plugin or with Kafka's code cannot be VALID."""
-        self.header.plugin_gaps = [*self.header.plugin_gaps, [kind, why]]
 
 
 class Repetition(NamedTuple):
@@ -124,14 +143,17 @@ class Repetition(NamedTuple):
 class Engine(Protocol):
     """The model, or whole Kafka. With either, a run is a pure function of its spec."""
 
-    def obstacles(self, spec: RunSpec) -> list[str]:
-        """Name the parts of a spec that it cannot follow: faults, points, operations, settings and their ranges."""
+    def adopt(self, stored: RunSpec, schedule: GivenSchedule) -> Plan:
+        """Return a stored run of either engine as the spec that the options then change. Raises InputError."""
 
-    def without_obstacles(self, spec: RunSpec) -> RunSpec:
-        """Return the spec without those parts, as far as they can be left out."""
+    def plan(self, request: Request) -> Plan:
+        """Return the spec of a request, with this engine's defaults. Raises InputError if it cannot follow that."""
 
     def fates(self, spec: RunSpec) -> list[Fate]:
         """Return which of the user's settings it replaces, and which it leaves out."""
+
+    def figures(self, result: RunResult) -> dict[str, list[str]]:
+        """Return the lines to print with the verdict of a single run, by their labels."""
 
     def fingerprint(self, spec: RunSpec) -> str:
         """Return a hash of all code that decides a run. Raises InputError if some of it is missing."""

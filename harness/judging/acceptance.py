@@ -32,7 +32,7 @@ def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:
     """Return the ids that the values of `--accept` stand for, and with a patch `KNOWN` itself. Raises InputError."""
     if not names:
         return ()
-    is_whole = spec.whole_kafka is not None
+    is_whole = spec.abilities.has_real_servers
     if is_own_build(spec) and not spec.has_patch:
         raise InputError("--accept: the flaws of your own build are not known; use --kafka-code with --kafka-baseline")
     if spec.flaws is None and spec.kafka_code is None and not is_whole:
@@ -65,7 +65,7 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
     of_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}
     traced = [of_code.get(subject, result.flaws_by_subject.get(subject) or ()) for subject in subjects]
     # On whole Kafka, no second run can show whether a flaw is the only cause.
-    is_whole = result.spec.whole_kafka is not None
+    is_whole = not result.spec.abilities.has_repairs
     if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in traced):
         return None
     if is_whole and subjects and any(sum(one.counts.values()) > len(one.violations) for one in result.results):

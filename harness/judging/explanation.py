@@ -52,7 +52,7 @@ def explain(result: RunResult, rule: str | None = None, watch: ProgressListener 
     violation = next((violation for violation in lowest_first(violations) if rule in (None, violation.rule)), None)
     if violation is None or not WORK:
         return
-    if result.spec.whole_kafka is not None:
+    if not result.spec.abilities.sees_memory:
         _vary_whole_kafka(result, violations.index(violation), violation, watch)
         return
     watch.begin("explaining")

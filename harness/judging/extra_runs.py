@@ -12,6 +12,7 @@ from typing import Self
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.engine import EngineRun, Repetition
+from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.triggers import flaws_in_parts, triggered_flaws
 from fencepost.harness.judging.variants import as_extra_run, timings_of
 from fencepost.harness.results.analysis.baseline.measures import measured
@@ -44,7 +45,7 @@ class ExtraRuns:
         """Leave these runs with the result of the examined run, which can answer questions too."""
         extra_runs_of(result).extend([_summary(run, result), *self._made])
 
-    def of(self, spec: RunSpec, baseline_of: EngineRun | None = None) -> ExtraRun:
+    def of(self, spec: RunSpec, baseline_of: Examination | None = None) -> ExtraRun:
         """Run and check a spec to its end, unless that was done.
 
         baseline_of: the run that is compared with it. That applies only to its first use.
@@ -53,12 +54,12 @@ class ExtraRuns:
         def perform(run: EngineRun) -> RunResult:
             run.advance()
             if baseline_of is not None:
-                baseline_of.compare_with(run)
+                baseline_of.header.update(baseline_of.performed.compared_with(run))
             return run.concluded()
 
         spec = as_extra_run(spec)
         if (extra_run := next((one for one in self._made if one.spec == spec), None)) is None:
-            if spec.whole_kafka is not None:
+            if spec.abilities.is_costly:
                 self._watch.begin(f"running the baseline with seed {spec.seed}")
             extra_run, result = attempt(spec, perform)
             if result is not None:
@@ -86,7 +87,7 @@ class ExtraRuns:
 
     def repeat(self, spec: RunSpec) -> tuple[Event | None, Repetition]:
         """Perform the examined run once more, without the checkers. Return the first event that it lacks, and it."""
-        if spec.whole_kafka is not None:
+        if spec.abilities.is_costly:
             self._watch.begin("repeating the run in a fresh JVM")
         try:
             with _quietly(spec):
@@ -132,25 +133,28 @@ def fewest(flaws: Sequence[str], breaks: Callable[[tuple[str, ...]], bool]) -> t
 
 def _summary(run: EngineRun, result: RunResult) -> ExtraRun:
     """Summarise a run. What other extra runs have put into its header is no crash of its own."""
-    gaps = [gap for gap in result.gaps if list(gap) not in run.header.plugin_gaps]
+    gaps = [gap for gap in result.gaps if list(gap) not in result.header.plugin_gaps]
     crashes = (gap.message for gap in gaps if gap.kind.reported in (GapKind.CRASH, GapKind.COMMAND_FAILED))
     violations = violations_of(result.results)
     return ExtraRun(
         as_extra_run(result.spec),
         result.verdict,
-        crash=next(iter([*run.header.doubts, *crashes]), None),
-        is_whole=run.is_finished and not any(gap.kind.reported == GapKind.UNFINISHED for gap in gaps),
+        crash=next(iter([*result.header.doubts, *crashes]), None),
+        is_whole=run.is_finished
+        and not result.header.doubts
+        and not any(gap.kind.reported == GapKind.UNFINISHED for gap in gaps),
         violations=violations,
         counts={rule: number for one in result.results for rule, number in one.counts.items()},
         compared=frozenset(rule for one in result.results for rule in one.compared),
         acted=run.acted_flaws,
-        triggered=triggered_flaws(flaws_in_parts(run.spec.kafka_code), violations, run.header, result.events),
+        triggered=triggered_flaws(flaws_in_parts(run.spec.kafka_code), violations, result.header, result.events),
         differs=False,
     )
 
 
 def _words_of(error: Exception, spec: RunSpec) -> str:
-    return str(error) if spec.whole_kafka and isinstance(error, FencepostError) else crash_of(error).words()
+    is_of_servers = spec.abilities.has_real_servers and isinstance(error, FencepostError)
+    return str(error) if is_of_servers else crash_of(error).words()
 
 
 @contextmanager

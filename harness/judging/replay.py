@@ -1,23 +1,26 @@
 """Replays a stored run of whole Kafka. The model's replay is in `results.runs.replay`, beside the debugger's."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.results.runs.replay import CHANGED, SAME, Replay, replay
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec, inspected
+from fencepost.harness.spec.whole_kafka import Inspection
 from fencepost.histories.store import store_replay_logs
 
 _CHANGED = "Fencepost, the JDK or the build of Kafka has changed since this run was stored"
 
 
-def replay_in_fresh_jvm(run_directory: Path, spec: RunSpec, watch: ProgressListener) -> Replay:
+def replay_in_fresh_jvm(run_directory: Path, spec: RunSpec, inspection: Inspection, watch: ProgressListener) -> Replay:
     """Perform the run's spec again, and compare the histories. Raises FencepostError if it cannot start."""
     engine = engine_of(spec)
-    again = engine.repeat(spec, watch=watch)
-    result = with_kept_logs(replay(run_directory, watch, repeated=again.events), run_directory, spec, again.logs)
+    again = engine.repeat(inspected(spec, inspection), watch=watch)
+    result = with_kept_logs(
+        replay(run_directory, watch, repeated=again.events), run_directory, inspection.log_levels, again.logs
+    )
     writer = result.report.written_by
     if result.is_identical or (writer is not None and writer.model == engine.fingerprint(spec) and not again.crash):
         return replace(result, model=SAME)
@@ -26,9 +29,8 @@ def replay_in_fresh_jvm(run_directory: Path, spec: RunSpec, watch: ProgressListe
     return replace(result, model=CHANGED, notes=(*result.notes, _CHANGED))
 
 
-def with_kept_logs(result: Replay, run_directory: Path, spec: RunSpec, logs: Mapping[str, str]) -> Replay:
+def with_kept_logs(result: Replay, run_directory: Path, levels: Sequence[str], logs: Mapping[str, str]) -> Replay:
     """Store a replay's logs if the user has chosen their levels. Raises StoreError."""
-    levels = spec.whole_kafka.inspection.log_levels if spec.whole_kafka else ()
     if not levels:
         return result
     notes = list(result.notes)

@@ -7,14 +7,13 @@ from pathlib import Path
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.java.kafka_code.choice import KafkaCode
 from fencepost.harness.judging.experiments import without_fault
-from fencepost.harness.judging.variants import inspected
 from fencepost.harness.results.analysis.wire_messages import WireMessage
 from fencepost.harness.results.debugger.what_if import spec_with_setting
 from fencepost.harness.results.runs.replay import first_difference, stored_spec
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.spec.plugins.plugin import Plugin
-from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec, inspected
 from fencepost.harness.spec.whole_kafka import Inspection
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event

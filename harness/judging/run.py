@@ -1,7 +1,8 @@
 """One run: spec -> cluster -> history -> checkers -> verdict. The result is a pure function of the spec.
 
-The spec describes the cluster, its faults and its workload, and names its engine. `examined` completes that engine's
-run, for a single run, a campaign and a test alike. `run` is the public function around it.
+The spec describes the cluster, its faults and its workload, and names its engine. `judge` gives the verdict on
+that engine's run, for a single run, a campaign and a test alike.
+`run` is the public function around it.
 """
 
 from typing import TYPE_CHECKING
@@ -9,11 +10,12 @@ from typing import TYPE_CHECKING
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.engine import EngineRun
+from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.explanation import explain_by_messages
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.questions.baseline import add_baseline, ask_for_baseline
 from fencepost.harness.judging.questions.determinism import ask_about_determinism, check_shared_state
-from fencepost.harness.judging.questions.kafka_code import ask_about_kafka_code, note_code_activity
+from fencepost.harness.judging.questions.kafka_code import ask_about_kafka_code
 from fencepost.harness.judging.questions.known_flaws import ask_about_doubted_flaws, ask_about_late_end
 from fencepost.harness.judging.questions.repairs import ask_about_repairs
 from fencepost.harness.results.runs.result import RunResult
@@ -50,11 +52,11 @@ def run(
     """
     with infrequent_gc():
         stops_at = until_rules if until_failure or until_rules else None
-        return examined(engine_of(spec).begin(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch), watch=watch)
+        return judge(engine_of(spec).begin(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch), watch=watch)
 
 
-def examined(
-    run: EngineRun,
+def judge(
+    performed: EngineRun,
     position: int = 0,
     watch: ProgressListener = NO_PROGRESS,
     confirmed_rules: Container[str] = (),
@@ -64,23 +66,22 @@ def examined(
     position: the run's number in its campaign, from 0. A campaign checks determinism only in a sample.
     confirmed_rules: earlier runs of the campaign have broken these without a known flaw, so that needs no repetition.
     """
-    run.advance()
-    extra_runs = ExtraRuns(run.events, watch=watch)
-    note_code_activity(run)
+    performed.advance()
+    run, extra_runs = Examination(performed), ExtraRuns(performed.events, watch=watch)
     check_shared_state(run)
     again = ask_about_determinism(run, extra_runs, position, confirmed_rules)
     baseline = ask_for_baseline(run, extra_runs)
     controller_flaws = ask_about_kafka_code(run, extra_runs, again.acts)
-    if run.spec.whole_kafka is None:  # nothing can repair Kafka itself
+    if run.spec.abilities.has_repairs:
         ask_about_repairs(run, extra_runs)
         ask_about_late_end(run, extra_runs)
         ask_about_doubted_flaws(run, extra_runs)
-    result = run.concluded()
+    result = performed.concluded(header=run.header)
     result.controller_flaws = controller_flaws
     add_baseline(result, baseline)
-    extra_runs.hand_over(run, result)
-    if run.spec.whole_kafka is not None:
-        explain_by_messages(result, run.trace_for)
+    extra_runs.hand_over(performed, result)
+    if not run.spec.abilities.sees_memory:
+        explain_by_messages(result, performed.trace_for)
     return result
 
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from fencepost.harness.java.kafka_code.choice import Experiment
 from fencepost.harness.simulation.plugin_use import without_changes
 from fencepost.harness.spec.plugins.plugin import change_names
-from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec, inspected
 from fencepost.harness.spec.whole_kafka import Inspection
 from fencepost.histories.header import Header
 
@@ -23,11 +23,6 @@ def as_extra_run(spec: RunSpec) -> RunSpec:
     """Return the spec without what concerns only the examined run, so that equal variants compare equal."""
     code = spec.kafka_code and spec.kafka_code.in_experiment(spec.kafka_code.experiment)
     return inspected(replace(spec, doubted_flaws=(), kafka_code=code), Inspection())
-
-
-def inspected(spec: RunSpec, inspection: Inspection) -> RunSpec:
-    """Return the spec whose whole Kafka has these log levels and this debugger. That of the model is unchanged."""
-    return replace(spec, whole_kafka=spec.whole_kafka and replace(spec.whole_kafka, inspection=inspection))
 
 
 def with_flaws(spec: RunSpec, flaws: Iterable[str]) -> RunSpec:
@@ -65,4 +60,5 @@ def without_override(spec: RunSpec, method: str) -> RunSpec:
 
 def baseline_of(spec: RunSpec, header: Header) -> RunSpec:
     """Return a run's spec without its plugins' changes, and without its patch if that may have decided differently."""
-    return without_any_change(without_patch(spec) if header.different_decisions or spec.whole_kafka else spec)
+    may_differ = header.different_decisions or not spec.abilities.sees_memory  # a bridge compares each decision
+    return without_any_change(without_patch(spec) if may_differ else spec)

@@ -130,7 +130,7 @@ class CodeOptions(Options):
 
 
 class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptions):
-    """The options of a run on either engine, which `build_spec` reads."""
+    """The options of a run on either engine, which `plan_run` reads."""
 
     kafka_coverage: Path | None = None
     fault: tuple[str, ...] = ()

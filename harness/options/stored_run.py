@@ -3,7 +3,7 @@
 The stored spec is the starting point. An option overrides only its own part, and what must change with that.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from itertools import cycle, islice
 from typing import Any
@@ -13,23 +13,15 @@ from fencepost.harness.options.given import DEFAULT_CLIENTS, NO_BUG, SimulationO
 from fencepost.harness.options.option_effects import OF_MEMBERS
 from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.generators.clients import sent_as_configured
-from fencepost.harness.spec.generators.final_reads import with_final_reads
 from fencepost.harness.spec.run_spec import (
     PLAIN,
-    SHARE,
-    TIERED,
     TRANSACTIONS,
     RunSpec,
     config_of,
-    uses_share_groups,
-    uses_tiered_topics,
-    uses_transactions,
 )
-from fencepost.harness.spec.timing import phases
+from fencepost.harness.spec.stored_changes import SETTINGS, kind_of_workload
 from fencepost.harness.spec.topics import TOPICS
 from fencepost.histories.errors import InputError
-from fencepost.histories.text.durations import duration
-from fencepost.histories.text.plurals import count
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.client import CLASSIC_GROUP_PROPERTIES
@@ -37,19 +29,9 @@ from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
 from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN, KAFKA_VERSION
 from fencepost.model.configuration.shape import Shape
 
-#: The fields of a spec that have settings, and what a note calls their owners.
-_SETTINGS = {
-    "properties": "",
-    "topic_config": "topics' ",
-    "zookeeper_properties": "ZooKeeper's ",
-    "producer_properties": "producers' ",
-    "consumer_properties": "consumers' ",
-    "consumer_config": "consumers' ",
-}
 #: Each write of a workload has its own values of these.
 _OF_WRITES = ("acks", "enable.idempotence", "retries")
 _PROTOCOL = "group.protocol"
-_MOST_SHOWN = 12
 
 
 def with_typed_options(
@@ -79,13 +61,13 @@ def with_typed_options(
         spec = replace(spec, sources={name: one for name, one in spec.sources.items() if name != KAFKA_VERSION})
     if spec.mode != stored.mode:
         _check_mode(spec, source)
-    kind = options.workload_kind or _workload_kind(stored)
+    kind = options.workload_kind or kind_of_workload(stored)
     if _changed(stored.producer_properties, spec.producer_properties, "transactional.id") and kind == PLAIN:
         kind = options.workload_kind or TRANSACTIONS
     has_topics = configuration.described is not None and bool(configuration.described.topics)
     is_written = any(operation.asked for operation in stored.operations)
     is_replaced = is_written and bool(options.workload_kind)
-    if not (is_replaced or kind != _workload_kind(stored) or has_topics or _needs_other_operations(stored, spec)):
+    if not (is_replaced or kind != kind_of_workload(stored) or has_topics or _needs_other_operations(stored, spec)):
         return _with_fitting_operations(stored, spec)
     if is_written and not is_replaced:
         raise InputError(
@@ -133,7 +115,7 @@ def _with_settings(spec: RunSpec, stored: RunSpec, given: RunSpec, options: Simu
 
     fields: dict[str, Any] = {}
     sources = {name: origin for name, origin in stored.sources.items() if not is_outdated(name)}
-    for field in _SETTINGS:
+    for field in SETTINGS:
         kept = {name: value for name, value in getattr(stored, field).items() if not is_outdated(name)}
         for name, value in getattr(given, field).items():
             # The producers' reader adds Kafka's `acks`, which nobody has typed.
@@ -161,12 +143,6 @@ def _check_mode(spec: RunSpec, source: str) -> None:
         composer_with(spec.bugs, spec.mode, ())
     except InputError as error:
         raise InputError(f"{unfit}: {error}; or add --bug {NO_BUG}") from None
-
-
-def _workload_kind(spec: RunSpec) -> str:
-    if uses_tiered_topics(spec):
-        return TIERED
-    return SHARE if uses_share_groups(spec) else TRANSACTIONS if uses_transactions(spec) else PLAIN
 
 
 def _needs_other_operations(stored: RunSpec, spec: RunSpec) -> bool:
@@ -201,57 +177,3 @@ def _with_fitting_operations(stored: RunSpec, spec: RunSpec) -> RunSpec:
     if _changed(stored.producer_properties, spec.producer_properties, *_OF_WRITES):
         operations = sent_as_configured(operations, config_of(spec).producer)
     return spec if operations == list(stored.operations) else spec.with_operations(operations)
-
-
-def with_missing_reads(spec: RunSpec, source: str) -> tuple[RunSpec, list[str]]:
-    """Return a run that is to try a change with a final read of all that it writes, and a note if it lacked one.
-
-    Shrinking removes the reads that the failure does not need. Without them, a change would pass and still lose data.
-    """
-    if spec.workload is None or spec.procedure is not None:
-        return spec, []
-    times = phases(spec.mode, spec.duration_us, config_of(spec), spec.shape)
-    operations = with_final_reads(list(spec.operations), spec.shape.clients, times)
-    if not (added := len(operations) - len(spec.operations)):
-        return spec, []
-    return spec.with_operations(operations), [f"{source}: added {count(added, 'final read')}, so that a loss shows"]
-
-
-def changes_from(stored: RunSpec, spec: RunSpec, source: str) -> list[str]:
-    """Return a note on all that differs from the stored run, or none. Plugins and Kafka's code have their own."""
-    found = [f"{what} {new} instead of {old}" for what, old, new in _compared(stored, spec) if old != new]
-    if len(found) > _MOST_SHOWN:
-        found[_MOST_SHOWN:] = [f"and {len(found) - _MOST_SHOWN} more"]
-    if spec.workload is None and stored.workload is not None:
-        found.append("so the seed generates new operations")
-    return [f"{source}: changed from the stored run: {'; '.join(found)}"] if found else []
-
-
-def _compared(stored: RunSpec, spec: RunSpec) -> Iterator[tuple[str, object, object]]:
-    """Yield each part of a run, with its stored and its new value. Settings that are gone come last."""
-    both = stored, spec
-    yield "mode", stored.mode, spec.mode
-    yield "seed", stored.seed, spec.seed
-    yield "profile", stored.profile, spec.profile
-    for name in ("brokers", "controllers", "zookeepers", "clients", "combined"):
-        yield name, str(getattr(stored.shape, name)).lower(), str(getattr(spec.shape, name)).lower()
-    if stored.shape.brokers == spec.shape.brokers:
-        yield "broker ids", list(stored.shape.broker_ids()), list(spec.shape.broker_ids())
-        yield "racks", list(stored.shape.racks) or "none", list(spec.shape.racks) or "none"
-    yield "duration", duration(stored.duration_us), duration(spec.duration_us)
-    yield "workload", _workload_kind(stored), spec.workload_kind or _workload_kind(spec)
-    yield "bugs", ", ".join(stored.bugs) or "none", ", ".join(spec.bugs) or "none"
-    yield "Kafka", _release(stored), _release(spec)
-    old, new = ("repaired" if one.flaws is None else "as released" for one in both)
-    yield "the model", old, new
-    old, new = ("tolerated" if one.excuses else "violations" for one in both)
-    yield "losses by design", old, new
-    settings = [(field, name) for field in _SETTINGS for name in getattr(stored, field) | getattr(spec, field)]
-    for field, name in sorted(settings, key=lambda pair: pair[1] not in getattr(spec, pair[0])):
-        if name != KAFKA_VERSION:
-            old, new = (getattr(one, field).get(name, "the default") for one in both)
-            yield f"{_SETTINGS[field]}{name}", old, new
-
-
-def _release(spec: RunSpec) -> str:
-    return f"{spec.properties[KAFKA_VERSION]}.{spec.kafka_patch}" if KAFKA_VERSION in spec.properties else "the default"

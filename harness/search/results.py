@@ -157,7 +157,7 @@ class CampaignConfig:
         """Whether the runs have flaws of their release: in the model, or in Kafka's own code."""
         if not self.is_simulation:
             return bool(self.accepted)
-        return self.spec.flaws is not None or self.kafka_code is not None or self.spec.whole_kafka is not None
+        return self.spec.flaws is not None or self.kafka_code is not None or self.spec.abilities.has_real_servers
 
     @property
     def kafka_code(self) -> KafkaCode | None:
@@ -204,7 +204,7 @@ def _may_idle(spec: RunSpec) -> bool:
     Its faults may defeat all of a few operations, and its retention may delete all output of whole Kafka's pipeline.
     The user's patch or build could be the cause instead.
     """
-    is_released = spec.whole_kafka is not None and not spec.has_patch and not is_own_build(spec)
+    is_released = spec.abilities.has_real_servers and not spec.has_patch and not is_own_build(spec)
     return names_own_workload(spec) or (is_released and spec.draws_cluster)
 
 

@@ -21,7 +21,7 @@ from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.judging.acceptance import acceptance_of
-from fencepost.harness.judging.run import examined
+from fencepost.harness.judging.run import judge
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_with_report
@@ -55,12 +55,11 @@ def simulate_seed(
     sought = config.sought if config.search_only else None
     with infrequent_gc():
         run = engine_of(config.spec).begin(replace(config.spec, seed=seed), sought, is_search=True)
-        result = examined(run, position=seed - config.first, confirmed_rules=confirmed_rules)
+        result = judge(run, position=seed - config.first, confirmed_rules=confirmed_rules)
         name_flaws(result, earlier=earlier_flaws)
         outcome = outcome_of(config, result)
-        if isinstance(run, CheckedExecution):
-            outcome.refusals = run.execution.refusals.copy()  # how often each fencing check refused a request
-        else:
+        outcome.refusals = run.refusals
+        if config.spec.abilities.is_costly:
             outcome.wall_seconds = time.monotonic() - began_s  # the JVM does the work
         # A result is true if it is valid. A run is set aside if it tested nothing by chance.
         if branches and (result or (config.sets_aside(outcome) and not outcome.is_accepted)):
@@ -111,7 +110,7 @@ def _with_branches(config: CampaignConfig, outcome: SeedOutcome, own: Execution,
     """Return the outcome of a seed and its branches. If one has failed, the verdict and the claims are its own."""
     for case, spec in branch_cases(own, number):
         run = CheckedExecution(spec, config.sought if config.search_only else None, is_search=True)
-        result = examined(run)
+        result = judge(run)
         outcome.refusals.update(run.execution.refusals)
         outcome.branches.handovers[case.failover.handover.value] += 1
         if len(own.spec.schedule) in injected_faults(result.events):

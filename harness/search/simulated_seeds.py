@@ -40,14 +40,14 @@ class SimulatedSeeds(SystemUnderTest):
         spec = self.spec
         draw_from = spec.draw_from if spec.faults is None else None
         overtime_s = _OVERTIME_PER_BRANCH_S * self.branches + (0 if spec.flaws is None else _ATTRIBUTION_S)
-        name, overtime_s = ("real-kafka", _WHOLE_KAFKA_S) if spec.whole_kafka else (spec.mode, overtime_s)
+        name, overtime_s = ("real-kafka", _WHOLE_KAFKA_S) if spec.abilities.is_costly else (spec.mode, overtime_s)
         return SystemInfo(name, spec.mode, spec.bugs, draw_from, is_exact=True, overtime_s=overtime_s, spec=spec)
 
     def identity(self) -> object:
         from fencepost.harness.engines.choice import engine_of
 
         workload = {"workload_kind": self.spec.workload_kind} if self.spec.workload_kind else {}
-        code = {"code": engine_of(self.spec).fingerprint(self.spec)} if self.spec.whole_kafka else {}
+        code = {"code": engine_of(self.spec).fingerprint(self.spec)} if self.spec.abilities.has_real_servers else {}
         return {name: value for name, value in self.spec.to_data().items() if name != "seed"} | workload | code
 
     def options(self) -> dict[str, Any]:

@@ -25,7 +25,7 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.spec.as_released import exact_release
 from fencepost.harness.spec.plugins.plugin import changed_words
-from fencepost.harness.spec.run_spec import DEFAULT_DURATION_US
+from fencepost.harness.spec.run_spec import DEFAULT_DURATION_US, real_releases
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.text.durations import duration
@@ -236,7 +236,7 @@ def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
         as_released="" if config.spec.flaws is None else exact_release(config.spec),
         plugins=", ".join(f"{plugin.file} {plugin.digest}" for plugin in config.plugins)
         + changed_words(config.plugins),
-        real_kafka=config.spec.whole_kafka.release if config.spec.whole_kafka else "",
+        real_kafka=next(iter(real_releases(config.spec)), ""),
     )
 
 

@@ -144,7 +144,7 @@ class Execution:
         counts_refusals: bool = False,
         acts: Counter[type] | None = None,
     ) -> None:
-        if spec.whole_kafka is not None:
+        if spec.abilities.has_real_servers:
             raise InputError("this is a run of whole Kafka, which only `run`, `replay` and `shrink` can repeat")
         # `draw_from` is the value of --faults. A run that never injects a kind which it names cannot be valid.
         named = named_kinds(spec.draw_from)  # by the user; the seed may add more

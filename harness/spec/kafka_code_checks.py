@@ -19,7 +19,7 @@ def with_usable_parts(spec: RunSpec) -> RunSpec:
     if (code := spec.kafka_code) is None:
         return spec
     code.require_paths()
-    if spec.whole_kafka is not None:
+    if spec.abilities.has_real_servers:  # they need no bridge
         return spec
     require_kraft(spec)
     if exact_release(spec) != code.release:

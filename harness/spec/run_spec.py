@@ -3,7 +3,7 @@
 If a spec has no faults or no workload, they are generated from its seed. The stored spec lists them in full, so a user
 can edit it, for example remove one fault, without changing anything else.
 
-`spec_reading` reads a stored spec, and `spec_validation` refuses one that cannot be run.
+`reading` reads a stored spec, and `validation` refuses one that cannot be run.
 """
 
 from collections.abc import Iterable, Sequence
@@ -12,9 +12,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.java.kafka_code.choice import KafkaCode, Part, parts_in
+from fencepost.harness.java.kafka_code.choice import KafkaCode, NoBridgeError, Part, parts_in
 from fencepost.harness.runtime.text.words import shape_words
-from fencepost.harness.spec.features import ONLY_IN_MODEL, Feature, features_of
+from fencepost.harness.spec.abilities import OF_MODEL, Abilities, of_whole_kafka
+from fencepost.harness.spec.features import Feature, features_of
 from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.operations.kinds import OF_SHARE_GROUPS, TRANSACTIONAL
 from fencepost.harness.spec.operations.reading import read_operations
@@ -23,7 +24,7 @@ from fencepost.harness.spec.plugins.parts import RunInfo
 from fencepost.harness.spec.plugins.plugin import Plugin, change_names, load_plugins, plugin_options, with_given
 from fencepost.harness.spec.shape_checks import RACK_FIELDS, check_groups
 from fencepost.harness.spec.stored_list import StoredList
-from fencepost.harness.spec.whole_kafka import Followed, WholeKafka
+from fencepost.harness.spec.whole_kafka import Followed, Inspection, WholeKafka
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import ABSOLUTE, MASKED, CoordinatorHash
@@ -68,6 +69,7 @@ TESTED_PROGRAM = (
     "this run tested a program, which this command does not start; give it to `fencepost exec --schedule`, or its "
     "directory to `fencepost replay`"
 )
+NO_PARTS = "--kafka-parts: cannot be used with whole Kafka, in which all parts are Kafka's own"
 #: The kinds of generated workload.
 PLAIN, TRANSACTIONS, SHARE, TIERED = "plain", "transactions", "share", "tiered"
 WORKLOADS = (PLAIN, TRANSACTIONS, SHARE, TIERED)
@@ -198,16 +200,12 @@ class RunSpec:
         and --refactoring.
         """
         if code is None:
-            if baseline is not None or excluded or parts is not None:
-                option = "--exclude-class" if excluded else "--kafka-parts" if baseline is None else "--kafka-baseline"
-                raise InputError(f"{option}: needs --kafka-code")
-            if refactoring:
-                raise InputError("--refactoring: needs --kafka-code")
+            refuse_without_code(baseline, excluded, parts, refactoring)
             return self
         if self.whole_kafka is None:
             require_kraft(self)
         elif parts is not None:
-            raise InputError("--kafka-parts: cannot be used with whole Kafka, in which all parts are Kafka's own")
+            raise InputError(NO_PARTS)
         if not isinstance(code, KafkaCode):
             from fencepost.harness.java.kafka_code.builds import load_code
 
@@ -236,6 +234,13 @@ class RunSpec:
         return replace(self, whole_kafka=replace(self.whole_kafka, is_local_build=True, home=home))
 
     @property
+    def abilities(self) -> Abilities:
+        """What its engine can do."""
+        if (kafka := self.whole_kafka) is None:
+            return OF_MODEL
+        return of_whole_kafka(self.mode, kafka.has_share_groups, kafka.upgrade_to is not None)
+
+    @property
     def followed(self) -> Followed | None:
         """The simulated failure that whole Kafka follows, if any."""
         return self.whole_kafka.followed if self.whole_kafka else None
@@ -261,7 +266,9 @@ class RunSpec:
         """`workload` as objects, read once; none if it is yet to be generated. Raises InputError."""
         if isinstance(self.workload, StoredList):
             return self.workload.objects
-        return tuple(map(Op.from_data, read_operations(self.workload or (), "the spec", None, bool(self.whole_kafka))))
+        return tuple(
+            map(Op.from_data, read_operations(self.workload or (), "the spec", None, self.abilities.has_java_clients))
+        )
 
     def with_operations(self, operations: Sequence[Op]) -> RunSpec:
         """Return the spec with this workload in place of its own."""
@@ -359,10 +366,23 @@ def modelled_release(version: str) -> tuple[str, int]:
     return listed.name, (*numbers_of(version), 0)[2]
 
 
+def refuse_without_code(baseline: object, excluded: Sequence[str], parts: object, is_refactoring: bool) -> None:
+    """Raise InputError if one of these options, which qualify --kafka-code, is given."""
+    given = {
+        "--exclude-class": bool(excluded),
+        "--kafka-baseline": baseline is not None,
+        "--kafka-parts": parts is not None,
+        "--refactoring": is_refactoring,
+    }
+    for option, is_given in given.items():
+        if is_given:
+            raise InputError(f"{option}: needs --kafka-code")
+
+
 def require_kraft(spec: RunSpec) -> None:
     """Raise InputError unless the spec's mode can have Kafka's own code."""
     if spec.mode != "kraft":
-        raise InputError(f"--kafka-code: Kafka 4's classes run only with KRaft; use --mode kraft, not {spec.mode}")
+        raise NoBridgeError(f"--kafka-code: Kafka 4's classes run only with KRaft; use --mode kraft, not {spec.mode}")
 
 
 def plugin_info(spec: RunSpec, name: str) -> RunInfo:
@@ -386,6 +406,32 @@ def is_own_build(spec: RunSpec) -> bool:
     return kafka is not None and (kafka.is_local_build or (code is not None and code.build.release is None))
 
 
+def real_releases(spec: RunSpec) -> tuple[str, ...]:
+    """Return the exact releases that real servers run: the first, and that of an upgrade. The model has none."""
+    kafka = spec.whole_kafka
+    return () if kafka is None else tuple(filter(None, (kafka.release, kafka.upgrade_to)))
+
+
+def on_release(spec: RunSpec, release: str) -> RunSpec:
+    """Return a stored run of either engine for the real servers of a release. Raises InputError."""
+    return spec.on_whole_kafka(replace(spec.whole_kafka or WholeKafka(release), release=release, is_local_build=False))
+
+
+def is_local_build(spec: RunSpec) -> bool:
+    """Return whether the servers are those of a folder."""
+    return spec.whole_kafka is not None and spec.whole_kafka.is_local_build
+
+
+def kafka_home_of(spec: RunSpec) -> Path | None:
+    """Return the folder with the servers, if the user has named one."""
+    return spec.whole_kafka.home if spec.whole_kafka else None
+
+
+def inspected(spec: RunSpec, inspection: Inspection) -> RunSpec:
+    """Return the spec whose whole Kafka has these log levels and this debugger. That of the model is unchanged."""
+    return replace(spec, whole_kafka=spec.whole_kafka and replace(spec.whole_kafka, inspection=inspection))
+
+
 def has_own_files(spec: RunSpec) -> bool:
     """Return whether the user's files describe the cluster, so that what they leave out has Kafka's default."""
     return spec.profile in (AS_CONFIGURED, SHORTENED)
@@ -403,11 +449,7 @@ def names_own_workload(spec: RunSpec) -> bool:
 
 def features_in(spec: RunSpec) -> list[Feature]:
     """Return the features of the spec's seed that its engine has. They apply if the seed chooses the cluster."""
-    lacked = [] if spec.whole_kafka is None else list(ONLY_IN_MODEL)
-    if spec.whole_kafka is not None and spec.whole_kafka.upgrade_to is not None:
-        lacked += [Feature.VOTER_CHANGES, Feature.BROKER_REMOVALS]
-    if spec.whole_kafka is not None and not spec.whole_kafka.has_share_groups:
-        lacked.append(Feature.SHARE_GROUPS)
+    lacked = spec.abilities.lacked_features
     return [feature for feature in features_of(spec.mode, spec.seed) if feature not in lacked]
 
 

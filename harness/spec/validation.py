@@ -56,7 +56,7 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
     hand_written: also refuse faults that could never be injected, and operations that could never start.
     """
     check_shape(spec.shape, where)
-    if spec.whole_kafka is not None:
+    if spec.abilities.has_real_servers:
         check_duration(spec.duration_us, where)
     check_racks(spec.shape, spec.mode, where)
     spec = in_stored_form(spec, schedule or where)
@@ -139,7 +139,7 @@ def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
     """
     workload, faults = spec.workload, spec.faults
     if workload is not None:
-        workload = read_operations(workload, where, spec.shape.clients, bool(spec.whole_kafka))
+        workload = read_operations(workload, where, spec.shape.clients, spec.abilities.has_java_clients)
         workload = StoredList(workload, map(Op.from_data, workload))
     if isinstance(faults, list | tuple):
         faults = [written.stored for written in read_written_faults(faults, where, ready_at(spec.profile), spec)]

@@ -25,10 +25,20 @@ from fencepost.nemesis.core.faults import Fault
 
 #: Each operation of the load is an object in memory, and costs the JVM about a millisecond.
 DEFAULT_RATE, MAX_RATE = 10, 10_000
+#: What runs unless the user names a release, by the mode of the brokers: the newest that has it.
+DEFAULT_RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
 #: In 4.1 they are a preview, whose consumer cannot renew a lock.
 FIRST_WITH_SHARE_GROUPS = "4.2"
 _VERSION = re.compile(r"\d+\.\d+\.\d+[\w.-]*", re.ASCII)
 _RELEASE = TEXT.only_if(_VERSION.fullmatch).described_as("a release such as 4.4.0")
+
+
+def with_patch(version: str) -> str:
+    """Complete a release such as 4.1, which is how the model names it."""
+    if not re.fullmatch(r"\d+\.\d+", version):
+        return version
+    defaults = (release for release in DEFAULT_RELEASES.values() if release.startswith(f"{version}."))
+    return next(defaults, f"{version}.0")
 
 
 class Creation(NamedTuple):

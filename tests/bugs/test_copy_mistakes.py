@@ -15,7 +15,7 @@ from mistakes.copy_mistakes.entries import CHANGES, DROP, correct_run
 from mistakes.copy_mistakes.scenarios import SCENARIOS, fault
 
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.judging.run import examined, run
+from fencepost.harness.judging.run import judge, run
 from fencepost.harness.spec.run_spec import RunSpec
 
 
@@ -117,7 +117,7 @@ def test_a_mistake_in_a_copy_of_the_metadata_is_invalid(cell: Cell):
         mistake = Mistake(cell.kind, cell.change, correct.samples[cell.kind], patches)
         at_us = SCENARIOS[scenario].quiet_us if victim else 0
         cluster.schedule(at_us, lambda: copy.plant(mistake, cluster.servers.get(victim)))
-        result = examined(simulation)
+        result = judge(simulation)
     assert mistake.is_made, result.crash
     assert result.verdict == "invalid", result.crash
     assert RULES & {violation.rule for one in result.results for violation in one.violations}

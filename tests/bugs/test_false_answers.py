@@ -11,7 +11,7 @@ import pytest
 from mistakes.false_answers import FORGETS, REQUESTS, Liar
 
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.judging.run import examined, run
+from fencepost.harness.judging.run import judge, run
 from fencepost.histories.workload import Op
 from fencepost.model.client.administrator import Administrator
 from fencepost.model.client.classification import READS
@@ -79,7 +79,7 @@ def test_a_false_answer_is_invalid(cell: Cell):
         simulation = CheckedExecution(request.spec(cell.mode, has_pause), RULES)
         if cell.beside == "timeout":
             liar.on_lie = partial(time_out, simulation.execution.cluster, cell)
-        result = examined(simulation)
+        result = judge(simulation)
     broken = {violation.rule for one in result.results for violation in one.violations}
     assert liar.has_lied
     assert RULES & broken, (cell, broken, result.crash)

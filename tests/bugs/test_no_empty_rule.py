@@ -12,7 +12,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.kafka.checker import HistorySource
 from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.judging.run import examined, run
+from fencepost.harness.judging.run import judge, run
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.catalogue import all_entries
@@ -75,7 +75,7 @@ def test_a_rule_counts_nothing_outside_its_modes(mode):
 def test_an_expired_session_of_the_quorum_is_no_rollback():
     (mistake,) = (mistake for mistake, _, rules in CASES if rules == ["SingleControllerInMigration"])
     with mistake.edits[0].applied():
-        result = examined(CheckedExecution(next(runs_for(mistake, "migration")), mistake.rules, is_search=True))
+        result = judge(CheckedExecution(next(runs_for(mistake, "migration")), mistake.rules, is_search=True))
     assert "migration-released" not in {event.f for event in result.events}
     assert "SingleControllerInMigration" in {one.rule for checked in result.results for one in checked.violations}
 
@@ -90,7 +90,7 @@ def test_the_mistake_breaks_its_rules(mistake, mode, rules):
         for edit in mistake.edits:
             stack.enter_context(edit.applied())
         for spec in runs_for(mistake, mode):
-            result = examined(CheckedExecution(spec, unbroken, is_search=True)) if len(unbroken) == 1 else run(spec)
+            result = judge(CheckedExecution(spec, unbroken, is_search=True)) if len(unbroken) == 1 else run(spec)
             unbroken -= {violation.rule for checked in result.results for violation in checked.violations}
             if not unbroken:
                 return

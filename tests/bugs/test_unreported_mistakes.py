@@ -9,7 +9,7 @@ from mistakes.source_edits import Edit, returns
 from small_runs.plugin_runs import NEUTRAL, with_plugin
 
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.judging.run import examined, run
+from fencepost.harness.judging.run import judge, run
 from fencepost.harness.spec.generators.clients import new_topic, one_write
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.workload import Op
@@ -177,7 +177,7 @@ CASES = {
 def test_the_mistake_breaks_its_rule(rule, mistake, spec):
     assert run(spec).verdict == "valid"
     with mistake.applied():
-        result = examined(CheckedExecution(spec, {rule}))
+        result = judge(CheckedExecution(spec, {rule}))
     assert rule in {one.rule for checked in result.results for one in checked.violations}, result.crash
 
 
@@ -185,7 +185,7 @@ def test_the_mistake_breaks_its_rule(rule, mistake, spec):
 def test_a_neutral_plugin_hides_no_mistake(name, tmp_path):
     rule, mistake, spec = CASES[name]
     with mistake.applied():
-        result = examined(CheckedExecution(with_plugin(spec, NEUTRAL, tmp_path), {rule}))
+        result = judge(CheckedExecution(with_plugin(spec, NEUTRAL, tmp_path), {rule}))
     assert rule in {one.rule for checked in result.results for one in checked.violations}, result.crash
 
 

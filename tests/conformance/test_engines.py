@@ -14,7 +14,7 @@ from fencepost.checkers.core.claims import INVARIANTS, Status
 from fencepost.harness.engines.kafka.jvms import close_kept_jvm
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.options.planning import Purpose, plan_run
 
 pytestmark = [pytest.mark.conformance, pytest.mark.needs("java")]
 KRAFT = SimulationOptions(mode="kraft", kafka_version="4.4.0", as_released=True, duration=8_000_000)
@@ -60,7 +60,7 @@ def _shared_jvm() -> Iterator[None]:
 
 def outcome(options: SimulationOptions) -> tuple[str, set[str]]:
     """Return the verdict, and the invariants that are broken."""
-    result = run(build_spec(1, options, prints_notes=False, is_single_run=True).spec)
+    result = run(plan_run(1, options, Purpose.RUN).spec)
     return result.verdict, {
         claim.kind for claim in result.claims if claim.kind in INVARIANTS and claim.status == Status.VIOLATED
     }

@@ -143,8 +143,8 @@ def _write_run(history: Path, options: ConvertOptions) -> int:
 
 
 def _write_test(history: Path, options: ConvertOptions) -> None:
-    from fencepost.harness.options.stored_run import with_missing_reads
     from fencepost.harness.results.report.regression_test import spec_for_test, write_regression_test
+    from fencepost.harness.spec.stored_changes import with_missing_reads
 
     spec, notes = with_missing_reads(spec_for_test(history), str(history))
     remark(*notes)

@@ -24,7 +24,7 @@ from fencepost.harness.engines.servers.observation.cluster import goal_holds
 from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
 from fencepost.harness.engines.servers.server_host import ServerError
 from fencepost.harness.java.class_paths import jar_of
-from fencepost.harness.spec.obstacles.virtual_obstacles import unsupported_in
+from fencepost.harness.spec.abilities import unsupported_in
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.header import OPERATORS_PROCESS
 from fencepost.histories.vocabulary import ServerFault, UnregisterBroker

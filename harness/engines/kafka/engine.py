@@ -3,30 +3,34 @@
 from collections.abc import Collection
 
 from fencepost.harness.engines.engine import Repetition
+from fencepost.harness.engines.kafka import planning
 from fencepost.harness.engines.kafka.classes import class_path_for, hash_of_code
+from fencepost.harness.engines.kafka.following import compared
 from fencepost.harness.engines.kafka.generation import completed
 from fencepost.harness.engines.kafka.run import KafkaRun
 from fencepost.harness.engines.kafka.setup import VirtualSetup
+from fencepost.harness.engines.request import Plan
+from fencepost.harness.engines.servers.clients.figures import figures
+from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.spec.further_settings import Fate
-from fencepost.harness.spec.obstacles.virtual_obstacles import (
-    virtual_obstacles,
-    without_obstacles,
-)
 from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
 
 
 class KafkaEngine:
     """Implements `Engine`. Its runs are checked afterwards, so they do not stop at a violation."""
 
-    def obstacles(self, spec: RunSpec) -> list[str]:
-        return virtual_obstacles(spec)
+    plan = staticmethod(planning.plan)
 
-    def without_obstacles(self, spec: RunSpec) -> RunSpec:
-        return without_obstacles(spec)
+    def adopt(self, stored: RunSpec, schedule: GivenSchedule) -> Plan:
+        return Plan(stored)  # a run of the model stays one until `plan` knows the release
 
     def fates(self, spec: RunSpec) -> list[Fate]:
         return spec.further.fates(VirtualSetup(spec).replaced)
+
+    def figures(self, result: RunResult) -> dict[str, list[str]]:
+        return compared(result) | figures(result.header, result.events)
 
     def fingerprint(self, spec: RunSpec) -> str:
         return hash_of_code(class_path_for(spec), VirtualSetup(spec).kafka.is_local_build)

@@ -14,7 +14,7 @@ from fencepost.harness.engines.kafka.jvm.virtual_jvm import Syncing
 from fencepost.harness.engines.kafka.observer import OBSERVER_HOST
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.engines.servers.kafka_servers import CONTROLLER_PORT
-from fencepost.harness.spec.obstacles.virtual_points import (
+from fencepost.harness.spec.virtual_points import (
     AFTER_STATE,
     COUNTERPARTS,
     FOLLOWER_FETCH,

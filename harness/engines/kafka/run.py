@@ -155,9 +155,10 @@ class KafkaRun(EngineRun):
     def findings(self) -> CodeFindings | None:
         return self.build.findings if self.build and self.spec.has_patch else None
 
-    def compare_with(self, baseline: EngineRun) -> None:
+    def compared_with(self, baseline: EngineRun) -> Header:
         if isinstance(baseline, KafkaRun) and baseline.is_finished and self.build and baseline.build:
-            self.header.update(self.build.compare(baseline.build, lambda: (self._side(), baseline._side())))
+            return self.build.compare(baseline.build, lambda: (self._side(), baseline._side()))
+        return Header()
 
     def _side(self) -> Side:
         return Side(HistoryIndex(self.header, self.events), self.messages, self._origin_us)
@@ -165,7 +166,7 @@ class KafkaRun(EngineRun):
     def trace_for(self, violation: ReportedViolation) -> Trace | None:
         return self._evidence.trace(violation.time_us, [violation.key or ""]) if self._evidence else None
 
-    def concluded(self, until_us: int | None = None) -> RunResult:
+    def concluded(self, until_us: int | None = None, header: Header | None = None) -> RunResult:
         self.advance()
         make = partial(
             RunResult,
@@ -175,7 +176,7 @@ class KafkaRun(EngineRun):
             logs=self.logs,
             fingerprint=hash_of_code(self._class_path, self._setup.kafka.is_local_build),
         )
-        return finish(make, self.header, self.events, results=self.results)
+        return finish(make, self.header if header is None else header, self.events, results=self.results)
 
 
 def _kind_of_cluster(setup: VirtualSetup) -> type[VirtualCluster]:

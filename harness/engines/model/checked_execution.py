@@ -10,12 +10,14 @@ from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.requested import with_claims
 from fencepost.harness.engines.engine import EngineRun, downtime_of
 from fencepost.harness.java.kafka_code.findings import CodeFindings
+from fencepost.harness.java.kafka_code.jvm import BridgeError
 from fencepost.harness.results.runs.result import RunResult, check_events, finish, gap_of_crash
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.crash import drive
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.model.bugs.catalogue import all_entries
 
 #: The checkers get events in batches, because switching between model and checkers at every event slows both.
@@ -71,13 +73,33 @@ class CheckedExecution(EngineRun):
     def findings(self) -> CodeFindings | None:
         return activity.findings if (activity := self.execution.code_activity) else None
 
+    def code_activity(self) -> Header:
+        if (activity := self.execution.code_activity) is None:
+            return Header()
+        header = Header(kafka_findings=activity.findings.to_data())
+        try:
+            header.update(activity.in_header())
+        except BridgeError as error:
+            if self.crash is None:
+                header.plugin_gaps = [*self.header.plugin_gaps, [GapKind.PLUGIN_FAILED, str(error)]]
+        return header
+
+    @property
+    def missed_stop(self) -> str | None:
+        missed = self.execution.code_activity and self.execution.code_activity.missed_stop
+        return f"Kafka's code would have stopped {missed.role} {missed.node}: {missed.message}" if missed else None
+
+    @property
+    def refusals(self) -> Counter[str]:
+        return self.execution.refusals.copy()
+
     @cached_property
     def results(self) -> list[Result]:
         if self._checker is not None:
             return self._checker.results()
         return check_events(self.header, self.execution.recorder.events, self._watch, self.spec.user_rules)
 
-    def concluded(self, until_us: int | None = None) -> RunResult:
+    def concluded(self, until_us: int | None = None, header: Header | None = None) -> RunResult:
         self.advance(until_us)
         results, execution = self.results, self.execution
         # The cluster is full of cycles. Without its reference, the history is freed without the slow cycle collector.
@@ -96,7 +118,7 @@ class CheckedExecution(EngineRun):
             away=downtime_of(self.header, events),
             stopped_at=len(events) if self.has_stopped else None,
         )
-        return finish(make, self.header, events, gaps, results=results)
+        return finish(make, self.header if header is None else header, events, gaps, results=results)
 
 
 class OnlineChecker:

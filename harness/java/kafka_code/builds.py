@@ -9,7 +9,7 @@ from pathlib import Path
 from fencepost.checkers.core.plugin_claims import WHOLE_KAFKA
 from fencepost.harness.java.class_paths import class_path_in, entries_of, is_before
 from fencepost.harness.java.kafka_code.bridged import BridgedObject
-from fencepost.harness.java.kafka_code.choice import Build, KafkaCode, Part, is_version
+from fencepost.harness.java.kafka_code.choice import Build, KafkaCode, NoBridgeError, Part, is_version
 from fencepost.harness.java.kafka_code.class_files import build_of, classes_in, version_of
 from fencepost.harness.java.kafka_code.coverage.changes import changes_of, check_exclusions
 from fencepost.harness.java.kafka_code.coverage.hits import Hits
@@ -87,7 +87,7 @@ def _check_releases(code: str, baseline: str | None, version: str | None) -> Non
         named_release(version, "kraft", "--kafka-code" if version == code else "--kafka-version")
     for name in (*code.split(os.pathsep), *(baseline or "").split(os.pathsep)):
         if is_version(name) and is_before(name, "4.0"):
-            raise InputError(
+            raise NoBridgeError(
                 f"--kafka-code: the bridge does not fit Kafka {_exact(name)}; use 4.0.0 or later, or `{WHOLE_KAFKA}`"
             )
 
@@ -110,6 +110,12 @@ def beyond_parts(code: KafkaCode) -> list[str]:
     ]
 
 
+def is_beyond_all_parts(code: KafkaCode) -> bool:
+    """Return whether a patch changes classes, and none that is in a part."""
+    changed = _changed(code)
+    return bool(changed) and not any(name.startswith(packages_of(Part)) for name in changed)
+
+
 def _check_fit(code: KafkaCode) -> None:
     jvms = Measurement(code, packages_of(code.parts))
     for build, measured in ((code.baseline, jvms.baseline), (code.build, jvms.own)):
@@ -118,7 +124,7 @@ def _check_fit(code: KafkaCode) -> None:
                 for part in code.parts:
                     BridgedObject(PARTS[part].java_class, measured.jvm, Hits()).call(PARTS[part].first_input)
             except BridgeError as error:
-                raise InputError(f"{build.words}: {error}") from None
+                raise NoBridgeError(f"{build.words}: {error}") from None
 
 
 def _exact(version: str) -> str:
@@ -130,7 +136,7 @@ def _release_in(build: Build) -> str:
     try:
         named_release(version, "kraft")
     except InputError:
-        raise InputError(f"{build.name}: its version is {version}; add the nearest --kafka-version") from None
+        raise NoBridgeError(f"{build.name}: its version is {version}; add the nearest --kafka-version") from None
     return version
 
 

@@ -13,6 +13,10 @@ from fencepost.histories.header import Header
 from fencepost.histories.values import BOOLEAN, LIST_OF_TEXTS, OBJECT, TEXT, FieldReader, or_null
 
 
+class NoBridgeError(InputError):
+    """No bridge can run the code in the model. Whole Kafka may."""
+
+
 class Part(StrEnum):
     """A part of the simulated cluster that Kafka's classes can replace. Its folder has its name."""
 

@@ -1,8 +1,8 @@
 """What happens without the plugins' changes and the patch of Kafka's code? That run is the baseline."""
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.java.kafka_code.findings import CodeFindings
+from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.variants import baseline_of
 from fencepost.harness.results.analysis.baseline.inherited import inherited_subjects
@@ -19,7 +19,7 @@ _NOT_REPRODUCED = (
 )
 
 
-def ask_for_baseline(run: EngineRun, extra_runs: ExtraRuns) -> ExtraRun | None:
+def ask_for_baseline(run: Examination, extra_runs: ExtraRuns) -> ExtraRun | None:
     """Return the baseline, if the run needs and has one. Note the changes that have only altered the history."""
     if run.crash or (usual := baseline_of(run.spec, run.header)) is run.spec:
         return None
@@ -27,7 +27,7 @@ def ask_for_baseline(run: EngineRun, extra_runs: ExtraRuns) -> ExtraRun | None:
     if baseline.crash:
         run.leave_open(GapKind.NOT_CHECKED, f"the run has no baseline: {baseline.crash}")
         return None
-    if run.spec.whole_kafka and run.spec.expects_failure and not (run.has_failed or baseline.rules):
+    if run.spec.abilities.has_real_servers and run.spec.expects_failure and not (run.has_failed or baseline.rules):
         run.leave_open(GapKind.NOT_TRIGGERED, _NOT_REPRODUCED)
     if baseline.differs and (names := change_names(run.spec.plugins)):
         answers = run.header.different_answers or {}

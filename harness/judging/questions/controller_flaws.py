@@ -16,6 +16,7 @@ from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.java.kafka_code.choice import Experiment
 from fencepost.harness.java.kafka_code.controller.flaw_tracing import controller_flaws
 from fencepost.harness.java.kafka_code.part import WHOLE_CLUSTER, Act
+from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.variants import in_experiment
 from fencepost.harness.results.analysis.causes import Causes
@@ -34,9 +35,10 @@ class FlawSearch:
     """
 
     def __init__(
-        self, run: CheckedExecution, extra_runs: ExtraRuns, acts: Sequence[Act], usual: Collection[Subject]
+        self, run: Examination, extra_runs: ExtraRuns, acts: Sequence[Act], usual: Collection[Subject]
     ) -> None:
-        execution, results = run.execution, run.results
+        assert isinstance(run.performed, CheckedExecution)
+        execution, results = run.performed.execution, run.results
         assert execution.code_activity is not None
         self._spec, self._extra_runs = run.spec, extra_runs
         self._activity, self._results, self._usual = execution.code_activity, results, usual

@@ -3,8 +3,9 @@
 from collections.abc import Container
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.engines.engine import EngineRun, Repetition
+from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.java.kafka_code.choice import Experiment
+from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.triggers import flaws_in_run, triggered_flaws
 from fencepost.harness.judging.variants import in_experiment
@@ -20,7 +21,7 @@ _SEEDS_PER_FRESH_JVM = 20
 _JAVA_ADVICE = "use Kafka's Time, and no thread, unseeded Random or static state"
 
 
-def check_shared_state(run: EngineRun) -> None:
+def check_shared_state(run: Examination) -> None:
     """Leave the run open if a change has kept state in its module or its class."""
     advice = "keep it in `self` or in `self.host.state`, and use `self.host.send` between nodes"
     for plugin in run.spec.plugins:
@@ -30,7 +31,7 @@ def check_shared_state(run: EngineRun) -> None:
 
 
 def ask_about_determinism(
-    run: EngineRun, extra_runs: ExtraRuns, position: int, confirmed_rules: Container[str]
+    run: Examination, extra_runs: ExtraRuns, position: int, confirmed_rules: Container[str]
 ) -> Repetition:
     """Repeat a run that depends on foreign code, and leave it open if the histories differ.
 
@@ -39,8 +40,8 @@ def ask_about_determinism(
     Returns the repetition, which traces the known flaws of a failure; an empty one if there was none.
     """
     spec, code = run.spec, run.spec.kafka_code
-    if spec.whole_kafka is not None:
-        if run.is_warm and run.is_finished and _needs_fresh_jvm(run, confirmed_rules):
+    if spec.abilities.is_costly:
+        if run.performed.is_warm and run.is_finished and _needs_fresh_jvm(run, confirmed_rules):
             _repeat_in_fresh_jvm(run, extra_runs)
         return Repetition(())
     advice = {" or ".join(plugin.file for plugin in spec.plugins): DETERMINISM_ADVICE} if acts_during_run(spec) else {}
@@ -57,7 +58,7 @@ def ask_about_determinism(
     return again
 
 
-def _needs_fresh_jvm(run: EngineRun, confirmed_rules: Container[str]) -> bool:
+def _needs_fresh_jvm(run: Examination, confirmed_rules: Container[str]) -> bool:
     """Whether the run is in the sample, or is the first to break a rule without a known flaw."""
     if run.spec.seed % _SEEDS_PER_FRESH_JVM == 0:
         return True
@@ -67,7 +68,7 @@ def _needs_fresh_jvm(run: EngineRun, confirmed_rules: Container[str]) -> bool:
     return not new <= triggered_flaws(flaws_in_run(run.spec), violations, run.header, run.events).keys()
 
 
-def _repeat_in_fresh_jvm(run: EngineRun, extra_runs: ExtraRuns) -> None:
+def _repeat_in_fresh_jvm(run: Examination, extra_runs: ExtraRuns) -> None:
     """If the run does not repeat, something that virtual time does not control has decided it, so nothing counts."""
     missing, again = extra_runs.repeat(run.spec)
     if missing is not None:

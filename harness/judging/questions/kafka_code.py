@@ -4,11 +4,9 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.engines.engine import EngineRun
-from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.java.kafka_code.findings import CodeFindings
-from fencepost.harness.java.kafka_code.jvm import BridgeError
 from fencepost.harness.java.kafka_code.part import Act
+from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.questions.controller_flaws import FlawSearch
 from fencepost.harness.judging.questions.patch_harm import unless_only_patch_harms
@@ -21,29 +19,16 @@ from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.results.violations.reported import Subject, subjects_of, violations_of
 
 
-def note_code_activity(run: EngineRun) -> None:
-    """Put into the header what Kafka's code has done. Call it before any extra run."""
-    if isinstance(run, CheckedExecution) and (activity := run.execution.code_activity) is not None:
-        run.header.kafka_findings = activity.findings.to_data()
-        try:
-            run.header.update(activity.in_header())
-        except BridgeError as error:
-            if run.crash is None:
-                run.leave_open(GapKind.PLUGIN_FAILED, str(error))
-
-
-def ask_about_kafka_code(run: EngineRun, extra_runs: ExtraRuns, acts: Sequence[Act]) -> FlawsBySubject:
+def ask_about_kafka_code(run: Examination, extra_runs: ExtraRuns, acts: Sequence[Act]) -> FlawsBySubject:
     """Return the known flaws of Kafka's code behind each violation. Note the rules that a patch breaks and fixes."""
-    if (findings := run.findings) is None:
+    if (findings := run.performed.findings) is None:
         return {}
-    own, missed = subjects_of(run.results), None
+    own = subjects_of(run.results)
     flaws: FlawsBySubject = dict.fromkeys(own)
-    if isinstance(run, CheckedExecution):
-        missed = run.execution.code_activity and run.execution.code_activity.missed_stop
     if run.crash is None:
         unpatched = extra_runs.of(without_patch(run.spec)) if run.header.different_decisions else None
         usual = own if unpatched is None else unpatched.subjects
-        if isinstance(run, CheckedExecution):
+        if run.spec.abilities.has_repairs:
             flaws, both, unclear = _by_repairs(run, extra_runs, acts, unpatched)
         else:
             flaws, both, unclear = _by_timings(run, extra_runs, findings)
@@ -53,10 +38,8 @@ def ask_about_kafka_code(run: EngineRun, extra_runs: ExtraRuns, acts: Sequence[A
             findings = findings._replace(broke=_rules({*own} - {*both, *unclear}), fixed=fixed, both=_rules(both))
     if new := next((one for one in findings.exceptions if one.is_new), None):
         run.leave_open(GapKind.COMMAND_FAILED, f"the patch throws where its baseline does not: {new.message}")
-    elif missed:
-        run.leave_open(
-            GapKind.COMMAND_FAILED, f"Kafka's code would have stopped {missed.role} {missed.node}: {missed.message}"
-        )
+    elif missed := run.performed.missed_stop:
+        run.leave_open(GapKind.COMMAND_FAILED, missed)
     run.header.kafka_findings = findings.to_data()
     return flaws
 
@@ -69,9 +52,7 @@ class _Causes(NamedTuple):
     unclear: list[Subject]
 
 
-def _by_repairs(
-    run: CheckedExecution, extra_runs: ExtraRuns, acts: Sequence[Act], unpatched: ExtraRun | None
-) -> _Causes:
+def _by_repairs(run: Examination, extra_runs: ExtraRuns, acts: Sequence[Act], unpatched: ExtraRun | None) -> _Causes:
     """In the model, a known flaw of Kafka's code can be repaired in an extra run."""
     own = subjects_of(run.results)
     flaws: FlawsBySubject = dict.fromkeys(own)
@@ -87,7 +68,7 @@ def _by_repairs(
     return _Causes(flaws, [one for one in own if one in usual or flaws[one]], unclear)
 
 
-def _by_timings(run: EngineRun, extra_runs: ExtraRuns, findings: CodeFindings) -> _Causes:
+def _by_timings(run: Examination, extra_runs: ExtraRuns, findings: CodeFindings) -> _Causes:
     """On whole Kafka, the patch has broken a rule if the baseline keeps it in each timing."""
     own, usual = subjects_of(run.results), without_patch(run.spec)
     if (baseline := extra_runs.of(usual)).crash:
@@ -108,7 +89,7 @@ def _rules(subjects: Iterable[Subject]) -> list[str]:
     return sorted({rule for rule, _ in subjects})
 
 
-def _by_triggers(run: CheckedExecution, extra_runs: ExtraRuns) -> FlawsBySubject:
+def _by_triggers(run: Examination, extra_runs: ExtraRuns) -> FlawsBySubject:
     """Return the flaws behind the violations that follow a trigger, and nothing about the others.
 
     The history must show the flaw's trigger on the same object before the violation, and the unpatched build must break
@@ -116,9 +97,7 @@ def _by_triggers(run: CheckedExecution, extra_runs: ExtraRuns) -> FlawsBySubject
     open.
     """
     violations = violations_of(run.results)
-    triggered = triggered_flaws(
-        flaws_in_parts(run.spec.kafka_code), violations, run.header, run.execution.recorder.events
-    )
+    triggered = triggered_flaws(flaws_in_parts(run.spec.kafka_code), violations, run.header, run.events)
     if not run.header.different_decisions:
         return dict(triggered)
 

@@ -7,7 +7,7 @@ EndTxn ends the producer's next transaction. A checker can only suspect it, from
 from dataclasses import replace
 
 from fencepost.checkers.core.verdict import VALID
-from fencepost.harness.engines.engine import EngineRun
+from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.variants import without_flaws
 from fencepost.harness.results.runs.result import RunResult
@@ -20,7 +20,7 @@ def recognised_in(result: RunResult) -> set[Subject]:
     return {(one.rule, one.key) for checker in result.results for one in checker.violations if one.flaw}
 
 
-def ask_about_late_end(run: EngineRun, extra_runs: ExtraRuns) -> None:
+def ask_about_late_end(run: Examination, extra_runs: ExtraRuns) -> None:
     """If violations name KAFKA-17754, note whether the run passes with a new producer epoch for each transaction.
 
     That repairs the flaw without changing the brokers, so any other bug stays.
@@ -31,7 +31,7 @@ def ask_about_late_end(run: EngineRun, extra_runs: ExtraRuns) -> None:
         run.header.is_flaw_confirmed = extra_runs.of(replace(careful, user_rules=())).verdict == VALID
 
 
-def ask_about_doubted_flaws(run: EngineRun, extra_runs: ExtraRuns) -> None:
+def ask_about_doubted_flaws(run: Examination, extra_runs: ExtraRuns) -> None:
     """Note the broken rules as doubted, unless the run also fails without the flaws that real servers have not shown.
 
     These are the spec's `doubted_flaws`, which may be mistakes of the model.

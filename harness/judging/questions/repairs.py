@@ -10,7 +10,7 @@ the baseline must keep the rule in all of them. If a flaw is known to break this
 from dataclasses import replace
 
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.harness.engines.engine import EngineRun
+from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns, fewest
 from fencepost.harness.judging.variants import timings_of, with_flaws, without_any_change
 from fencepost.harness.results.runs.extra_run import Answer
@@ -21,7 +21,7 @@ from fencepost.histories.errors import InputError
 from fencepost.model.bugs.catalogue import all_entries, composer_with
 
 
-def ask_about_repairs(run: EngineRun, extra_runs: ExtraRuns) -> None:
+def ask_about_repairs(run: Examination, extra_runs: ExtraRuns) -> None:
     """Leave a run open that has passed, unless its changes are shown to need no repair for that."""
     spec, usual = run.spec, without_any_change(run.spec)
     if run.has_failed or run.crash or run.header.plugin_gaps or spec.flaws is not None or usual is spec:

@@ -25,7 +25,7 @@ from fencepost.harness.judging.triggers import (
 from fencepost.harness.judging.triggers.history import FINDERS, History
 from fencepost.harness.results.violations.reported import ReportedViolation, Subject
 from fencepost.harness.spec.as_released import exact_release
-from fencepost.harness.spec.run_spec import RunSpec, is_own_build, modelled_release
+from fencepost.harness.spec.run_spec import RunSpec, is_own_build, modelled_release, real_releases
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.vocabulary import Poll
@@ -52,11 +52,11 @@ _OF_PARTS = {Part.COORDINATOR: groups, Part.RAFT: raft}
 
 def flaws_in_run(spec: RunSpec) -> list[str]:
     """Return the flaws of whole Kafka and its Java clients, or those that are switched on in the model."""
-    if spec.whole_kafka is None or is_own_build(spec):
+    if not spec.abilities.has_real_servers or is_own_build(spec):
         return list(spec.flaws or ())
     release = exact_release(spec)
     flaws = [*flaws_of(release, spec.mode), *client_flaws_of(release, spec.mode)]
-    if (target := spec.whole_kafka.upgrade_to) is not None:
+    for target in real_releases(spec)[1:]:
         flaws += flaws_of("{}.{}".format(*modelled_release(target)), spec.mode)
     return list(dict.fromkeys(flaw.bug.bug_id for flaw in flaws))
 

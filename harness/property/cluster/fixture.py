@@ -55,7 +55,7 @@ from fencepost.harness.simulation.plugin_use import attribute_notes
 from fencepost.harness.spec.as_released import model_of
 from fencepost.harness.spec.plugins.interrupts import ignoring_breakpoints
 from fencepost.harness.spec.plugins.plugin import change_names, changed_words
-from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec, real_releases
 from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import event_line
@@ -102,7 +102,7 @@ class ClusterRun:
     @property
     def _changes(self) -> str:
         spec = self._result.spec
-        return (f" of Kafka {spec.whole_kafka.release}" if spec.whole_kafka else "") + changed_words(
+        return "".join(f" of Kafka {release}" for release in real_releases(spec)[:1]) + changed_words(
             spec.plugins, spec.kafka_code
         )
 
@@ -432,7 +432,7 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
     has_code = bool(spec.plugins) or spec.has_patch
     is_one_of_many = has_code and (has_other_examples or _has_tested_changes(spec))
     with untraced():
-        if spec.whole_kafka is None or spec.has_patch or is_shown():
+        if not spec.abilities.is_costly or spec.has_patch or is_shown():
             result = run(spec, is_one_of_many=is_one_of_many)
         else:  # only a run that the user will see is worth its repetition in a fresh JVM
             result = engine_of(spec).begin(spec, is_one_of_many=is_one_of_many).concluded()

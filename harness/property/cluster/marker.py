@@ -120,7 +120,7 @@ def _for_whole_kafka(given: _Arguments, named: Collection[str], where: str) -> _
 def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None, where: str) -> RunSpec:
     """Return the spec that `fencepost run` builds from the named arguments. A seed of None is its default."""
     from fencepost.harness.options.given import DEFAULT_SEED, SimulationOptions
-    from fencepost.harness.options.run_spec import build_spec
+    from fencepost.harness.options.planning import Purpose, plan_run
 
     schedules = () if given.schedule is None else (given.schedule,)
     for file in (*as_tuple(given.cluster_file), *schedules):
@@ -149,13 +149,7 @@ def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None,
             refactoring=given.refactoring,
             real_kafka=given.real_kafka is not None,
         )
-        built = build_spec(
-            DEFAULT_SEED if seed is None else seed,
-            options,
-            has_seed=seed is not None,
-            prints_notes=False,
-            is_single_run=True,
-        )
+        built = plan_run(DEFAULT_SEED if seed is None else seed, options, Purpose.TEST, has_seed=seed is not None)
     for line in (*built.notes, *built.caveats):
         warn(f"{where}: {line}")
     return built.spec.with_user_rules(user_rules)

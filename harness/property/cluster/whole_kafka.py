@@ -29,7 +29,7 @@ from fencepost.harness.spec.generators.generation import complete
 from fencepost.harness.spec.obstacles.virtual_obstacles import refuse_obstacles, without_obstacles
 from fencepost.harness.spec.operations.reading import read_written
 from fencepost.harness.spec.reading import spec_from_data
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec, config_of, on_release, real_releases
 from fencepost.harness.spec.schedules.schedule_file import is_spec
 from fencepost.harness.spec.timing import phases
 from fencepost.histories.errors import InputError
@@ -56,13 +56,12 @@ class WholeKafkaCluster(ClusterUnderTest):
         properties: Mapping[str, Any] | None = None,
     ) -> ClusterRun:
         """Run whole Kafka and check its history. `faults` may also be the `spec.json` of a run in virtual time."""
-        where, kafka = running_test(), self.spec.whole_kafka
-        assert kafka is not None
+        where, release = running_test(), real_releases(self.spec)[0]
         if is_spec(faults):
             if (workload, shape, properties) != (None,) * 3:
                 raise InputError(f"{where}: a stored run has its own workload and cluster; give only that run")
             spec = spec_from_data(faults, where).with_user_rules(self.spec.user_rules)
-            spec = spec.on_whole_kafka(replace(spec.whole_kafka or kafka, release=kafka.release, is_local_build=False))
+            spec = on_release(spec, release)
             spec = replace(
                 spec, seed=spec.seed if seed is None else seed, excuses=self.spec.excuses, expects_failure=False
             )

@@ -27,10 +27,10 @@ from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.strategies.random_source import SEEDS, HypothesisRandomSource, part_of
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
 from fencepost.harness.simulation.execution import fault_timing_of
-from fencepost.harness.spec.obstacles.virtual_obstacles import unsupported_in
-from fencepost.harness.spec.obstacles.virtual_points import has_counterpart
+from fencepost.harness.spec.abilities import unsupported_in
 from fencepost.harness.spec.run_spec import RunSpec, config_of
 from fencepost.harness.spec.timing import phases
+from fencepost.harness.spec.virtual_points import has_counterpart
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.modes import Mode

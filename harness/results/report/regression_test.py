@@ -11,7 +11,7 @@ from typing import IO, Any
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.on_real_brokers import is_failure_lost
 from fencepost.harness.results.runs.replay import stored_spec
-from fencepost.harness.spec.run_spec import TESTED_PROGRAM, RunSpec
+from fencepost.harness.spec.run_spec import TESTED_PROGRAM, RunSpec, is_local_build
 from fencepost.histories.errors import InputError
 
 _TEST = '''\
@@ -58,7 +58,7 @@ def spec_for_test(run_directory: Path) -> RunSpec:
     if stored_report(run_directory).application is not None:
         raise InputError(f"{run_directory}: {TESTED_PROGRAM}")
     spec = stored_spec(run_directory)
-    if spec.whole_kafka is not None and spec.whole_kafka.is_local_build:
+    if is_local_build(spec):
         raise InputError(f"{run_directory}: this run used a folder with Kafka, and a test can name only a release")
     if spec.user_rules and not spec.plugins:
         raise InputError(f"{run_directory}: its own rules were not stored; put them into a plugin, and run it again")

@@ -11,6 +11,7 @@ from pathlib import PurePath
 from typing import Any, NamedTuple, Self
 
 from fencepost.harness.runtime.text.words import shape_words
+from fencepost.harness.spec.abilities import OF_MODEL
 from fencepost.harness.spec.as_released import ReleaseModel, model_of
 from fencepost.harness.spec.generated_cluster import (
     BROKERS_WORDS,
@@ -22,7 +23,7 @@ from fencepost.harness.spec.generated_cluster import (
     with_generated_cluster,
 )
 from fencepost.harness.spec.implied_settings import implied_settings
-from fencepost.harness.spec.run_spec import RunSpec, config_of, has_own_files, has_short_timeouts
+from fencepost.harness.spec.run_spec import RunSpec, config_of, has_own_files, has_short_timeouts, real_releases
 from fencepost.harness.spec.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
 from fencepost.histories.modes import HistoryMode
 from fencepost.histories.text.plurals import count
@@ -34,7 +35,7 @@ from fencepost.model.configuration.modelled import NEVER
 _CONSUMER_SETTINGS = ("group.protocol", "partition.assignment.strategy", "enable.auto.commit", "isolation.level")
 #: They are generated and stored in Kafka's scale, as a user would give them.
 _CLIENT_TIMES = frozenset(name for name in (*CONSUMER_RANGES, *PRODUCER_RANGES) if name.endswith(".ms"))
-MODEL, WHOLE_KAFKA = "model", "whole Kafka"
+MODEL = OF_MODEL.name
 _MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "from ZooKeeper to KRaft"}
 
 
@@ -62,7 +63,7 @@ class ClusterUnderTest:
     consumers: how the user's consumers rebalance, commit and read, each as `name=value`.
     replicas: if the clusters vary, their replication factors.
     model: whether it has the flaws of its release; None for whole Kafka.
-    engine: `MODEL` or `WHOLE_KAFKA`.
+    engine: the `name` of its abilities.
     timeouts: whose they are, and their scale.
     applied: the settings that whole Kafka has beside `settings`, one line for all nodes and for each that differs.
     """
@@ -157,13 +158,13 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     elif drawn:
         drawn.insert(0, f"{spec.shape.brokers} brokers")
     nodes = (
-        ("3 to 4 brokers" if spec.whole_kafka else BROKERS_WORDS)
+        ("3 to 4 brokers" if spec.abilities.has_real_servers else BROKERS_WORDS)
         if spec.draws_cluster
         else shape_words(spec.mode, spec.shape)
     )
     return ClusterUnderTest(
         mode=spec.mode,
-        release=spec.whole_kafka.release if spec.whole_kafka else release_of(spec),
+        release=next(iter(real_releases(spec)), None) or release_of(spec),
         nodes=nodes,
         is_own=is_own,
         times_divided_by=SHORTENED_BY if spec.profile == SHORTENED else 1,
@@ -171,10 +172,10 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
         surprises=(*implied_settings(spec), *interaction_warnings(config, spec.properties, spec.shape.brokers)),
         drawn=tuple(drawn),
         varies=spec.draws_cluster,
-        model=None if spec.whole_kafka else model_of(spec),
-        engine=WHOLE_KAFKA if spec.whole_kafka else MODEL,
+        model=None if spec.abilities.has_real_servers else model_of(spec),
+        engine=spec.abilities.name,
         timeouts=_timeouts(spec),
-        applied=tuple(_applied(spec)) if spec.whole_kafka and is_from_files else (),
+        applied=tuple(_applied(spec)) if spec.abilities.has_real_servers and is_from_files else (),
         racks=spec.shape.rack_members(),
         consumers=tuple(
             f"{name}={value}"
@@ -209,7 +210,7 @@ def _applied(spec: RunSpec) -> Iterator[str]:
 def clusters_that_ran(spec: RunSpec, seeds: Iterable[int]) -> ClusterUnderTest:
     """Describe the clusters that these seeds of a campaign have generated from its spec."""
     cluster = cluster_under_test(spec)
-    if not spec.draws_cluster or spec.whole_kafka:
+    if not spec.draws_cluster or spec.abilities.has_real_servers:
         return cluster
     releases, brokers, replicas = set(), set(), set()
     for seed in seeds:

@@ -116,7 +116,7 @@ def is_failure_lost(run_directory: Path) -> bool:
     Raises InputError.
     """
     report, spec = stored_report(run_directory), stored_spec(run_directory)
-    if not report.violations or spec.whole_kafka or model_of(report) == SAME:
+    if not report.violations or spec.abilities.has_real_servers or model_of(report) == SAME:
         return False
     if spec.plugins or spec.kafka_code:
         return True
@@ -185,7 +185,12 @@ def real_command(run_directory: Path, shown: str | None = None) -> str | None:
             return None
         spec = stored_spec(run_directory)
         failure, release = Failure(stored_rules(run_directory), spec.bugs), release_for(spec)
-        if spec.workload is None or spec.mode == "migration" or spec.whole_kafka or is_before(release, OLDEST_RELEASE):
+        if (
+            spec.workload is None
+            or spec.mode == "migration"
+            or spec.abilities.has_real_servers
+            or is_before(release, OLDEST_RELEASE)
+        ):
             return None
         if spec.kafka_code is not None and not is_version(spec.kafka_code.build.name):
             return None

@@ -28,7 +28,7 @@ from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinke
 from fencepost.harness.simulation.plugin_use import check_plugins
 from fencepost.harness.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.spec.plugins.plugin import Plugin, changes_in
-from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec, kafka_home_of
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 from fencepost.histories.store import add_to_results
 from fencepost.histories.user_rule import require_code
@@ -182,7 +182,7 @@ def shrink_failures(
                     campaign.config.spec.plugins,
                     kafka_code=campaign.config.kafka_code,
                     selected=selected,
-                    kafka_home=kafka.home if (kafka := campaign.config.spec.whole_kafka) else None,
+                    kafka_home=kafka_home_of(campaign.config.spec),
                 )
             elif outcome.spec is not None:
                 shrunk[rule] = shrink_spec(

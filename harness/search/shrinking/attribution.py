@@ -66,7 +66,7 @@ def name_flaws(
     if result.verdict == VALID or result.flaws_by_subject:
         return
     causes, recognised = dict(result.controller_flaws), recognised_in(result)
-    if (spec := result.spec).whole_kafka is not None:
+    if not (spec := result.spec).abilities.has_repairs:
         causes = {} if spec.has_patch or is_own_build(spec) else dict.fromkeys(subjects_of(result.results), ())
         causes = causes | _triggered(result) if result.verdict == INVALID else {}
     elif result.spec.flaws is None:
@@ -80,7 +80,7 @@ def name_flaws(
     result.flaws_by_subject = causes
     for broken in dict.fromkeys(other for other, _ in causes):
         each = [flaws for (other, _), flaws in causes.items() if other == broken]
-        if spec.whole_kafka is not None:  # only the recognised ones are listed
+        if not spec.abilities.has_repairs:  # only the recognised ones are listed
             each = [causes.get(subject) for subject in subjects_of(result.results) if subject[0] == broken]
         if () in each or None not in each:
             result.flaws_by_rule[broken] = () if () in each else tuple(dict.fromkeys(chain(*filter(None, each))))

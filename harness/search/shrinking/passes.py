@@ -57,9 +57,10 @@ _QUANTITIES = tuple(name for name, field in FIELDS.items() if isinstance(field.e
 
 def shrink(shrinker: Shrinker) -> None:
     """Repeat the passes until a round has removed nothing, also with other seeds, or the budget is used up."""
-    passes: Sequence[_Pass] = _PASSES if shrinker.spec.procedure is None else _PASSES_OF_PROCEDURES
-    passes = _PASSES_OF_WHOLE_KAFKA if shrinker.spec.whole_kafka else passes
-    removing = [] if shrinker.spec.whole_kafka else [one for one in passes if one in _REMOVING]
+    spec, is_costly = shrinker.spec, shrinker.spec.abilities.is_costly
+    passes: Sequence[_Pass] = [step for step, if_costly in _PASSES if if_costly in (None, is_costly)]
+    passes = passes if spec.procedure is None else _PASSES_OF_PROCEDURES
+    removing = [step for step in passes if step in _REMOVING and not is_costly]
     while _gains(shrinker, passes, 1) or _gains(shrinker, removing, _SEEDS_TRIED):
         pass
 
@@ -474,18 +475,29 @@ def _rounded(time_us: int) -> int:
 
 
 #: The time after the violation and the load go first, because that makes each later run cheaper.
+#: Beside each pass: whether it is only for costly runs, only for cheap ones, or (None) for both.
 _PASSES = (
-    *(drop_after_violation, keep_the_subject, drop_all_faults, keep_related_faults),
-    *(fix_times, drop_the_beginning, make_steady, drop_generated_settings),
-    *(drop_faults, name_messages, drop_operations, close_gaps, drop_nodes),
-    *(simplify_faults, simplify_transactions, simplify_operations, simplify_members),
-)
-
-#: Each run takes seconds, so the passes that need few come first.
-_PASSES_OF_WHOLE_KAFKA = (
-    *(drop_after_violation, drop_sized_writes, keep_the_subject, drop_all_faults, keep_related_faults),
-    *(fix_times, drop_faults),
-    *(shorten_fault_period, drop_nodes_in_any_timing, drop_operations, drop_generated_settings, simplify_faults),
+    (drop_after_violation, None),
+    (drop_sized_writes, True),
+    (keep_the_subject, None),
+    (drop_all_faults, None),
+    (keep_related_faults, None),
+    (fix_times, None),
+    (drop_the_beginning, False),
+    (make_steady, False),
+    (drop_generated_settings, False),
+    (drop_faults, None),
+    (name_messages, False),
+    (shorten_fault_period, True),
+    (drop_nodes_in_any_timing, True),
+    (drop_operations, None),
+    (close_gaps, False),
+    (drop_nodes, False),
+    (drop_generated_settings, True),  # it needs many runs
+    (simplify_faults, None),
+    (simplify_transactions, False),
+    (simplify_operations, False),
+    (simplify_members, False),
 )
 #: These are worth further seeds: without a part, all later random choices differ.
 _REMOVING = (drop_faults, drop_steps, drop_operations, drop_nodes)

@@ -110,7 +110,7 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
     )
     end_us, is_early, needs_end = result.end_us, result.stopped_at is not None, False
     harm = harm_of(violation, violations, result.events) | ({"needs the patch"} if of_patch else set())
-    if result.spec.whole_kafka is not None:  # it is checked afterwards, so it has gone on
+    if not result.spec.abilities.stops_early:
         broken_us = max([violation.time_us, *(result.events[index].time_us for index in violation.events)])
         needs_end = not is_found_on_the_way(result.header, result.events, rule, result.spec.user_rules)
         if broken_us < result.spec.duration_us or not needs_end:

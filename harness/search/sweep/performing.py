@@ -14,7 +14,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.judging.run import examined
+from fencepost.harness.judging.run import judge
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -90,7 +90,7 @@ class CaseRun:
         spec = self.beginning.spec if self.heal_us is None else healed_at(self.beginning.spec, self.heal_us)
         spec = spec if self.fault is None else spec.with_schedule([*spec.schedule, self.fault])
         run = CheckedExecution(spec, self.config.sought if self.config.search_only else None, is_search=True)
-        result = examined(run, position=0 if self.fault is None else 1)  # The case without a fault comes first.
+        result = judge(run, position=0 if self.fault is None else 1)  # The case without a fault comes first.
         name_flaws(result, earlier=self.earlier_flaws)
         outcome = self._concluded(run, result)
         if copied is not None and not policy.stores(outcome):

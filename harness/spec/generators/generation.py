@@ -17,12 +17,6 @@ from functools import partial
 
 from fencepost.harness.spec.features import Feature, stressed_by
 from fencepost.harness.spec.generated_cluster import GENERATED, expires_offsets, given_producer_properties
-from fencepost.harness.spec.generators.abilities import (
-    fitted_faults,
-    fitted_operations,
-    lacked_kinds,
-    lacked_points,
-)
 from fencepost.harness.spec.generators.careful_clients import with_epoch_per_transaction, without_idempotence
 from fencepost.harness.spec.generators.changed_settings import SettingChanges
 from fencepost.harness.spec.generators.clients import (
@@ -36,6 +30,11 @@ from fencepost.harness.spec.generators.clients import (
 from fencepost.harness.spec.generators.contention import Contention
 from fencepost.harness.spec.generators.emptied_group import emptied_group
 from fencepost.harness.spec.generators.final_reads import with_final_reads
+from fencepost.harness.spec.generators.fitting import (
+    fitted_faults,
+    fitted_operations,
+    lacked_kinds,
+)
 from fencepost.harness.spec.generators.groups import with_lasting_members, with_member_lives, with_regex
 from fencepost.harness.spec.generators.life_cycle_operations import generate_client_settings, with_life_cycles
 from fencepost.harness.spec.generators.plugin_faults import generate_plugin_faults
@@ -243,7 +242,7 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
             # Only a late commit of a member that still exists can pass for a current one.
             workload = with_lasting_members(workload, stream("lasting members"), spec.shape.clients, config, times)
         # A Java consumer has one limit for all its polls, so whole Kafka would have to leave these out.
-        if Feature.SMALL_LIMITS in features_in(spec) and spec.whole_kafka is None:
+        if Feature.SMALL_LIMITS in features_in(spec) and not spec.abilities.has_java_clients:
             limit = Op(max_bytes=config.kafka.replica_fetch_max_bytes)
             workload = [
                 operation | limit if operation.f == "poll" and operation.quiet is None else operation
@@ -257,7 +256,7 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
             workload = falling_quiet(workload, stream("quiet"), early_stop_us, config.client, times)
     if uses_share_groups(spec):
         replicas = _replication_factor(spec, config)
-        is_real = spec.whole_kafka is not None
+        is_real = spec.abilities.has_java_clients
         sharing = ShareOperations(stream("share"), spec.shape.clients, replicas, config.kafka, times, is_real)
         workload = sharing.added_to(workload)
     if uses_tiered_topics(spec):
@@ -288,7 +287,7 @@ def _setting_changes(spec: RunSpec, config: EffectiveConfig, times: Phases) -> O
     if config.client.uses_consumer_protocol and rng.chance(1, 2):
         operations += changes.of_groups("consumer", GROUPS, config.kafka)
     # Nobody sees which of its values a real broker has when it loads a share group's state.
-    if uses_share_groups(spec) and spec.whole_kafka is None and rng.chance(1, 2):
+    if uses_share_groups(spec) and spec.abilities.sees_memory and rng.chance(1, 2):
         operations += changes.of_groups("share", SHARE_GROUPS, config.kafka)
     return operations
 
@@ -418,7 +417,7 @@ def _whole_timing(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Faul
         broker_request_timeout_us=kafka.request_timeout_us,
         coordinators_percent=_coordinators_percent(spec, config),
         stressed=stressed_by(features_in(spec)) if has_generated_cluster(spec) else (),
-        unreached=(*_impossible_triggers(config, times), *lacked_points(spec)),
+        unreached=(*_impossible_triggers(config, times), *spec.abilities.lacked_points),
         lacked_kinds=lacked_kinds(spec),
         length_percent=100 * spec.duration_us // default_duration_us(spec),
     )

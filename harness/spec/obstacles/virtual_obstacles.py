@@ -6,11 +6,10 @@ What a user has written is refused with these names. What a seed or a strategy h
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import cache
 
 from fencepost.harness.java.upgrade_paths import why_unsupported
+from fencepost.harness.spec.abilities import NOT_IN_UPGRADES, unsupported_in
 from fencepost.harness.spec.generated_cluster import GENERATED
-from fencepost.harness.spec.obstacles.virtual_points import has_counterpart
 from fencepost.harness.spec.operations.kinds import OF_JAVA
 from fencepost.harness.spec.plugins.plugin import change_names
 from fencepost.harness.spec.run_spec import (
@@ -23,9 +22,9 @@ from fencepost.harness.spec.run_spec import (
     uses_tiered_topics,
     uses_transactions,
 )
+from fencepost.harness.spec.virtual_points import has_counterpart
 from fencepost.harness.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, WholeKafka
 from fencepost.histories.errors import InputError
-from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.modes import Mode
 from fencepost.histories.tiered_storage import TIERED_TOPIC
 from fencepost.histories.transaction_steps import LoseGroup, Send
@@ -42,7 +41,6 @@ from fencepost.model.configuration.known import (
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import check_defined, whole_number
 from fencepost.model.metadata.records import SCRAM_MECHANISMS
-from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.kinds import KINDS
@@ -50,8 +48,6 @@ from fencepost.nemesis.schedule.reading import without_dangling
 from fencepost.nemesis.schedule.validation import targets_of
 from fencepost.nemesis.sequences.catastrophic import CATASTROPHIC
 
-#: The reason for a fault that the cluster's mode does not have.
-OF_OTHER_MODE = "the cluster runs in another mode"
 #: The model's names for what Kafka has in its format and in `log.dirs`.
 OF_STORAGE = (DYNAMIC_QUORUM, LOG_DIRECTORIES, "fencepost.metadata.log.directory")
 ELIGIBLE_LEADERS = "eligible.leader.replicas.enable"
@@ -62,12 +58,6 @@ CLIENT_PROTOCOL = "fencepost.client.transaction.version"
 #: One client writes the input, one transforms it, and one runs the other transactions.
 LEAST_CLIENTS = 3
 
-#: The operator of an upgrade restarts the nodes with which the cluster begins.
-NOT_IN_UPGRADES = kinds_with(Trait.CHANGES_VOTERS | Trait.CHANGES_BROKERS)
-#: Servers in real time do not get these.
-_WITH_KAFKA = ("hold-message", "reset-at-message", "add-partition", "move-controller", "expire-session")
-#: Each needs a new log directory, whose format depends on the stage of its node.
-_NOT_IN_MIGRATION = ("add-broker", "wiped-disk", "log-directory-failure")
 _ACL = ("key", "principal", "operation", "permission")
 _MEMBER = (
     "group",
@@ -140,17 +130,6 @@ class CannotFollowError(InputError):
     """Whole Kafka cannot follow a part of a spec. why: which part, without the spec's source and the advice."""
 
     why: str = ""
-
-
-@cache
-def unsupported_in(mode: Mode) -> Mapping[str, str]:
-    """Return the kinds of fault that a cluster in virtual time does not get, each with the reason."""
-    modelled = (kind for kind in kinds_with(Trait.SIMULATION_ONLY) if kind not in _WITH_KAFKA)
-    return {
-        **dict.fromkeys(modelled, "only the simulation can inject this fault"),
-        **dict.fromkeys(_NOT_IN_MIGRATION if mode == "migration" else (), "in a migration, only the model has it"),
-        **{name: OF_OTHER_MODE for name, kind in KINDS.items() if not supports_mode(kind.modes, mode)},
-    }
 
 
 def virtual_obstacles(spec: RunSpec) -> list[str]:

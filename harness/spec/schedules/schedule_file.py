@@ -91,6 +91,16 @@ class GivenSchedule(NamedTuple):
     written: Mapping[int, str | None]
 
     @property
+    def is_written(self) -> bool:
+        """Whether it is an example or hand-written, and not taken from a run."""
+        return not is_spec(self.data) and not any(fault.is_generated for fault in self.faults)
+
+    @property
+    def has_steps(self) -> bool:
+        """Whether it is a procedure that the user has written, or that is shipped."""
+        return is_procedure(self.data) and not is_spec(self.data)
+
+    @property
     def has_lines(self) -> bool:
         """Whether the user has written a fault as a line."""
         return any(self.written.values())

@@ -9,7 +9,7 @@ from suite.command_line import Command, in_process
 
 from fencepost.harness.judging.run import run
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.options.planning import plan_run
 from fencepost.harness.property.cluster.run_spec import spec_of_run
 from fencepost.harness.property.defaults import SHAPE, ClusterSettings
 from fencepost.harness.simulation.execution import Execution
@@ -60,7 +60,7 @@ def derived(symbol: str, rng: random.Random, depth: int = 0) -> list[str]:
 
 
 def of_command(**options: object) -> RunSpec:
-    return build_spec(1, SimulationOptions(duration=_DURATION_US, clients=2, **options), prints_notes=False).spec
+    return plan_run(1, SimulationOptions(duration=_DURATION_US, clients=2, **options)).spec
 
 
 def injected(spec: RunSpec) -> list[tuple[object, ...]]:
@@ -98,7 +98,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 def spec_with(schedule: object, tmp_path: Path, **options: object) -> tuple[RunSpec, tuple[str, ...]]:
     (tmp_path / "own.json").write_text(json.dumps(schedule))
-    built = build_spec(1, SimulationOptions(schedule=tmp_path / "own.json", **options), prints_notes=False)
+    built = plan_run(1, SimulationOptions(schedule=tmp_path / "own.json", **options))
     return built.spec, built.notes
 
 
@@ -140,7 +140,7 @@ def test_a_key_without_an_effect_gets_a_note_or_is_refused(tmp_path: Path) -> No
 
 def test_a_set_with_a_node_that_does_not_exist_yet_is_skipped() -> None:
     faults = ["add-controller at 2s for 500ms", "pause active-controller and node 104 at 1s for 300ms"]
-    result = run(build_spec(1, SimulationOptions(fault=tuple(faults), duration=3_000_000, clients=1)).spec)
+    result = run(plan_run(1, SimulationOptions(fault=tuple(faults), duration=3_000_000, clients=1)).spec)
     assert (result.verdict, result.crash) == ("unknown", None)
 
 
@@ -154,7 +154,7 @@ FILE += "controller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://a:9092,CONT
 def test_written_faults_get_the_timeouts_of_the_files(duration_us: int | None, at_s: int, tmp_path: Path) -> None:
     (tmp_path / "server.properties").write_text(FILE)
     options = {"cluster_file": (tmp_path / "server.properties",), "duration": duration_us}
-    generated = build_spec(1, SimulationOptions(**options), prints_notes=False).spec
+    generated = plan_run(1, SimulationOptions(**options)).spec
     marked = ClusterSettings(generated, frozenset({"controllers", *["duration"] * bool(duration_us)}))
     for spec in (
         spec_with(["pause broker 1 for 2s"], tmp_path, **options)[0],

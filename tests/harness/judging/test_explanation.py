@@ -21,7 +21,7 @@ from suite.documents import words
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.judging import explanation
 from fencepost.harness.judging.explanation import explain
-from fencepost.harness.judging.run import examined, run
+from fencepost.harness.judging.run import judge, run
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of
@@ -57,7 +57,7 @@ def _decisions(bug_id: str, result: RunResult, violation: dict[str, Any]) -> lis
 @pytest.mark.soak
 @pytest.mark.parametrize("bug_id", Path(__file__).with_name("explained_bugs.txt").read_text().split())
 def test_a_bug_stays_explained(bug_id: str) -> None:
-    result = examined(CheckedExecution(bug_reproduction(bug_id).run, (), is_search=True))
+    result = judge(CheckedExecution(bug_reproduction(bug_id).run, (), is_search=True))
     explain(result)
     violation = lowest_first(report_of(result).violations)[0].to_data()
     assert _names(violation, _decisions(bug_id, result, violation)[0])

@@ -18,7 +18,7 @@ from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
 from fencepost.harness.judging.explanation import explain
 from fencepost.harness.judging.extra_runs import ExtraRuns, fewest
-from fencepost.harness.judging.run import examined
+from fencepost.harness.judging.run import judge
 from fencepost.harness.property.cluster.fixture import run_for_test
 from fencepost.harness.results.analysis.flaw_lines import flaw_lines
 from fencepost.harness.results.runs.extra_run import Answer, ExtraRun
@@ -112,7 +112,7 @@ def test_a_doubted_flaw_is_unknown_everywhere_unless_it_is_accepted() -> None:
 def test_a_campaign_checks_determinism_in_a_sample(position: int, is_repeated: bool) -> None:
     source = "import time\nclass Mine(Partition):\n def on_isr_committed(self):\n"
     spec = run_with(f"{source}  self.host.set_timer(time.time_ns() % 99_991 + 1, self.observe_derived_state)").spec
-    gaps = examined(CheckedExecution(spec, is_search=True), position).gaps
+    gaps = judge(CheckedExecution(spec, is_search=True), position).gaps
     assert any(gap.kind is GapKind.NOT_DETERMINISTIC for gap in gaps) == is_repeated
 
 

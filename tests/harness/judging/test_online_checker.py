@@ -8,7 +8,7 @@ from suite.command_line import in_process
 
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.judging.run import examined, run
+from fencepost.harness.judging.run import judge, run
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
@@ -23,7 +23,7 @@ BROKEN = with_steady_workload(replace(bug_reproduction("KAFKA-15489").run, durat
 @pytest.mark.parametrize(
     "running",
     [
-        lambda spec, rules: examined(CheckedExecution(spec, rules, is_search=True)),
+        lambda spec, rules: judge(CheckedExecution(spec, rules, is_search=True)),
         lambda spec, rules: run(spec, until_rules=rules),
     ],
 )
@@ -35,7 +35,7 @@ def test_the_checkers_get_every_event_from_the_start_of_the_nodes_on(running, mo
 
 @pytest.mark.soak
 def test_a_rule_that_is_not_sought_does_not_end_the_run():
-    whole, seeking = run(BROKEN), examined(CheckedExecution(BROKEN, ("ElectionSafety",), is_search=True))
+    whole, seeking = run(BROKEN), judge(CheckedExecution(BROKEN, ("ElectionSafety",), is_search=True))
     assert (seeking.verdict, seeking.stopped_at, seeking.results) == ("invalid", None, whole.results)
 
 

@@ -35,7 +35,7 @@ def test_a_warm_run_is_repeated_in_the_sample_and_for_a_new_rule(
 ) -> None:
     monkeypatch.setattr(determinism, "triggered_flaws", lambda *_: {(KNOWN, "t-0"): ("KAFKA-20734",)})
     results = [Result("checker", violations=[Violation(rule, "", (), 1, None, "t-0") for rule in broken])]
-    run = Mock(spec=["is_finished"], is_warm=is_warm, results=results, header=Header(), events=())
+    run = Mock(spec=["is_finished"], performed=Mock(is_warm=is_warm), results=results, header=Header(), events=())
     run.spec = RunSpec(seed).on_whole_kafka("4.4.0")
     extra_runs = Mock(repeat=Mock(return_value=(Mock(index=7), Repetition(()))))
     determinism.ask_about_determinism(run, extra_runs, 0, confirmed)

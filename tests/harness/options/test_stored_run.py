@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from fencepost.harness.cli.commands.runs.run import run
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.options.planning import plan_run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.errors import InputError
 
@@ -44,7 +44,7 @@ def built(line: str) -> tuple[dict[str, Any], str]:
     options = SimulationOptions.of(
         run.make_context("run", [f"--{word}" for word in f" {line}".split(" --")[1:]]).params
     )
-    answer = build_spec(options.seed or 0, options, options.seed is not None, prints_notes=False)
+    answer = plan_run(options.seed or 0, options, has_seed=options.seed is not None)
     return json.loads(json.dumps(Execution(answer.spec).spec.to_data())), "\n".join(answer.notes)
 
 

@@ -10,7 +10,7 @@ from suite.command_line import Command, in_process
 
 from fencepost.harness.cli.commands.runs.run import run
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.options.planning import plan_run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.run_spec import GENERATED_DURATION_US
 
@@ -25,7 +25,9 @@ def spec_of(*arguments: Any) -> dict[str, Any]:
     """The complete spec that `fencepost run` would store."""
     options = run.make_context("run", [str(argument) for argument in arguments]).params
     seed = options.pop("seed")
-    return Execution(build_spec(seed or 0, SimulationOptions.of(options), seed is not None).spec).spec.to_data()
+    return Execution(
+        plan_run(seed or 0, SimulationOptions.of(options), has_seed=seed is not None).printed().spec
+    ).spec.to_data()
 
 
 def saved(path: Path, data: Any) -> Path:

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.options.planning import Purpose, plan_run
 from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 from fencepost.harness.property.cluster.marker import specs_of
 from fencepost.harness.property.context import FencepostWarning
@@ -23,7 +23,7 @@ def test_a_scenario_is_a_whole_run(cluster: ClusterUnderTest) -> None:
 
 def test_a_procedure_is_that_of_the_command_line() -> None:
     (spec,) = specs_of({"schedule": "rolling-upgrade"}, None, "test")
-    typed = build_spec(1, SimulationOptions(schedule=Path("rolling-upgrade")), has_seed=False, is_single_run=True)
+    typed = plan_run(1, SimulationOptions(schedule=Path("rolling-upgrade")), Purpose.RUN, has_seed=False)
     assert spec.procedure is not None
     assert spec.to_data() == typed.spec.to_data()
 

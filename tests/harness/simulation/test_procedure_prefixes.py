@@ -8,7 +8,7 @@ from suite.command_line import in_process
 
 from fencepost.harness.judging.run import run
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.options.planning import plan_run
 from fencepost.harness.results.runs.result import RunResult, check_events
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.spec.schedules.schedule_file import procedures
@@ -21,7 +21,7 @@ WITHOUT_CONTROLLER = [("migrate-and-roll-back", 6), ("migrate-and-roll-back", 7)
 def result_of(data: dict, tmp_path: Path, **options: object) -> RunResult:
     (tmp_path / "steps.json").write_text(json.dumps(data))
     given = SimulationOptions(schedule=tmp_path / "steps.json", repaired=True, **options)
-    return run(build_spec(1, given, prints_notes=False).spec)
+    return run(plan_run(1, given).spec)
 
 
 def broken(results: list) -> list[str]:

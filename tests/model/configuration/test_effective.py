@@ -210,10 +210,10 @@ def test_the_command_prints_the_configuration_below_the_verdict(command: Command
 )
 def test_the_profile_of_a_users_own_file(command: Command, arguments: list[str], profile: str) -> None:
     from fencepost.harness.cli.commands.runs.run import run as run_command
-    from fencepost.harness.options.run_spec import build_spec
+    from fencepost.harness.options.planning import plan_run
 
     options = run_command.make_context("run", list(arguments)).params
-    assert build_spec(1, SimulationOptions.of(options)).spec.profile == profile
+    assert plan_run(1, SimulationOptions.of(options)).spec.profile == profile
 
 
 def test_the_transaction_log_fits_the_brokers_or_is_refused() -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from suite.command_line import spec_of
 
-from fencepost.harness.options.run_spec import RunOptions
+from fencepost.harness.options.planning import RunOptions
 from fencepost.harness.tools.advice.cluster.deployment import deployment_of
 from fencepost.histories.errors import InputError
 

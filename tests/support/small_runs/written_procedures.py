@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.options.planning import Purpose, plan_run
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.spec.run_spec import RunSpec
 
@@ -20,7 +20,9 @@ def written(*steps: object, **fields: object) -> Path:
 
 
 def spec_of(schedule: Path, seed: int = 1, is_campaign: bool = False, **options) -> RunSpec:
-    return build_spec(seed, SimulationOptions(schedule=schedule, **options), is_campaign=is_campaign).spec
+    return plan_run(
+        seed, SimulationOptions(schedule=schedule, **options), Purpose.CAMPAIGN if is_campaign else Purpose.SERIES
+    ).spec
 
 
 def findings(result: RunResult) -> dict[tuple[str, str | None], str]:

@@ -10,7 +10,7 @@ import pytest
 from fencepost.harness.cli import entry
 from fencepost.harness.cli.options import BOOTSTRAP_SERVER, COMMAND_CONFIG, SIMULATED_RUN, declared
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.options.run_spec import RunOptions, build_spec
+from fencepost.harness.options.planning import Purpose, RunOptions, plan_run
 from fencepost.harness.results.terminal import progress
 
 #: Takes arguments; gives the exit code, stdout and stderr.
@@ -37,7 +37,8 @@ def spec_of(*arguments: object, each_topic: bool = False, has_seed: bool = True)
     @click.command()
     @declared(BOOTSTRAP_SERVER, COMMAND_CONFIG, *SIMULATED_RUN)
     def command(**options: object) -> RunOptions:
-        return build_spec(1, SimulationOptions.of(options), has_seed, each_topic)
+        purpose = Purpose.TOPICS if each_topic else Purpose.SERIES
+        return plan_run(1, SimulationOptions.of(options), purpose, has_seed=has_seed).printed()
 
     asked: RunOptions = command.main(list(map(str, arguments)), standalone_mode=False)
     return asked

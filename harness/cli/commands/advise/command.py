@@ -25,13 +25,14 @@ from fencepost.harness.cli.options import (
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Name, Text
 from fencepost.harness.options.cluster_files.described.facts import FactName
 from fencepost.harness.options.given import SimulationOptions, reads
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.tools.advice.results.rows import EXPIRED_RECORDS, ROWS
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.text.suggestions import did_you_mean
 
 if TYPE_CHECKING:
     from fencepost.harness.options.cluster_files.described.description import Description
-    from fencepost.harness.options.run_spec import RunOptions
+    from fencepost.harness.options.planning import RunOptions
     from fencepost.harness.tools.advice.assessing.assessment import AssessmentOptions
     from fencepost.harness.tools.advice.cluster.subjects import AdviceSubject
     from fencepost.harness.tools.advice.retention.forecast import RetentionForecast
@@ -188,7 +189,7 @@ def advise(options: AdviseOptions) -> int:
     from fencepost.harness.cli.commands.advise import migration as migration_advice
     from fencepost.harness.cli.commands.advise import planned as planned_advice
     from fencepost.harness.options.configuration_files import describe_cluster
-    from fencepost.harness.options.run_spec import build_spec
+    from fencepost.harness.options.planning import Purpose, plan_run
     from fencepost.harness.tools.advice.planned.migration_progress import is_in_progress
 
     options = replace(options, cluster_file=(*options.cluster_file, *options.paths))
@@ -230,7 +231,7 @@ def advise(options: AdviseOptions) -> int:
         return planned_advice.print_progress(description, form, options, vouched, rows)
     migration_advice.check_files(options, description)
     options = replace(options, mode="migration", kafka_version=None, profile=options.profile or "kafka-defaults")
-    asked = build_spec(options.first, options, lists_preconditions=True, description=description)
+    asked = plan_run(options.first, options, Purpose.MIGRATION, description=description).printed()
     rehearsal = migration_advice.readiness(asked, description, options, vouched, rows)
     return migration_advice.advise_migration(
         asked,
@@ -275,7 +276,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.cli.commands.advise.migration import assume_release
     from fencepost.harness.cli.commands.common import shrink_output
     from fencepost.harness.options.configuration_files import describe_cluster, named
-    from fencepost.harness.options.run_spec import build_spec
+    from fencepost.harness.options.planning import Purpose, plan_run
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
@@ -305,9 +306,8 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
         return planned_advice.print_progress(description, form, options, _vouched(options))
     if progress:
         description.release = description.release or migration_progress.MIGRATING_RELEASE
-    asked = build_spec(
-        options.first, options, each_topic=True, prints_notes=not is_short, any_release=True, description=description
-    )
+    asked = plan_run(options.first, options, Purpose.TOPICS, description=description)
+    remark(*() if is_short else asked.notes)
     asked = _without_retention(asked)
     given = asked.configuration
     assert given is not None

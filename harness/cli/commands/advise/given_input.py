@@ -7,7 +7,7 @@ from fencepost.harness.cli.commands.advise.output import markdown_lines, print_s
 from fencepost.harness.options.cluster_files.described.description import node_id_of, roles_of
 from fencepost.harness.options.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.options.given import ClusterOptions
-from fencepost.harness.options.run_spec import RunOptions
+from fencepost.harness.options.planning import RunOptions
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.terminal import output
 from fencepost.harness.runtime.text.plain import say

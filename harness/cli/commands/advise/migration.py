@@ -25,7 +25,7 @@ from fencepost.harness.options.cluster_files.described.description import Descri
 from fencepost.harness.options.cluster_files.described.facts import FactName
 from fencepost.harness.options.configuration_files import mode_of_nodes, named
 from fencepost.harness.options.given import ClusterOptions
-from fencepost.harness.options.run_spec import RunOptions
+from fencepost.harness.options.planning import RunOptions
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.guarantees import invariant_lines

@@ -14,7 +14,7 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.options.cluster_files.described.facts import NotApplied
 from fencepost.harness.options.cluster_files.described.placement import weak_lines
-from fencepost.harness.options.run_spec import RunOptions
+from fencepost.harness.options.planning import RunOptions
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.junit import JunitCase

@@ -15,7 +15,7 @@ from fencepost.harness.options.cluster_files.described.facts import FactName
 from fencepost.harness.options.cluster_files.reading.combined import read_cluster_files
 from fencepost.harness.options.configuration_files import named
 from fencepost.harness.options.given import DEFAULT_SEED, SimulationOptions
-from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.options.planning import Purpose, plan_run
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.guarantees import invariant_lines
@@ -57,7 +57,7 @@ def read_change(
     if planned.chart_files & {path.name for path in today.skipped_files.values()}:
         today = read_cluster_files(options.files, options.chart_version, planned.chart_files)
     first = before_migration(today) if is_migrating(today) else today
-    run_options = build_spec(seed, options, prints_notes=False, any_release=True, description=first)
+    run_options = plan_run(seed, options, Purpose.CLUSTER, description=first)
     today.zookeeper_properties = first.zookeeper_properties
     if options.zookeeper_properties and not planned.zookeeper_properties:
         raise InputError("--planned: give ZooKeeper's file with it too, even if that does not change")
@@ -223,7 +223,7 @@ def _rehearse_rest(
     first = before_migration(description)
     controllers = sum("controller" in roles_of(own) for _, own in description.nodes)
     options = replace(options, mode="migration", kafka_version=None, controllers=controllers)
-    spec = build_spec(DEFAULT_SEED, options, lists_preconditions=True, prints_notes=False, description=first).spec
+    spec = plan_run(DEFAULT_SEED, options, Purpose.MIGRATION, description=first).spec
     typed = named("--broker-property", options.broker_property)
     return rehearse_migration(spec, first, of_files, typed, FactName.ALL_READ in vouched, rows)
 

@@ -113,7 +113,7 @@ def replay_bug(options: BugOptions) -> int:
     The run is checked and stored like any other, so `report` and `debug` can open it.
     """
     from fencepost.harness.cli.commands.runs.run import run_and_print
-    from fencepost.harness.options.run_spec import RunOptions
+    from fencepost.harness.options.planning import RunOptions
     from fencepost.harness.spec.further_settings import FurtherSettings
     from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 

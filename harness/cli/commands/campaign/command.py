@@ -30,11 +30,12 @@ from fencepost.harness.runtime.text.plain import remark
 from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
 
 if TYPE_CHECKING:
-    from fencepost.harness.options.run_spec import RunOptions
+    from fencepost.harness.options.planning import RunOptions
     from fencepost.harness.runtime.concurrency_limit import ConcurrencyLimit
     from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest
 
 _SEEDS = 120
+_NEEDS_MODEL = "it traces the model's failovers; leave it or --real-kafka out"
 
 
 class CampaignOptions(SearchOptions, SimulationOptions):
@@ -94,9 +95,10 @@ def run_seeds(options: CampaignOptions) -> int:
     from fencepost.model.bugs.catalogue import all_entries
 
     if options.real_kafka:
-        shared.refuse(["sweep", "branches"], "it traces the model's failovers; leave it or --real-kafka out")
-        options = options if shared.typed_parameters(["budget"]) else replace(options, budget=shared.REAL_BUDGET_US)
+        shared.refuse(["sweep"], _NEEDS_MODEL)
     run_options, subject, seeds = _sweep(options) if options.sweep else _seeds(options)
+    if not shared.typed_parameters(["budget"]):
+        options = replace(options, budget=run_options.spec.abilities.shrink_budget_us)
     config = campaign_config(
         subject,
         seeds,
@@ -141,11 +143,12 @@ def run_seeds(options: CampaignOptions) -> int:
 
 def _seeds(options: CampaignOptions) -> tuple[RunOptions, SystemUnderTest, int | None]:
     """Return what the options describe, the campaign's subject, and its number of seeds. Raises InputError."""
-    from fencepost.harness.options.run_spec import build_spec
+    from fencepost.harness.engines.choice import engine_of
+    from fencepost.harness.options.planning import Purpose, plan_run
     from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
-    run_options = build_spec(options.first, options, is_campaign=True)
+    run_options = plan_run(options.first, options, Purpose.CAMPAIGN).printed()
     if run_options.spec.faults is not None and run_options.spec.procedure is None:
         shared.refuse(["faults"], BESIDE_SCHEDULE)
     branches = options.branches or 0
@@ -154,17 +157,16 @@ def _seeds(options: CampaignOptions) -> tuple[RunOptions, SystemUnderTest, int |
             f"--branches {branches}: cannot be used with --schedule, because branches add faults of their own"
         )
     seeds = options.runs or (None if options.time_limit else _SEEDS)
-    if (spec := run_options.spec).whole_kafka is not None:
-        from fencepost.harness.engines.choice import engine_of
-
-        engine_of(spec).fingerprint(spec)  # downloads and compiles once, or raises InputError
+    if not run_options.spec.abilities.sees_memory:
+        shared.refuse(["branches"], _NEEDS_MODEL)
+    engine_of(run_options.spec).fingerprint(run_options.spec)  # downloads and compiles once, or raises InputError
     return run_options, SimulatedSeeds(run_options.spec, branches), seeds
 
 
 def _sweep(options: CampaignOptions) -> tuple[RunOptions, SystemUnderTest, int | None]:
     """Return the same as `_seeds` for --sweep, after tracing the failovers."""
     from fencepost.harness.options.option_effects import bug_notes, sweep_bug_notes
-    from fencepost.harness.options.run_spec import build_spec
+    from fencepost.harness.options.planning import plan_run
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search.sweep.subject import FailoverSweep
     from fencepost.nemesis.generators.selection import ALL
@@ -175,7 +177,7 @@ def _sweep(options: CampaignOptions) -> tuple[RunOptions, SystemUnderTest, int |
                 f"{flag}: a sweep has its own cases; leave it out, and shorten the sweep with --time-limit"
             )
     # A scenario keeps its own workload, and a stored run its own seed unless another is given.
-    run_options = build_spec(options.first, replace(options, faults=ALL), has_seed=False, prints_notes=False)
+    run_options = plan_run(options.first, replace(options, faults=ALL), has_seed=False)
     spec = replace(run_options.spec, seed=options.first) if shared.typed_parameters(["first"]) else run_options.spec
     if spec.faults is None and spec.procedure is None:
         shared.refuse(

@@ -52,7 +52,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
     }
     if config.kafka_code is not None:
         of_model |= {"kafka_code": config.kafka_code.to_data(), "kafka_findings": campaign.patch.to_data()}
-    output.print_json((runs_data if config.spec.whole_kafka else campaign_data)(campaign) | of_model)
+    output.print_json(runs_data(campaign) | of_model)
 
 
 def campaign_data(campaign: Campaign) -> dict[str, Any]:

@@ -460,7 +460,7 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
     config = campaign.config
     if campaign.verdict != "valid" and any(outcome.verdict != "valid" for outcome in campaign.outcomes.values()):
         return
-    if config.accepted or config.spec.whole_kafka:
+    if config.accepted or config.spec.abilities.has_real_servers:
         return
     if not config.seeds or ((config.plugins or config.kafka_code) and not config.spec.bugs):
         return

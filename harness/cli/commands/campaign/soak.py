@@ -71,7 +71,7 @@ def soak(options: SoakOptions) -> int:
     from fencepost.harness.cli.commands.campaign import output as campaign_output
     from fencepost.harness.cli.commands.campaign import page as campaign_page
     from fencepost.harness.cli.commands.campaign import soak_output
-    from fencepost.harness.options.run_spec import build_spec
+    from fencepost.harness.options.planning import plan_run
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.search import soak as soaks
@@ -86,7 +86,7 @@ def soak(options: SoakOptions) -> int:
         remark(f"{known.torn}: this line is incomplete and is ignored; its seeds are run again")
     shared_options = {name: value for name, value in vars(options).items() if name in vars(SimulationOptions())}
     # No option describes the cluster, so each seed chooses its own.
-    spec = build_spec(0, SimulationOptions(**shared_options)).spec
+    spec = plan_run(0, SimulationOptions(**shared_options)).printed().spec
     config = CampaignConfig(
         SimulatedSeeds(spec),
         soaks.next_seed(known, options.mode, options.first, options.runs),

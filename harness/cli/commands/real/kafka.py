@@ -39,8 +39,8 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Text
 from fencepost.harness.options.given import reads
-from fencepost.harness.options.real_releases import RELEASES
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.spec.whole_kafka import DEFAULT_RELEASES
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 
@@ -72,7 +72,7 @@ _MANAGED = (
         "--kafka-version",
         Text("VERSION"),
         "The release, from Maven Central.",
-        "{kraft}; on ZooKeeper {zk}".format(**RELEASES),
+        "{kraft}; on ZooKeeper {zk}".format(**DEFAULT_RELEASES),
     ),
     Option("--kafka-home", PATH, "Use this unpacked distribution or built source tree.", "KAFKA_HOME"),
     Option(
@@ -227,7 +227,7 @@ def _upgrade(given: str, mode: Mode, class_path: str) -> str:
 
     built = class_path_in(Path(given)) if Path(given).is_dir() else None
     if built is None and not re.fullmatch(r"\d+\.\d+\.\d[\w.-]*", given):
-        raise InputError(f"--upgrade-to {given}: neither a release such as {RELEASES[mode]}, nor a folder")
+        raise InputError(f"--upgrade-to {given}: neither a release such as {DEFAULT_RELEASES[mode]}, nor a folder")
     if why := why_unsupported(mode, release_of(class_path), given if built is None else release_of(built)):
         raise InputError(f"--upgrade-to {given}: {why}")
     if (upgrade := built or kafka_class_path(version=given)) == class_path:

@@ -12,7 +12,7 @@ from fencepost.harness.options.given import (
     SimulationOptions,
     WorkloadOptions,
 )
-from fencepost.harness.options.real_releases import RELEASES, with_patch
+from fencepost.harness.spec.whole_kafka import DEFAULT_RELEASES, with_patch
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 
@@ -64,7 +64,7 @@ def described_cluster(options: RealKafkaOptions) -> DescribedCluster:
     from fencepost.harness.java.kafka_code.choice import is_version
     from fencepost.harness.options.configuration_files import describe_cluster, mode_of
     from fencepost.harness.options.further_settings import further_settings, refuse_missing_classes
-    from fencepost.harness.options.run_spec import build_spec
+    from fencepost.harness.options.planning import Purpose, plan_run
     from fencepost.harness.spec.further_settings import Reason
     from fencepost.harness.spec.schedules.schedule_file import given_schedule
     from fencepost.model.configuration.checked import AboutOneValue
@@ -76,15 +76,13 @@ def described_cluster(options: RealKafkaOptions) -> DescribedCluster:
     options = replace(options, kafka_version=options.kafka_version or in_files)
     options = replace(options, mode=_mode_of_release(options))
     mode = mode_of(options, description, given_schedule(schedule) if schedule else None)
-    if mode not in RELEASES:
+    if mode not in DEFAULT_RELEASES:
         raise InputError(f"--schedule {schedule}: is for --mode {mode}, which is simulated only; use `fencepost run`")
     only_cluster = replace(options, mode=mode, schedule=None, faults="all", duration=None, workload_kind="")
     shared = [field.name for kind in (WorkloadOptions, ClusterOptions) for field in fields(kind)]
     simulated = SimulationOptions(**{name: getattr(only_cluster, name) for name in shared if name != "kafka_home"})
-    simulated = replace(simulated, kafka_version=options.kafka_version or RELEASES[mode])
-    built = build_spec(
-        0, replace(simulated, profile="kafka-timeouts"), prints_notes=False, any_release=True, description=description
-    )
+    simulated = replace(simulated, kafka_version=options.kafka_version or DEFAULT_RELEASES[mode])
+    built = plan_run(0, replace(simulated, profile="kafka-timeouts"), Purpose.CLUSTER, description=description)
     spec, given = built.spec, built.configuration
     assert given is not None
     refuse_missing_classes(given, further := further_settings(given, spec, is_local))
@@ -141,7 +139,7 @@ def class_path_for(options: ClusterOptions, mode: Mode) -> str:
     if None not in (options.kafka_version, options.kafka_home):
         raise InputError("--kafka-version: cannot be used with --kafka-home, which fixes the version")
     unpacked = options.kafka_home or os.environ.get("KAFKA_HOME")
-    version = options.kafka_version or (None if unpacked else RELEASES[mode])
+    version = options.kafka_version or (None if unpacked else DEFAULT_RELEASES[mode])
     release = release_of(class_path := kafka_class_path(options.kafka_home, version and with_patch(version)))
     if mode == "zk" and not is_before(release, "4"):
         raise InputError(f"--mode zk: Kafka {release} cannot run on ZooKeeper; use 3.9 or older")

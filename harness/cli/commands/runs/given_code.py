@@ -11,6 +11,7 @@ from fencepost.harness.options.given import CodeOptions
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import is_of_whole_kafka, stored_spec
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.spec.run_spec import is_local_build, real_releases
 from fencepost.harness.spec.whole_kafka import Inspection
 from fencepost.histories.errors import InputError
 
@@ -26,15 +27,15 @@ def given_code(run_directory: Path, options: CodeOptions, debug_port: int | None
     if report.application is not None:
         raise InputError(f"{run_directory}: the run of an application cannot have Kafka's code; take the option out")
     spec, version = stored_spec(run_directory), None
-    if (kafka := spec.whole_kafka) is not None:
+    if release := next(iter(real_releases(spec)), None):
         refuse(
             ["kafka_home"], "cannot be used with --kafka-code; name the build without your patch in --kafka-baseline"
         )
-        version = None if spec.kafka_code or kafka.is_local_build else kafka.release
+        version = None if spec.kafka_code or is_local_build(spec) else release
     spec = spec.with_kafka_code(*arguments, version, options.kafka_parts, options.refactoring)
-    if kafka and spec.kafka_code and spec.kafka_code.release != kafka.release.partition("-")[0]:
+    if release and spec.kafka_code and spec.kafka_code.release != release.partition("-")[0]:
         raise InputError(
-            f"{run_directory}: this run used Kafka {kafka.release}, not {spec.kafka_code.release}; give a patch of that"
+            f"{run_directory}: this run used Kafka {release}, not {spec.kafka_code.release}; give a patch of that"
         )
     if (code := spec.kafka_code) is None:
         raise InputError("--java-debugger: this run has no code of Kafka; add --kafka-code")

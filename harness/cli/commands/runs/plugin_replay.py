@@ -16,8 +16,6 @@ from fencepost.harness.java.kafka_code.choice import KafkaCode, other_build
 from fencepost.harness.judging.explanation import explain
 from fencepost.harness.judging.replay import with_kept_logs
 from fencepost.harness.judging.run import run
-from fencepost.harness.judging.variants import inspected
-from fencepost.harness.options.stored_run import with_missing_reads
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import CHANGED, replay, stored_spec
 from fencepost.harness.results.runs.report_json import report_to_data
@@ -37,6 +35,8 @@ from fencepost.harness.spec.plugins.plugin import (
     plugin_options,
     waived_rules,
 )
+from fencepost.harness.spec.run_spec import inspected
+from fencepost.harness.spec.stored_changes import with_missing_reads
 from fencepost.harness.spec.whole_kafka import Inspection
 from fencepost.histories.errors import EXIT_CODES, InputError
 from fencepost.histories.user_rule import require_code
@@ -81,7 +81,7 @@ def replay_edited(
         name_flaws(result, watch=watch)
         explain(result, watch=watch)
         compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
-    compared = with_kept_logs(compared, run_directory, inspected(spec, inspection), result.logs)
+    compared = with_kept_logs(compared, run_directory, inspection.log_levels, result.logs)
     remains, outcome = _outcome(stored_rules, result)
     compared = replace(compared, gaps=_new_problems(stored_rules, result, remains))
     is_fixed = (
@@ -106,7 +106,7 @@ def replay_edited(
         screen.listed("note", ["other timing alone can hide a failure, so run a campaign too"])
     if functions_in(plugins, "fault") or functions_in(plugins, "workload"):
         screen.listed("note", ["the faults and operations are the stored ones, and were not generated again"])
-    engine = " --real-kafka" if spec.whole_kafka else ""
+    engine = spec.abilities.option
     screen.command(
         "store it",
         f"fencepost run{engine} --schedule {shlex.quote(str(run_directory))}{plugin_options(plugins, code)}",

@@ -126,10 +126,9 @@ def replay(options: ReplayOptions) -> int:
     with ProgressDisplay() as watch:
         if is_whole:
             from fencepost.harness.judging.replay import replay_in_fresh_jvm
-            from fencepost.harness.judging.variants import inspected
 
             spec = replays.stored_spec(run_dir).with_kafka_home(home).with_kafka_code(kafka_code)
-            result = replay_in_fresh_jvm(run_dir, inspected(spec, inspection), watch)
+            result = replay_in_fresh_jvm(run_dir, spec, inspection, watch)
         else:
             result = replays.replay(run_dir, watch, plugins=options.plugins, kafka_code=kafka_code)
     if options.as_json:

@@ -28,8 +28,7 @@ from fencepost.histories.errors import EXIT_CODES, EXIT_CRASH, StoreError
 
 if TYPE_CHECKING:
     from fencepost.harness.engines.engine import EngineRun
-    from fencepost.harness.options.run_spec import RunOptions
-    from fencepost.harness.results.runs.result import RunResult
+    from fencepost.harness.options.planning import RunOptions
 
 
 @click.command(
@@ -57,13 +56,13 @@ def run(options: SimulationOptions) -> int:
 
 def run_once(options: SimulationOptions) -> int:
     """Perform the run that the options describe, and return the exit code. Raises InputError."""
-    from fencepost.harness.options.run_spec import build_spec
+    from fencepost.harness.options.planning import Purpose, plan_run
     from fencepost.harness.results.runs.store import check_store
 
     seed = DEFAULT_SEED if options.seed is None else options.seed
     if options.schedule or options.fault:
         shared.refuse(["faults"], BESIDE_SCHEDULE)
-    run_options = build_spec(seed, options, has_seed=options.seed is not None, is_single_run=True)
+    run_options = plan_run(seed, options, Purpose.RUN, has_seed=options.seed is not None).printed()
     made = None
     if run_options.spec.followed is not None and options.seed is None and options.kafka_code is None:
         from fencepost.harness.judging.confirmation import with_best_seed
@@ -84,6 +83,7 @@ def run_and_print(
     made: the spec's run, if a search has made it already.
     """
     from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
+    from fencepost.harness.engines.choice import engine_of
     from fencepost.harness.judging import run as runs
     from fencepost.harness.judging.explanation import explain
     from fencepost.harness.results.analysis.fault_effects import fault_effects
@@ -106,9 +106,9 @@ def run_and_print(
     check_store(options.store)
     remove_junit(options.junit)
     started = time.monotonic()
-    with interruptible() if spec.whole_kafka else nullcontext():
+    with interruptible() if spec.abilities.is_costly else nullcontext():
         with ProgressDisplay() as watch:
-            result = runs.run(spec, watch=watch) if made is None else runs.examined(made, watch=watch)
+            result = runs.run(spec, watch=watch) if made is None else runs.judge(made, watch=watch)
             click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
             name_flaws(result, watch=watch)
         # No experiment changes the verdict.
@@ -124,20 +124,20 @@ def run_and_print(
         report.stored_at = StoredAt(directory, replay, report_failure(result, report))
     except StoreError as error:
         report.stored_at = StoredAt(None, replay := typed_command(), str(error))
-    generated = result.spec if spec.whole_kafka else with_generated_cluster(spec)
-    cluster, figures = cluster_under_test(replace(generated, draws_cluster=False)), _figures(result)
+    generated = result.spec if spec.abilities.has_real_servers else with_generated_cluster(spec)
+    cluster, figures = cluster_under_test(replace(generated, draws_cluster=False)), engine_of(spec).figures(result)
     if options.as_json:
         own: dict[str, Any] = {
             "may_decide": run_options.may_decide,
             "fault_effects": [effect._asdict() for effect in effects],
         }
         own |= {"caveats": run_options.caveats}
-        if spec.whole_kafka is not None:
+        if spec.abilities.has_real_servers:
             own |= {"figures": figures, "schedule_notes": [*run_options.search_notes], "phases": [], "left_behind": []}
         output.print_json(report_to_data(report) | own)
     else:
         shown = effects if run_options.has_written_faults else None
-        is_generated = spec.whole_kafka is None and is_all_generated(spec, cluster)
+        is_generated = not spec.abilities.has_real_servers and is_all_generated(spec, cluster)
         output.print_run(
             result,
             report,
@@ -157,13 +157,3 @@ def run_and_print(
     write_junit(options.junit, "run", lambda: [case], summary_of(report))
     has_crashed = result.crash is not None and not result.crash.is_of_plugin
     return EXIT_CRASH if has_crashed and report.verdict != "invalid" else EXIT_CODES[report.verdict]
-
-
-def _figures(result: RunResult) -> dict[str, list[str]]:
-    """Return what whole Kafka's clients have achieved, and how the run compares with the simulation that it follows."""
-    if result.spec.whole_kafka is None:
-        return {}
-    from fencepost.harness.engines.kafka.following import compared
-    from fencepost.harness.tools.real_time.kafka.observation.figures import figures
-
-    return compared(result) | figures(result.header, result.events)

@@ -63,7 +63,7 @@ def shrink(options: ShrinkOptions) -> int:
     """
     from fencepost.harness.cli.commands.common import shrink_output
     from fencepost.harness.cli.commands.runs.given_code import given_code, given_home
-    from fencepost.harness.results.runs.replay import is_of_whole_kafka, is_virtual
+    from fencepost.harness.results.runs.replay import is_of_whole_kafka, is_virtual, stored_spec
     from fencepost.harness.results.runs.store import check_store
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
@@ -77,7 +77,7 @@ def shrink(options: ShrinkOptions) -> int:
     check_store(store)
     home = given_home(run_dir, options.kafka_home)
     if is_of_whole_kafka(run_dir) and not shared.typed_parameters(["budget"]):
-        options = replace(options, budget=shared.REAL_BUDGET_US)
+        options = replace(options, budget=stored_spec(run_dir).abilities.shrink_budget_us)
     kafka_code = given_code(run_dir, options)
     if is_virtual(run_dir):
         from fencepost.harness.cli.commands.runs.virtual_runs import shrink_application

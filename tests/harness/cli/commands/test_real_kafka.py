@@ -165,3 +165,22 @@ def test_no_other_option_changes_the_release(
 ) -> None:
     assert fencepost("run", "--real-kafka", "--mode", mode, option)[0] == 0
     assert planned.specs[0].whole_kafka.release == release
+
+
+@pytest.mark.parametrize(
+    ("options", "release"),
+    [((), "4.1.7"), (("--kafka-version=4.2.0",), "4.2.0"), (("--schedule=KAFKA-20734",), "4.4.0")],
+)
+def test_kafka_home_applies_only_if_nothing_names_a_release(
+    fencepost: Command,
+    planned: SimpleNamespace,
+    monkeypatch: pytest.MonkeyPatch,
+    options: tuple[str, ...],
+    release: str,
+) -> None:
+    monkeypatch.setenv("KAFKA_HOME", "home")
+    monkeypatch.setattr("fencepost.harness.engines.kafka.planning.class_path_in", str)
+    monkeypatch.setattr("fencepost.harness.engines.kafka.planning.release_of", lambda _: "4.1.7")
+    assert fencepost("run", "--real-kafka", *options)[0] == 0
+    kafka = planned.specs[0].whole_kafka
+    assert (kafka.release, kafka.is_local_build) == (release, not options)

@@ -18,7 +18,7 @@ from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.features import Feature, features_of
-from fencepost.harness.spec.generators.abilities import fitted_operations
+from fencepost.harness.spec.generators.fitting import fitted_operations
 from fencepost.harness.spec.generators.generation import complete
 from fencepost.harness.spec.generators.invalid_requests import about_missing_nodes
 from fencepost.harness.spec.obstacles.virtual_obstacles import (

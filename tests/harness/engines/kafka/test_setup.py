@@ -9,7 +9,7 @@ from suite.documents import DOCS
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.options.planning import Purpose, plan_run
 from fencepost.harness.spec.further_settings import Reason
 from fencepost.harness.spec.reading import spec_from_data
 from fencepost.harness.spec.run_spec import RunSpec, config_of
@@ -23,7 +23,7 @@ KILL = ("kill broker 1 at 3s for 1s",)
 
 
 def spec_of(**options: object) -> RunSpec:
-    return build_spec(1, SimulationOptions(**options), prints_notes=False, is_single_run=True).spec
+    return plan_run(1, SimulationOptions(**options), Purpose.RUN).spec
 
 
 def brokers(folder: Path, *own: str) -> tuple[Path, ...]:

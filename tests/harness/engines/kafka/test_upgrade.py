@@ -17,7 +17,7 @@ from fencepost.harness.engines.kafka.generation import completed
 from fencepost.harness.engines.kafka.upgrade import raised_levels, uncommitted_levels
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.spec.obstacles.virtual_obstacles import NOT_IN_UPGRADES
+from fencepost.harness.spec.abilities import NOT_IN_UPGRADES
 from fencepost.harness.spec.run_spec import SHARE, RunSpec
 from fencepost.harness.spec.whole_kafka import Inspection, WholeKafka
 from fencepost.histories import vocabulary as ev

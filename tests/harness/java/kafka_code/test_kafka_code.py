@@ -29,6 +29,8 @@ from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.questions.controller_flaws import FlawSearch
 from fencepost.harness.judging.run import run
+from fencepost.harness.options.given import SimulationOptions
+from fencepost.harness.options.planning import Purpose, plan_run
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
 from fencepost.harness.results.runs.extra_run import ExtraRun
 from fencepost.harness.results.violations.reported import violations_of
@@ -100,11 +102,21 @@ def fencepost(tmp_path, monkeypatch, capsys):
             running.close()
 
 
+@needs_java
+@pytest.mark.parametrize(
+    ("code", "mode", "is_whole"), [("3.9.1", "zk", True), ("3.9.1", None, True), ("4.3.0", None, False)]
+)
+def test_whole_kafka_takes_over_code_that_no_bridge_fits(code, mode, is_whole):
+    planned = plan_run(1, SimulationOptions(kafka_code=code, mode=mode), Purpose.CAMPAIGN)
+    assert (planned.spec.whole_kafka is not None, planned.spec.kafka_code.release) == (is_whole, code)
+    assert any("so whole Kafka runs it" in note for note in planned.notes) == is_whole
+
+
 @pytest.mark.parametrize(
     ("options", "words"),
     [
-        ("--kafka-code 4.3.0 --mode zk", "use --mode kraft"),
-        ("--kafka-code 3.9.1", "use 4.0.0 or later"),
+        ("--kafka-code 4.3.0 --mode zk --repaired", "use --mode kraft"),
+        ("--kafka-code 3.9.1 --repaired", "use 4.0.0 or later"),
         ("--kafka-code 4.3.0 --kafka-version 4.2", "use --kafka-baseline"),
         ("--kafka-code .", "needs a baseline"),
         ("--kafka-code . --kafka-baseline nowhere", "no such file"),

@@ -93,7 +93,7 @@ def test_a_known_harm_of_a_partition_brings_violations_of_its_groups_with_it(har
 )
 def test_with_a_patch_the_baseline_must_fail_in_the_same_way(monkeypatch, differences, of_last_timing, found):
     monkeypatch.setattr(question, "triggered_flaws", lambda *_: {(RULE, "billing"): (FLAW,)})
-    header, execution = Header(different_decisions=differences), SimpleNamespace(recorder=SimpleNamespace(events=[]))
-    run = SimpleNamespace(spec=RunSpec(1), results=[], header=header, execution=execution)
+    header = Header(different_decisions=differences)
+    run = SimpleNamespace(spec=RunSpec(1), results=[], header=header, events=[])
     extra_runs = SimpleNamespace(of=lambda spec: ExtraRun(spec, triggered=of_last_timing if spec.seed == 4 else {}))
     assert question._by_triggers(run, extra_runs) == {(RULE, "billing"): found}

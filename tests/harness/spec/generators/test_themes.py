@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.judging.run import examined
+from fencepost.harness.judging.run import judge
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.options.run_spec import build_spec
+from fencepost.harness.options.planning import Purpose, plan_run
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.run_spec import RunSpec, theme_in
@@ -108,7 +108,7 @@ def test_a_theme_alone_finds_that_a_fence_is_missing(mode, theme, check, monkeyp
     remove_fences(monkeypatch, [check, *backups])
     if backups and mode != "kraft":
         write_whatever_the_version(monkeypatch)
-    assert report_of(examined(CheckedExecution(spec.with_schedule(own), is_search=True))).violations
+    assert report_of(judge(CheckedExecution(spec.with_schedule(own), is_search=True))).violations
 
 
 @pytest.mark.slow
@@ -137,7 +137,7 @@ def test_a_commit_arrives_after_its_member_was_removed(mode):
 )
 def test_the_seed_with_the_theme_finds_a_removed_fence(bug, mode, theme, turn):
     rules = all_bugs()[bug].rules
-    result = examined(CheckedExecution(themed(theme, mode, turn, bugs=(bug,)), rules, is_search=True))
+    result = judge(CheckedExecution(themed(theme, mode, turn, bugs=(bug,)), rules, is_search=True))
     assert any(violation.rule in rules for violation in report_of(result).violations)
 
 
@@ -160,7 +160,7 @@ def test_other_faults_a_short_run_and_a_plain_spec_have_no_theme(fields):
 @pytest.mark.parametrize("options", [{"brokers": 3}, {"faults": "epoch-fencing"}])
 def test_a_seed_keeps_its_theme_if_the_options_allow_it(mode, options):
     for theme in CHECKS[mode]:
-        spec = build_spec(theme.value, SimulationOptions(mode=mode, **options), is_campaign=True).spec
+        spec = plan_run(theme.value, SimulationOptions(mode=mode, **options), Purpose.CAMPAIGN).spec
         kinds = {fault.kind for fault in Execution(spec).spec.schedule if is_of_theme(fault)}
         assert set() < kinds <= set(THEME_KINDS[theme])
 

@@ -20,6 +20,7 @@ from kafka.errors import for_code
 
 from fencepost.checkers.kafka.black_box.refusals import is_denied, is_refusal
 from fencepost.harness.engines.servers.clients.choice import ClientChoice
+from fencepost.harness.engines.servers.clients.figures import figures
 from fencepost.harness.engines.servers.connection.bootstrap import connect
 from fencepost.harness.engines.servers.connection.codecs import require_codec
 from fencepost.harness.engines.servers.connection.connector import Connector, api_keys
@@ -34,7 +35,6 @@ from fencepost.harness.tools.real_time.kafka.clients.plan import WorkloadPlan
 from fencepost.harness.tools.real_time.kafka.clients.pool import KafkaClients
 from fencepost.harness.tools.real_time.kafka.existing.cleanup import clean_up, may_have_acls
 from fencepost.harness.tools.real_time.kafka.existing.commands import COMMANDS_OF, CommandFailed, Commands
-from fencepost.harness.tools.real_time.kafka.observation.figures import figures
 from fencepost.harness.tools.real_time.kafka.observation.observer import MetadataObserver
 from fencepost.harness.tools.real_time.kafka.observation.polled_cluster import Operators, PolledCluster
 from fencepost.harness.tools.real_time.kafka.schedule import random_kafka_schedule

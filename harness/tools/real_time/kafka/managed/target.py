@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fencepost.harness.engines.servers.clients.choice import SHARE_LOCK, ClientChoice
+from fencepost.harness.engines.servers.clients.figures import figures
 from fencepost.harness.engines.servers.execution import Clients
 from fencepost.harness.engines.servers.kafka_servers import generator_config, known, settings_for
 from fencepost.harness.engines.servers.observation.metadata import OBSERVATIONS
@@ -33,7 +34,6 @@ from fencepost.harness.tools.real_time.kafka.managed.upgrade import (
     protocol_version_of,
 )
 from fencepost.harness.tools.real_time.kafka.managed.zk_cluster import KafkaOnZooKeeper
-from fencepost.harness.tools.real_time.kafka.observation.figures import figures
 from fencepost.harness.tools.real_time.kafka.schedule import random_kafka_schedule
 from fencepost.harness.tools.real_time.run.sandbox_cluster import SandboxTarget
 from fencepost.harness.tools.real_time.run.spec import RealRunSpec

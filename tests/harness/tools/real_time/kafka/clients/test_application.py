@@ -16,6 +16,7 @@ from kafka.errors import (
 )
 from reports.summaries import because
 
+from fencepost.harness.engines.servers.clients.figures import figures
 from fencepost.harness.engines.servers.connection.connector import Connector
 from fencepost.harness.engines.servers.connection.failures import RequestFailed
 from fencepost.harness.engines.servers.recorder import RunRecorder
@@ -24,7 +25,6 @@ from fencepost.harness.results.report.lanes import partition_lanes
 from fencepost.harness.spec.run_spec import RunSpec, config_of
 from fencepost.harness.tools.real_time.kafka.clients.application import Application
 from fencepost.harness.tools.real_time.kafka.clients.plan import WorkloadPlan
-from fencepost.harness.tools.real_time.kafka.observation.figures import figures
 from fencepost.harness.tools.real_time.run.spec import RealRunSpec
 from fencepost.harness.tools.real_time.run.wall_clock import WallClock
 from fencepost.histories.event import Event

@@ -1,22 +1,13 @@
-"""What the generators may draw for the engine of a run. The model can do everything, and whole Kafka most of it."""
+"""Fits generated faults and operations to the abilities of the run's engine."""
 
 from collections.abc import Iterable
 from dataclasses import replace
 
-from fencepost.harness.spec.obstacles.virtual_obstacles import (
-    NOT_IN_UPGRADES,
-    possible_faults,
-    possible_operations,
-    unsupported_in,
-    within_range,
-)
-from fencepost.harness.spec.obstacles.virtual_points import has_counterpart
+from fencepost.harness.spec.obstacles.virtual_obstacles import possible_faults, possible_operations, within_range
 from fencepost.harness.spec.operations.kinds import KRAFT_ONLY
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.fault_traits import Trait, has_trait, kinds_with
 from fencepost.histories.workload import Op
-from fencepost.nemesis.core.events import MESSAGES, SENT
-from fencepost.nemesis.core.failpoints import POINTS
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.selection import named_kinds
 from fencepost.nemesis.kinds.process import REBOOT_US, Kill, PowerLoss
@@ -25,37 +16,25 @@ from fencepost.nemesis.schedule.reading import without_dangling
 
 def lacked_kinds(spec: RunSpec) -> tuple[str, ...]:
     """Return the kinds of fault that are not drawn. Nobody sees whether a real disk has the last copy of a record."""
-    if spec.whole_kafka is None:
-        return ()
-    unnamed = (kind for kind in kinds_with(Trait.WIPES_DISK) if kind not in named_kinds(spec.draw_from))
-    return (*unsupported_in(spec.mode), *unnamed, *(NOT_IN_UPGRADES if spec.whole_kafka.upgrade_to else ()))
-
-
-def lacked_points(spec: RunSpec) -> tuple[str, ...]:
-    """Return the failpoints and the types of message for which no fault can wait."""
-    if spec.whole_kafka is None:
-        return ()
-    return (
-        *(name for name in POINTS if not has_counterpart(name)),
-        *(name for name in MESSAGES[spec.mode] if not has_counterpart(SENT + name)),
-    )
+    wipes = () if spec.abilities.sees_memory else kinds_with(Trait.WIPES_DISK)
+    return (*spec.abilities.lacked_kinds, *(kind for kind in wipes if kind not in named_kinds(spec.draw_from)))
 
 
 def fitted_faults(faults: Iterable[Fault], spec: RunSpec) -> list[Fault]:
     """Return generated faults as the engine can inject them. A written sequence may have a step that it lacks."""
-    if spec.whole_kafka is None:
+    if not spec.abilities.has_real_servers:
         return list(faults)
     faults, lacked = list(faults), lacked_kinds(spec)
     # A server that stays down can become one of the last two voters. Only the model's operator can foresee that.
     may_remain = not any(has_trait(fault.kind, Trait.CHANGES_VOTERS) for fault in faults)
-    may_remain &= spec.whole_kafka.upgrade_to is None  # its operator would wait for ever
+    may_remain &= spec.abilities.keeps_nodes_down
     kept = without_dangling(one for one in faults if one.kind not in lacked and (may_remain or not one.remains))
     return [_with_reboot(_in_range(fault, spec), spec.duration_us) for fault in possible_faults(kept, spec.mode)]
 
 
 def fitted_operations(operations: Iterable[Op], spec: RunSpec) -> list[Op]:
     """Return generated operations as the engine's clients can perform them."""
-    if spec.whole_kafka is None:
+    if not spec.abilities.has_java_clients:
         return list(operations)
     possible = (one for one in possible_operations(operations) if spec.mode == "kraft" or one.f not in KRAFT_ONLY)
     return [_with_values_in_range(operation, spec) for operation in possible]

@@ -1,0 +1,44 @@
+"""A run while `judge` asks its questions. Their answers go into a header of its own, so the run stays as it was."""
+
+from collections.abc import Sequence
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.gaps import GapKind
+from fencepost.harness.engines.engine import EngineRun
+from fencepost.histories.event import Event
+
+
+class Examination:
+    """A run that has ended, with what extra runs have shown about it.
+
+    performed: the engine's run, which no question changes.
+    header: its header and the answers so far. The stored run gets it, so that `check` agrees with the verdict.
+    """
+
+    def __init__(self, performed: EngineRun) -> None:
+        self.performed, self.spec, self.crash = performed, performed.spec, performed.crash
+        self.header = performed.header.updated(performed.code_activity())
+
+    @property
+    def events(self) -> Sequence[Event]:
+        """The history."""
+        return self.performed.events
+
+    @property
+    def results(self) -> list[Result]:
+        """What the checkers have found."""
+        return self.performed.results
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether the run has broken a rule."""
+        return self.performed.has_failed
+
+    @property
+    def is_finished(self) -> bool:
+        """Whether the run has reached its end, and no repetition has cast doubt on it."""
+        return self.performed.is_finished and not self.header.doubts
+
+    def leave_open(self, kind: GapKind, why: str) -> None:
+        """Note why a run with a plugin or with Kafka's code cannot be VALID."""
+        self.header.plugin_gaps = [*self.header.plugin_gaps, [kind, why]]
