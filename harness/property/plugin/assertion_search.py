@@ -1,28 +1,34 @@
 """Finds the assertions of a test in its source: in its body, and in the handlers and helpers that it leads to.
 
-An assertion is an `assert`, a call such as `mock.assert_called()` or `pytest.raises`, or an `if` around `pytest.fail`.
-Fencepost's own `assert_valid` is none, and neither is one that fails whenever it is reached.
+An assertion is an `assert`, a call such as `mock.assert_called()` or `pytest.raises`, or a condition around
+`pytest.fail`. Fencepost's own `assert_valid` is none, and neither is one that fails whenever it is reached.
 """
 
 import ast
 import inspect
-from collections.abc import Iterable, Iterator
+import re
+import sys
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
-from types import FunctionType
+from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 
-_FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
+_NAMED_FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
+_FUNCTIONS = (*_NAMED_FUNCTIONS, ast.Lambda)
 _OURS = ("assert_valid", "assert_linearizable")
-type _Function = ast.FunctionDef | ast.AsyncFunctionDef
+#: In the name of a handler of errors, or of its argument.
+_ERROR = re.compile(r"^ex?$|(^|_)(err|exc$|exception|fail|fatal)")
+type _NamedFunction = ast.FunctionDef | ast.AsyncFunctionDef
+type _Function = _NamedFunction | ast.Lambda
 
 
 class Assertion(NamedTuple):
     """The place of an assertion.
 
     function: the name of the innermost function around it.
-    is_due: the test means it to run. One in an `except` clause, or in a helper of another module, need not.
+    is_due: it is in a handler, and the test means it to run. One in an `except` clause need not, for example.
     """
 
     file: str
@@ -31,34 +37,112 @@ class Assertion(NamedTuple):
     is_due: bool
 
 
-def assertions_in_handlers(test: Any, own_fixtures: Iterable[Any], shared_fixtures: Iterable[Any]) -> list[Assertion]:
-    """Return the assertions of a test, or none if it asserts in its body or in the teardown of a fixture.
+class _Source(NamedTuple):
+    """One of the user's functions or classes, with the globals of its module."""
 
+    node: _NamedFunction | ast.ClassDef
+    file: str
+    namespace: dict[str, Any]
+
+
+def assertions_of(
+    test: Any, arguments: Iterable[Any], own_fixtures: Iterable[Any], shared_fixtures: Iterable[Any]
+) -> list[Assertion]:
+    """Return the assertions of a test, or none if its body or the teardown of a fixture is sure to assert.
+
+    test: a function or a bound method. arguments: the values of its parameters.
     own_fixtures, shared_fixtures: the functions of the fixtures that are set up for this test, and for several.
     """
-    found: list[Assertion] = []
-    for function, is_own in ((test, True), *((f, True) for f in own_fixtures), *((f, False) for f in shared_fixtures)):
-        function = inspect.unwrap(getattr(function, "__func__", function))
-        if (definition := _definition(function)) is None:
-            continue
-        file = function.__code__.co_filename
-        yields = [node.lineno for node in _own_nodes(definition) if isinstance(node, ast.Yield)]
-        begins = 0 if function is inspect.unwrap(test) else min(yields, default=definition.end_lineno or 0)
-        if any(lines.start > begins for lines, _ in _assertions(definition)):
-            return []
-        statements, names = _reached(definition, _module(file))
-        for statement in statements:
-            found += _in_functions(statement, file, is_own, but=definition)
-        for helper in (function.__globals__.get(name) for name in sorted(names)):
-            if (imported := _definition(helper)) is not None and helper.__code__.co_filename != file:
-                found += _in_functions(imported, helper.__code__.co_filename, is_due=False)
-    return found
+    if (source := _source(test)) is None or isinstance(body := source.node, ast.ClassDef):
+        return []
+    if any(_is_certain(lines, body) for lines, _ in _assertions(body)):
+        return []
+    search = _Search(source.file, getattr(test, "__self__", None))
+    search.follow(source, [body], is_due=True, outer=body)
+    search.found += [Assertion(source.file, lines, body.name, is_due=False) for lines, _ in _assertions(body)]
+    for argument in filter(None, map(_source, arguments)):
+        search.follow_import(argument, is_due=True)
+    for function, is_own in (*((f, True) for f in own_fixtures), *((f, False) for f in shared_fixtures)):
+        if (fixture := _source(function)) is not None:
+            if _asserts_in_teardown(fixture, source.file):
+                return []
+            search.follow(fixture, [fixture.node], is_own, outer=fixture.node)
+    return search.found
 
 
-def _in_functions(statement: ast.AST, file: str, is_due: bool, but: _Function | None = None) -> Iterator[Assertion]:
-    for node in ast.walk(statement):
-        if isinstance(node, _FUNCTIONS) and node is not but:
-            yield from (Assertion(file, lines, node.name, is_due and is_meant) for lines, is_meant in _assertions(node))
+class _Search:
+    """Collects the assertions in the functions that some code leads to."""
+
+    def __init__(self, test_file: str, instance: object = None) -> None:
+        self.found: list[Assertion] = []
+        self._class = type(instance)
+        self._tests = next((folder for folder in Path(test_file).parents if folder.name in ("test", "tests")), None)
+        self._followed: set[ast.AST] = set()
+
+    def follow(self, source: _Source, start: Sequence[ast.AST], is_due: bool, outer: ast.AST | None = None) -> None:
+        """Search parts of a source and what they lead to, but not the own assertions of `outer`."""
+        reached = _reached(start, _module(source.file))
+        nodes = [node for part in reached for node in ast.walk(part)]
+        attributes = {node.attr for node in nodes if isinstance(node, ast.Attribute)}
+        for node in nodes:
+            if isinstance(node, _FUNCTIONS) and node is not outer:
+                name = _name_of_code(node)
+                # A helper class has assertions for other tests too.
+                is_meant = is_due and (not _asserts(name) or name in attributes or node in reached)
+                self.found += [
+                    Assertion(source.file, lines, name, is_meant and due) for lines, due in _assertions(node)
+                ]
+        names = _global_names(reached)
+        for node in nodes:
+            match node:
+                case ast.Attribute(value=ast.Name(id="self"), attr=name):
+                    if method := _source(getattr(self._class, name, None)):
+                        self.follow_import(method, is_due)
+                case ast.Name() | ast.Attribute():
+                    other = _source(_global_value(node, names, source.namespace))
+                    if other is not None and other.file != source.file:
+                        self.follow_import(other, is_due)
+
+    def follow_import(self, source: _Source, is_due: bool) -> None:
+        """Search a function or a class, which may belong to the tests or to the application.
+
+        The application's assertions are not the test's, so it is not searched beyond a function that the test names.
+        """
+        node, file, namespace = source
+        if node in self._followed:
+            return
+        self._followed.add(node)
+        # pytest gives this global to each module whose assertions it rewrites.
+        if "@pytest_ar" in namespace or self._tests in Path(file).parents:
+            self.follow(source, [node], is_due)
+        elif not isinstance(node, ast.ClassDef):
+            for inner in (inner for inner in ast.walk(node) if isinstance(inner, _FUNCTIONS)):
+                self.found += [
+                    Assertion(file, lines, _name_of_code(inner), is_due and _is_certain(lines, node))
+                    for lines, _ in _assertions(inner)
+                ]
+
+
+def _asserts_in_teardown(fixture: _Source, test_file: str) -> bool:
+    """Whether a fixture asserts after its `yield` or in a finalizer, itself or through a helper."""
+    if isinstance(function := fixture.node, ast.ClassDef):
+        return False
+    nodes = list(_own_nodes(function))
+    begins = min((node.lineno for node in nodes if isinstance(node, ast.Yield)), default=sys.maxsize)
+    if any(lines.start > begins for lines, _ in _assertions(function)):
+        return True
+    teardown: list[ast.AST] = [node for node in nodes if isinstance(node, ast.Expr) and node.lineno > begins]
+    teardown += [node for node in nodes if isinstance(node, ast.Call) and _name(node.func) == "addfinalizer"]
+    names = _global_names(teardown)
+    teardown += [node for node in ast.walk(function) if isinstance(node, _NAMED_FUNCTIONS) and node.name in names]
+    search = _Search(test_file)
+    search.follow(fixture, teardown, is_due=True, outer=function)
+    return bool(search.found)
+
+
+def _is_certain(lines: range, function: _NamedFunction) -> bool:
+    """Whether an assertion is a statement of the function's body, and not inside a loop or a condition."""
+    return any(statement.lineno == lines.start for statement in function.body)
 
 
 @lru_cache(maxsize=64)
@@ -68,37 +152,51 @@ def _module(file: str) -> ast.Module:
     return ast.Module([], [])
 
 
-def _definition(function: Any) -> _Function | None:
-    """Return the source of one of the user's functions."""
-    if not isinstance(function, FunctionType) or str(function.__module__).startswith("fencepost."):
+def _source(value: Any) -> _Source | None:
+    """Return the source of one of the user's functions, methods or classes."""
+    value = value.__func__ if inspect.ismethod(value) else value
+    value = inspect.unwrap(value) if isinstance(value, FunctionType) else value
+    if isinstance(value, FunctionType):
+        file, line, namespace = value.__code__.co_filename, value.__code__.co_firstlineno, value.__globals__
+    elif isinstance(value, type) and (module := sys.modules.get(value.__module__)) is not None:
+        namespace = vars(module)
+        file, line = namespace.get("__file__") or "", vars(value).get("__firstlineno__", 0)
+    else:
         return None
-    code = function.__code__
-    if "site-packages" in Path(code.co_filename).parts:
+    package = str(value.__module__).partition(".")[0]
+    if package == "fencepost" or package in sys.stdlib_module_names or "site-packages" in Path(file).parts:
         return None
-    return _functions_by_line(code.co_filename).get(code.co_firstlineno)
+    node = _definitions_by_line(file).get(line)
+    return None if node is None else _Source(node, file, namespace)
 
 
 @lru_cache(maxsize=64)
-def _functions_by_line(file: str) -> dict[int, _Function]:
-    functions = (node for node in ast.walk(_module(file)) if isinstance(node, _FUNCTIONS))
-    return {min(part.lineno for part in (node, *node.decorator_list)): node for node in functions}
+def _definitions_by_line(file: str) -> dict[int, _NamedFunction | ast.ClassDef]:
+    nodes = (node for node in ast.walk(_module(file)) if isinstance(node, (*_NAMED_FUNCTIONS, ast.ClassDef)))
+    return {min(part.lineno for part in (node, *node.decorator_list)): node for node in nodes}
 
 
-def _reached(function: _Function, module: ast.Module) -> tuple[list[ast.stmt], set[str]]:
-    """Return the function with the module's statements that it leads to, and all names that these mention."""
-    classes = (node.body for node in module.body if isinstance(node, ast.ClassDef) and function in node.body)
-    others = [node for body in (module.body, *classes) for node in body if not _is_test_or_fixture(node)]
-    reached: list[ast.stmt] = [function]
-    names = _names(function.body)
+def _global_value(node: ast.expr, names: set[str], namespace: dict[str, Any]) -> Any:
+    """Return the value of a global name or of a module's attribute, or None."""
+    if isinstance(node, ast.Attribute):
+        owner = _global_value(node.value, names, namespace)
+        return vars(owner).get(node.attr) if isinstance(owner, ModuleType) else None
+    return namespace.get(node.id) if isinstance(node, ast.Name) and node.id in names else None
+
+
+def _reached(start: Sequence[ast.AST], module: ast.Module) -> list[ast.AST]:
+    """Return these nodes with the module's statements that they lead to."""
+    others = [node for node in module.body if not _is_test_or_fixture(node)]
     objects = {name for node in others if isinstance(node, ast.Assign | ast.AnnAssign) for name in _defined(node)}
+    reached, names = list(start), _global_names(start)
     while added := [node for node in others if node not in reached and _is_named(node, names, names & objects)]:
         reached += added
-        names |= _names(added)
-    return reached, names
+        names |= _global_names(added)
+    return reached
 
 
 def _is_test_or_fixture(statement: ast.stmt) -> bool:
-    return isinstance(statement, (*_FUNCTIONS, ast.ClassDef)) and (
+    return isinstance(statement, (*_NAMED_FUNCTIONS, ast.ClassDef)) and (
         statement.name.lower().startswith("test") or "fixture" in _names(statement.decorator_list)
     )
 
@@ -120,12 +218,36 @@ def _defined(statement: ast.stmt) -> set[str]:
     return set()
 
 
+def _global_names(parents: Iterable[ast.AST]) -> set[str]:
+    """Return the names that these nodes use, without the variables of their functions."""
+    names: set[str] = set()
+    for parent in parents:
+        if isinstance(parent, _FUNCTIONS):
+            nodes = list(_own_nodes(parent))
+            local = {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
+            local |= {node.arg for node in nodes if isinstance(node, ast.arg)}
+            names |= _global_names([parent.args, *_body(parent)]) - local
+        elif isinstance(parent, ast.Name):
+            names.add(parent.id)
+        else:
+            names |= _global_names(ast.iter_child_nodes(parent))
+    return names
+
+
+def _body(function: _Function) -> Sequence[ast.AST]:
+    return [function.body] if isinstance(function, ast.Lambda) else function.body
+
+
 def _names(parents: Iterable[ast.AST]) -> set[str]:
     return {name for parent in parents for node in ast.walk(parent) if (name := _name(node))}
 
 
 def _name(node: ast.AST | None) -> str:
     return node.id if isinstance(node, ast.Name) else node.attr if isinstance(node, ast.Attribute) else ""
+
+
+def _name_of_code(function: _Function) -> str:
+    return "<lambda>" if isinstance(function, ast.Lambda) else function.name
 
 
 def _own_nodes(parent: ast.AST) -> Iterator[ast.AST]:
@@ -137,40 +259,62 @@ def _own_nodes(parent: ast.AST) -> Iterator[ast.AST]:
 
 
 def _assertions(function: _Function) -> Iterator[tuple[range, bool]]:
-    """Yield the lines of each of a function's own assertions, and whether it is outside every `except` clause."""
-    nodes = list(_own_nodes(function))
+    """Yield the lines of each of a function's own assertions, and whether it should run if there is no error."""
+    nodes, error = list(_own_nodes(function)), _error_argument(function)
     on_error = {inner for node in nodes if isinstance(node, ast.ExceptHandler) for inner in _own_nodes(node)}
     for node in nodes:
+        is_due = node not in on_error
         match node:
-            case ast.Assert() if not _always_fails(node, function):
+            case ast.Assert() if _names([node.test]) and not _always_fails(node, error):
                 place: ast.stmt | ast.expr = node
-            case ast.If() if any(_always_fails(inner, function) for inner in (*node.body, *node.orelse)):
-                place = node.test
             case ast.Call() if _asserts(_name(node.func)):
                 place = node
+            case _ if (choice := _choice(node)) and any(_always_fails(branch, error) for branch in choice[1]):
+                place, is_due = choice[0], is_due and error is None
             case _:
                 continue
-        yield range(place.lineno, (place.end_lineno or place.lineno) + 1), node not in on_error
+        yield range(place.lineno, (place.end_lineno or place.lineno) + 1), is_due
+
+
+def _choice(node: ast.AST) -> tuple[ast.expr, Sequence[ast.AST]] | None:
+    """Return the condition of a choice, and the code that depends on it."""
+    match node:
+        case ast.If():
+            return node.test, [*node.body, *node.orelse]
+        case ast.IfExp():
+            return node.test, [node.body, node.orelse]
+        case ast.BoolOp():
+            return node.values[0], node.values[1:]
+        case ast.Match():
+            return node.subject, [statement for case in node.cases for statement in case.body]
+    return None
+
+
+def _error_argument(function: _Function) -> str | None:
+    """Return the only argument of a handler of errors, which is not called without one."""
+    match [argument.arg for argument in function.args.args if argument.arg != "self"]:
+        case [name] if _ERROR.search(name) or _ERROR.search(_name_of_code(function)):
+            return name
+    return None
 
 
 def _asserts(called: str) -> bool:
     return called in ("raises", "warns") or (called.startswith("assert") and called not in _OURS)
 
 
-def _always_fails(statement: ast.stmt, function: _Function) -> bool:
-    match statement:
-        case ast.Assert(test=ast.Constant(value=value)):
-            return not value
-        case ast.Assert(test=ast.UnaryOp(op=ast.Not(), operand=ast.Constant(value=value))):
-            return bool(value)
+def _always_fails(node: ast.AST, error: str | None) -> bool:
+    match node:
         case ast.Assert(
             test=ast.UnaryOp(op=ast.Not(), operand=ast.Name(id=name))
             | ast.Compare(left=ast.Name(id=name), ops=[ast.Is()], comparators=[ast.Constant(value=None)])
         ):
-            # A handler whose only argument is an error is not called without one.
-            return [argument.arg for argument in function.args.args if argument.arg != "self"] == [name]
+            return name == error
+        case ast.Assert(test=ast.Constant(value=value)):
+            return not value
+        case ast.Assert():
+            return not _names([node.test])  # such as `assert 1 == 0`
         case ast.Raise(exc=raised):
             return _name(raised.func if isinstance(raised, ast.Call) else raised) == "AssertionError"
-        case ast.Expr(value=ast.Call(func=called)):
+        case ast.Expr(value=ast.Call(func=called)) | ast.Call(func=called):
             return _name(called) == "fail"
     return False

@@ -10,7 +10,7 @@ import pytest
 
 from fencepost.harness.property.context import context
 from fencepost.harness.property.plugin import fixtures, settings
-from fencepost.harness.property.plugin.assertion_search import Assertion, assertions_in_handlers
+from fencepost.harness.property.plugin.assertion_search import Assertion, assertions_of
 from fencepost.harness.runtime.frameworks import of_pytest
 
 #: The slots of `sys.monitoring`, those first that no debugger, coverage tool or profiler expects. Hypothesis takes 3.
@@ -61,8 +61,9 @@ def pytest_runtest_setup(item: pytest.Item) -> Generator[None]:
     may_have_cluster = "fencepost.testing" in sys.modules or settings.requested(item)
     if isinstance(item, pytest.Function) and may_have_cluster:
         definitions = [own[-1] for own in of_pytest.definitions_of(item).values() if own]
-        assertions = assertions_in_handlers(
-            item.function,
+        assertions = assertions_of(
+            item.obj,
+            item.callspec.params.values() if hasattr(item, "callspec") else (),
             [definition.func for definition in definitions if definition.scope == "function"],
             [definition.func for definition in definitions if definition.scope != "function"],
         )
