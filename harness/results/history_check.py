@@ -142,8 +142,13 @@ def check_history(
     data: dict[str, Any] = outcome_to_data(outcome) | {"verdict": verdict}
     analysis = None if outcome.searched is None or not outcome.is_recording else outcome.searched.analysis
     result = HistoryResult(verdict, outcome.evidence, data["violations"], data, analysis, summary)
-    recording = SAVED_RECORDINGS.pop(Path(path).resolve(), None) if isinstance(path, str | Path) else path
-    return recording.concluded(result) if isinstance(recording, RecordedHistory) else result
+    if isinstance(path, RecordedHistory):
+        concluded: HistoryResult = path.concluded(result)
+        return concluded
+    for file in [path] if isinstance(path, str | Path) else path:
+        if (recording := SAVED_RECORDINGS.pop(Path(file).resolve(), None)) is not None:
+            result = recording.concluded(result)
+    return result
 
 
 def with_claims(result: HistoryResult, claims: Sequence[Claim]) -> HistoryResult:

@@ -78,7 +78,9 @@ def _execute(system: System, steps: Interleaving | list[list[Call]], timeout_s: 
         finish(system.start())
         if isinstance(steps, Interleaving):
             return Turns(system, steps, progress).run(), progress
-        return _run_rounds(system, steps, timeout_s, loop, progress), progress
+        is_over = threading.Event()
+        cleanup.callback(is_over.set)
+        return _run_rounds(system, steps, timeout_s, loop, progress, is_over), progress
 
 
 def _no_overlap(system: System, steps: Interleaving | list[list[Call]]) -> str:
@@ -113,7 +115,12 @@ def _rounds(plan: Iterable[Iterable[Call | tuple[Any, ...]]]) -> list[list[Call]
 
 
 def _run_rounds(
-    system: System, rounds: list[list[Call]], timeout_s: float, loop: SystemLoop, progress: Progress
+    system: System,
+    rounds: list[list[Call]],
+    timeout_s: float,
+    loop: SystemLoop,
+    progress: Progress,
+    is_over: threading.Event,
 ) -> Recording:
     recording, begin_ns = Recording(system=type(system).__qualname__), time.monotonic_ns()
     timeout = CallOutcome(known=False, kept=True, why=f"no answer within {timeout_s:g} s")
@@ -121,7 +128,7 @@ def _run_rounds(
     late: dict[int, tuple[_Attempt, int]] = {}
     for calls in rounds:
         attempts = [_Attempt(call, loop) for call in calls if call.client not in late]
-        start = CommonStart(len(attempts))
+        start = CommonStart(len(attempts), is_over)
         for attempt in attempts:
             progress.before(attempt.call, time.monotonic_ns() - begin_ns)
         for attempt in attempts:

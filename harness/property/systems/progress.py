@@ -43,7 +43,7 @@ class Progress:
 
     def may_block(self, call: Call, until: int) -> bool:
         """Return whether a call that still waits at this time may wait for ever."""
-        return call.f in self._system.blocking or self._has_fault_before(until)
+        return call.f in self._system.blocking or self._has_fault_before(until, but=call)
 
     @property
     def has_doubtful_block(self) -> bool:
@@ -68,17 +68,18 @@ class Progress:
             )
         return failures
 
-    def _has_fault_before(self, time: int) -> bool:
+    def _has_fault_before(self, time: int, but: Call | None = None) -> bool:
         return any(
             call.f in self._system.faults and called < time and outcome.kept and outcome.reached
             for call, called, _, outcome in self._calls
-            if not outcome.is_blocked  # it may be a victim of the deadlock
+            if call is not but and not outcome.is_blocked  # it may be a victim of the deadlock
         )
 
     def _lost_listener(self) -> tuple[int, str] | None:
         """Find the exit of a server that `why_down` does not know: it has answered, and then refuses connections."""
         calls = [end for end in self._calls if end.call.f not in self._system.faults]
-        last_answered = max((end.called for end in calls if end.outcome.known), default=None)
+        answered = (end.called for end in calls if end.outcome.known and not end.outcome.has_no_listener)
+        last_answered = max(answered, default=None)
         for call, called, ended, outcome in calls:
             if outcome.has_no_listener and last_answered is not None and called > last_answered:
                 return ended, f"the system stopped listening before {call.f} of client {call.client} ({outcome.why})"

@@ -9,6 +9,7 @@ that example aside and `note_tested` counts the others; the test fails if too fe
 indeterminate one.
 """
 
+import threading
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field
 from itertools import pairwise
@@ -183,7 +184,10 @@ class Recording:
         has_failed = result.verdict == INVALID or summary.is_undecided
         if failure := summary.words if has_failed else self._untested(result, model):
             note_tested((self.system, summary.model))
-            raise NotLinearizable(f"{failure}\nwhat the clients saw:\n{self.words()}")
+            error = NotLinearizable(f"{failure}\nwhat the clients saw:\n{self.words()}")
+            if threading.current_thread() is not threading.main_thread():  # the error may never reach the test
+                context.unread.add(error, error.__str__, "Call assert_valid in the test's own thread.")
+            raise error
         self._has_passed = True
         return self
 
@@ -214,7 +218,12 @@ class Recording:
         elif result.verdict == VALID:
             result = result if require(reasons) else with_claims(result, claims)
         elif currently_in_test_context():  # an example that tests nothing settles no claim
-            require({subject: why for subject, why in reasons.items() if why})
+            why_empty = printable("; ".join(result.evidence.reasons))
+            why_wasted = f"the examples with faults or overlapping calls show nothing: {why_empty}"
+            for subject, why in reasons.items():
+                if why is None and context.required.reasons.get(subject):  # the earlier reason is no longer true
+                    context.required.reasons[subject] = why_wasted
+            require({subject: why or why_wasted for subject, why in reasons.items()})
         return watched_result(result)
 
     def _claims(self) -> list[Claim]:

@@ -22,10 +22,13 @@ _SHARE, _PAUSE_S = 0.5, 1e-5
 
 
 class CommonStart:
-    """Holds back each call of a round until all have begun."""
+    """Holds back each call of a round until all have begun.
 
-    def __init__(self, calls: int) -> None:
-        self._lock, self._calls = threading.Lock(), calls
+    is_over: is set when the plan has ended.
+    """
+
+    def __init__(self, calls: int, is_over: threading.Event) -> None:
+        self._lock, self._calls, self._is_over = threading.Lock(), calls, is_over
         self._arrived: set[int] = set()
         self._all_arrived: Future[None] = Future()
         self._all_arrived.set_running_or_notify_cancel()  # a cancelled task must not cancel the others
@@ -49,13 +52,13 @@ class CommonStart:
         a coverage tool traces it.
         """
         if self._calls == 1 or sys.gettrace() is not None:
-            return _result_of(invoke())
+            return _result_of(invoke(), self._is_over)
         random, lines = Random(), 0
 
         def trace(frame: FrameType, event: str, _: Any) -> Any:
             nonlocal lines
             if event == "call":
-                return None if frame.f_code is _result_of.__code__ else trace
+                return None if frame.f_code in (_result_of.__code__, threading.Event.is_set.__code__) else trace
             if event == "line":
                 lines += 1
                 if lines == 1:
@@ -69,17 +72,21 @@ class CommonStart:
 
         sys.settrace(trace)
         try:
-            return _result_of(invoke())
+            return _result_of(invoke(), self._is_over)
         finally:
             sys.settrace(None)
 
 
-def _result_of(made: Any) -> Any:
-    """Run a generator to its end and return its result. In a thread, its yields are not needed."""
+def _result_of(made: Any, is_over: threading.Event) -> Any:
+    """Run a generator to its end and return its result. In a thread, its yields are not needed.
+
+    One that still waits at the end of the plan is closed, or it would take the processor from all later tests.
+    """
     if type(made) is not GeneratorType:
         return made
-    while True:
+    while not is_over.is_set():
         try:
             made.send(None)
         except StopIteration as end:
             return end.value
+    return made.close()

@@ -18,8 +18,8 @@ from collections.abc import Sequence
 from copy import deepcopy
 from typing import Any, NamedTuple
 
-#: A fault that raises one of these did not reach the system: wrong path, no process, no permission or no listener.
-_NOT_REACHED = (FileNotFoundError, NotADirectoryError, PermissionError, ProcessLookupError, ConnectionRefusedError)
+#: A fault that raises one of these did not reach the system: wrong path, no process or no permission.
+_NOT_REACHED = (FileNotFoundError, NotADirectoryError, PermissionError, ProcessLookupError)
 
 
 class Refused(Exception):
@@ -114,14 +114,20 @@ def answered(result: Any) -> CallOutcome:
 
 def outcome_of(system: System, error: Exception) -> CallOutcome:
     """Return the outcome of a call that raised this error. An unexpected error is raised again."""
+    why, has_no_listener = str(error) or type(error).__name__, _is_refused_connection(error)
     if isinstance(error, Refused):
-        return CallOutcome(known=True, kept=False, why=str(error) or type(error).__name__)
+        return CallOutcome(known=True, kept=False, why=why, has_no_listener=has_no_listener)
     if isinstance(error, (Unclear, *system.unclear)):
-        return CallOutcome(
-            known=False,
-            kept=True,
-            why=str(error) or type(error).__name__,
-            reached=not isinstance(error, _NOT_REACHED),
-            has_no_listener=isinstance(error, ConnectionRefusedError),
-        )
+        reached = not has_no_listener and not isinstance(error, _NOT_REACHED)
+        return CallOutcome(known=False, kept=True, why=why, reached=reached, has_no_listener=has_no_listener)
     raise error
+
+
+def _is_refused_connection(error: BaseException | None) -> bool:
+    """Whether the error is a refused connection, or wraps one as urllib, requests and most adaptors do."""
+    seen: set[int] = set()
+    # A timeout or a reset during the handling of a refusal comes from another attempt, which did connect.
+    while error is not None and id(error) not in seen and not isinstance(error, ConnectionError | TimeoutError):
+        seen.add(id(error))
+        error = error.__cause__ or error.__context__
+    return isinstance(error, ConnectionRefusedError)

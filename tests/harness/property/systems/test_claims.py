@@ -6,6 +6,7 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from urllib.error import URLError
 
 import pytest
 from suite.plugged_pytest import assert_only_these_fail, failures
@@ -14,7 +15,7 @@ from fencepost import check_history
 from fencepost.harness.property.context import context
 from fencepost.harness.property.systems import exercise as rounds
 from fencepost.histories.errors import InputError
-from fencepost.testing import Call, Interleaving, NotLinearizable, ProcessSystem, System, exercise
+from fencepost.testing import Call, Interleaving, NotLinearizable, ProcessSystem, Refused, System, Unclear, exercise
 
 ADD, READ = Call(0, "add", 1), Call(0, "read")
 
@@ -125,6 +126,41 @@ def test_an_exit_needs_an_earlier_fault(system: type[System], words: str) -> Non
     assert words_of(Call(9, "cut"), Call(0, "add", 3)) == "valid"
 
 
+@pytest.mark.parametrize("wrapper", [URLError, Refused, Unclear])
+def test_a_refused_connection_is_noticed_inside_another_error(wrapper: type[Exception]) -> None:
+    class Wrapping(Remote):
+        def invoke(self, client: int, f: str, argument: Any) -> Any:
+            try:
+                return super().invoke(client, "read", 3 if f == "cut" else argument)
+            except ConnectionRefusedError as error:
+                raise wrapper(error) from None
+
+    recording = exercise(Wrapping(), [[ADD], [READ], [Call(0, "add", 3)]], faults=())
+    assert "stopped listening" in (result := recording.check("counter")).words()
+    assert result.verdict == "invalid"
+    recording = exercise(Wrapping(), [[ADD], [READ], [Call(9, "cut")], [READ]], faults=())
+    assert (recording.check("counter").verdict, recording.disturbed) == ("invalid", False)
+
+
+def test_a_blocked_fault_does_not_explain_itself_and_stops_spinning(monkeypatch: pytest.MonkeyPatch) -> None:
+    is_closed = threading.Event()
+
+    class Stuck(Leaky):
+        def invoke(self, client: int, f: str, argument: Any) -> Iterator[None]:
+            if f == "cut":
+                try:
+                    while True:
+                        yield
+                finally:
+                    is_closed.set()
+            return (yield from super().invoke(client, f, argument))
+
+    monkeypatch.setattr(rounds, "_LEAST_GRACE_S", 0)
+    with pytest.raises(NotLinearizable, match=r"cut\(\) of client 9 never returned"):
+        exercise(Stuck(), [[ADD], [READ], [Call(9, "cut")]], timeout_s=0.5, faults=()).assert_valid("counter")
+    assert is_closed.wait(30)
+
+
 class Racy(System):
     def start(self) -> None:
         self.value = 0
@@ -171,6 +207,7 @@ def test_the_faults_of_a_test_must_be_declared() -> None:
 
 
 TESTS = """
+from concurrent.futures import ThreadPoolExecutor
 import pytest
 from hypothesis import assume, given, settings, strategies as st
 from fencepost import check_history
@@ -199,6 +236,9 @@ PLAN = [[Call(0, "add", 1)], [Call(0, "read")]]
 def test_unchecked(): print(exercise(Good(), PLAN).words())
 def test_only_saved(tmp_path): exercise(Good(), PLAN).save(tmp_path / "h.edn")
 def test_checked_as_a_file(tmp_path): assert check_history(exercise(Good(), PLAN).save(tmp_path / "h"), "counter")
+def test_checked_in_a_list(tmp_path): assert check_history([exercise(Good(), PLAN).save(tmp_path / "h")], "counter")
+def test_lost_in_a_thread():
+    with ThreadPoolExecutor() as pool: pool.submit(exercise(Wrong(), PLAN).assert_valid, "counter")
 def test_only_reported(tmp_path): exercise(Wrong(), PLAN).report(tmp_path / "h.html", "counter")
 def test_valid_report(tmp_path): exercise(Good(), PLAN).report(tmp_path / "h.html", "counter")
 def test_unread_analysis(): print(exercise(Wrong(), PLAN).check("counter").words())
@@ -225,6 +265,10 @@ def test_rejected_example(plan, is_kept):
 def test_no_overlap(plan): exercise(Atomic(), plan).assert_valid("counter")
 
 @FEW
+@given(interleavings({"add": st.just(1)}))
+def test_overlap_without_reads(plan): assert exercise(Good(), plan).check("counter").verdict != "invalid"
+
+@FEW
 @given(interleavings(CALLS))
 def test_sequential(plan): exercise(Atomic(), plan, sequential=True).assert_valid("counter")
 
@@ -242,12 +286,14 @@ def test_a_test_without_evidence_fails(tmp_path: Path) -> None:
     expected = {
         "test_unchecked": "a recording of Good was not checked",
         "test_only_saved": "was not checked",
+        "test_lost_in_a_thread": "in the test's own thread",
         "test_only_reported": "was not checked",
         "test_unread_analysis": "INVALID: read() -> 7",
         "test_unread_result": "INVALID: read() -> 7",
         "test_no_counterexample": "UNKNOWN: ",
         "test_plan_without_fault": "declares the fault cut",
         "test_no_overlap": "no two calls of Atomic overlapped",
+        "test_overlap_without_reads": "overlapping calls show nothing",
         "test_one_fault_of_two": "declares the fault wipe",
     }
     assert_only_these_fail(failures(tmp_path, TESTS), expected)
