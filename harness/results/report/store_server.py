@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
-from fencepost.checkers.core.verdict import Verdict
+from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.harness.results.report.campaign.files import stored_campaign_page
 from fencepost.harness.results.report.campaign.summary import SUMMARIES
 from fencepost.harness.results.report.page import page
@@ -134,7 +134,9 @@ def _run_row(name: str, run: Path) -> dict[str, Any]:
     row = {"name": name, "stored": _time(run / REPLAY), "replay": replay_line(str(run))}
     try:
         report = stored_report(run)
-        verdict = _verdict(run, tuple(path.stat().st_ctime_ns for path in (run / RESULTS, run_file(run, HISTORY))))
+        changed_ns = tuple(path.stat().st_ctime_ns for path in (run / RESULTS, run_file(run, HISTORY)))
+        # Only VALID depends on the history's being whole, and most stored runs have failed.
+        verdict = _verdict(run, changed_ns) if report.verdict == VALID else report.verdict
     except FencepostError as error:
         return {**row, "verdict": "unreadable", "rules": str(error), "faults": "", "engine": "", "mode": "", "seed": ""}
     cluster = report.run.cluster if report.run else None

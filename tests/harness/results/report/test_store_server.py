@@ -79,6 +79,12 @@ def test_a_name_of_another_machine_is_refused(server: StoreServer) -> None:
     assert _get(server, "/", Host="localhost:1")[0] == 200
 
 
+def test_the_list_reads_no_history_of_a_failed_run(server: StoreServer) -> None:
+    (server.store / "kraft-1" / "history.jsonl").write_text("not JSON")
+    assert re.search(r'"name": ?"kraft-1",[^{}]*"verdict": ?"invalid"', _get(server, "/")[1])
+    assert _get(server, "/runs/kraft-1/report")[0] == 422
+
+
 def test_a_run_that_cannot_be_read_says_why(server: StoreServer) -> None:
     status, text = _get(server, "/runs/%3Cimg%20src%3Dx%3E/report")
     assert (status, "results are a JSON object" in text, "<img" in text) == (422, True, False)
