@@ -70,16 +70,18 @@ CONTROLS = {
     "RAFT-UNSYNCED-START": ("syncing:log", "synced:log"),
 }
 #: The same as `SHOWN` for older releases.
-SHOWN_EARLIER = {"KAFKA-20839": "NoUnexplainedExit"}  # each controller finds no metadata.version
+SHOWN_EARLIER = {
+    "KAFKA-20839": "NoUnexplainedExit",  # each controller finds no metadata.version
+    "ZK-LOST-SETTING": "AcknowledgedMetadataWrite",
+    "ZK-SKIPPED-MARKER": "NoHangingTransaction",
+}
 #: The same for the schedule's own seed alone. The first is the harm of REMOVED-LEADER-STAYS, which follows its own.
 BROKEN_BY_OWN_SEED = {
     "ONLY-VOTER-AWAY": "EventuallyUnfenced",
     "KAFKA-18137": "TxnAtomicity",
     "KAFKA-19163": "CommittedOffsetReadable",
     "KAFKA-19522": "NoFencedBrokerInIsr",
-    "ZK-LOST-SETTING": "AcknowledgedMetadataWrite",
     "ZK-REASSIGNMENT-CHANGED": "IsrEventuallyConverges",
-    "ZK-SKIPPED-MARKER": "NoHangingTransaction",
 }
 #: Kafka does what the flaw says, but its rules need a server's internal state. A flaw -> what the history shows.
 WITHOUT_RULE = {
