@@ -213,6 +213,8 @@ class Header(_TypedObject):
     repeats_final_reads: bool = False
     #: Whether the heal closes the clients' connections to lost processes and failed nodes. Not so in earlier releases.
     closes_dead_connections: bool = False
+    #: Whether clients need DESCRIBE_CONFIGS and ALTER_CONFIGS for a topic's settings. Not so in earlier releases.
+    has_config_permissions: bool = False
     #: What hand-written operations must test, and their `acks` other than -1.
     asked_operations: Sequence[str] = ()
     asked_acks: Sequence[int] = ()
@@ -285,6 +287,16 @@ class Header(_TypedObject):
     def is_real_kafka(self) -> bool:
         """Whether the history comes from real brokers, with Fencepost's own clients."""
         return self.target == "kafka"
+
+    @property
+    def has_virtual_clock(self) -> bool:
+        """Whether computing takes no time, so that a busy machine cannot make a node miss a deadline."""
+        return self.target is None or self.virtual_time
+
+    @property
+    def shows_server_state(self) -> bool:
+        """Whether servers report their own state when it changes. Real ones show it only by what they send or write."""
+        return self.target is None
 
     @property
     def has_transactions(self) -> bool:

@@ -177,6 +177,11 @@ class Count(StrEnum):
     #: The clients' reads that the specification has checked, and those among them that it has not let be stale.
     READS = "reads"
     STRICT_READS = "strict_reads"
+    #: The clients' requests, those among them that no disturbance excused, and the same for those with an error.
+    ATTEMPTS = "attempts"
+    STRICT_ATTEMPTS = "strict_attempts"
+    FAILED_ATTEMPTS = "failed_attempts"
+    STRICT_FAILED_ATTEMPTS = "strict_failed_attempts"
 
 
 @dataclass(slots=True)

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator
 
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.acls import PERMISSIONS
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
@@ -16,7 +17,7 @@ def has_authorizer(header: Header) -> bool:
     return bool(header.principals) and header.properties.get("authorizer.class.name") != ""
 
 
-def needed_permissions(invocation: Event, completion: Event) -> Iterator[tuple[str, str, str]]:
+def needed_permissions(header: Header, invocation: Event, completion: Event) -> Iterator[tuple[str, str, str]]:
     """Yield the permissions that a successful request needed: (operation, resource type, resource name)."""
     match invocation, completion:
         case ev.Produce(), _ if invocation.acks != 0:
@@ -29,10 +30,8 @@ def needed_permissions(invocation: Event, completion: Event) -> Iterator[tuple[s
         case ev.FetchOffsets(), _:
             yield "DESCRIBE", "group", invocation.key
             yield from _on_topics("DESCRIBE", invocation.partitions)
-        case ev.AlterConfig(as_client=True), _:
-            yield "ALTER", "topic", invocation.key
-        case ev.DescribeConfig(), _:
-            yield "DESCRIBE", "topic", invocation.key
+        case ((ev.AlterConfig(as_client=True) | ev.DescribeConfig()), _) if header.has_config_permissions:
+            yield *PERMISSIONS[invocation.f], invocation.key
 
 
 def _on_topics(operation: str, partitions: Iterable[str]) -> Iterable[tuple[str, str, str]]:

@@ -5,6 +5,7 @@ from functools import cached_property
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from fencepost.checkers.state.event_index import EventIndex
+from fencepost.checkers.state.spans import Span
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK
 from fencepost.histories.header import OPERATORS_PROCESS, Header
@@ -22,6 +23,11 @@ class ClientCall(NamedTuple, Generic[K]):  # noqa: UP046
     asked: K
     answer: K
     client: int | None
+
+    @property
+    def span(self) -> Span:
+        """The time from its invocation to its completion."""
+        return Span(self.asked.time_us, self.answer.time_us)
 
     @property
     def is_ok(self) -> bool:

@@ -5,94 +5,48 @@ begins by 15 s may be as old as 5 s. A fault on a client disturbs only that clie
 partition. In KRaft mode, a fault on a broker leaves the other brokers' copies alone. Any server's fault can fail any
 request, because a client may ask any broker for metadata. Disturbances that overlap count as one.
 
-A cluster also settles while one server is away and nothing else happens. That time is a *lull*.
+A server that is only absent, such as a killed broker, disturbs the cluster when it leaves and when it returns. In
+between, it disturbs only what has a shortage (see `shortages`). The times to settle are those of `time_limits`.
 """
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
-from typing import NamedTuple
 
-from fencepost.checkers.core.observations import NEVER, has_known_timing, metadata_spread_us
+from fencepost.checkers.core.observations import NEVER, has_known_timing
 from fencepost.checkers.state.client_calls import ClientCalls
 from fencepost.checkers.state.event_index import EventIndex
+from fencepost.checkers.state.internal_topics import INTERNAL_TOPICS
+from fencepost.checkers.state.shortages import Absence, Shortages
+from fencepost.checkers.state.spans import ALWAYS, Span, merged
+from fencepost.checkers.state.time_limits import BUSY_US, TimeLimits
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import index_of, topic_of
 
-#: How long a change may take to reach every broker of a healthy cluster in real time, and in virtual time.
-_REAL_SPREAD_US, _VIRTUAL_SPREAD_US = 5_000_000, 2_400_000
-#: How long a coordinator's thread may be busy before it handles a change of its role.
-BUSY_US = 1_000_000
 #: A deposed coordinator may be seen this late, and may take as long to resign.
 _RESIGNATION_US = 2_000_000
 #: Without a fault, a broker resigns as coordinator within this time after its first fetch from its successor.
 _PROMPT_RESIGNATION_US = 100_000
-#: Kafka's default of request.timeout.ms and of socket.connection.setup.timeout.max.ms.
-_CONNECTION_US = 30_000_000
 #: The default of networkaddress.cache.ttl, for which a JVM uses an old address.
 _CACHED_ADDRESS_US = 30_000_000
 #: Kafka's default of default.api.timeout.ms.
 _ADMIN_CALL_US = 60_000_000
 _STOPS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
-#: These can leave a partition or the quorum without a leader, although they have ended.
-_DAMAGES = (
-    Trait.WIPES_DISK | Trait.FAILS_LOG_DIRECTORY | Trait.CHANGES_BROKERS | Trait.CHANGES_VOTERS | Trait.FAILS_WRITES
-)
-
-
-class Span(NamedTuple):
-    """The time of one disturbance, or of several that overlap."""
-
-    from_us: int
-    until_us: int
-
-    def has(self, time_us: int) -> bool:
-        return self.from_us <= time_us <= self.until_us
-
-
-def merged(spans: Iterable[Span]) -> list[Span]:
-    """Return the spans in order, with those that overlap as one."""
-    result: list[Span] = []
-    for span in sorted(spans):
-        if result and span.from_us <= result[-1].until_us:
-            result[-1] = Span(result[-1].from_us, max(span.until_us, result[-1].until_us))
-        else:
-            result.append(span)
-    return result
-
-
-def _without(spans: Iterable[Span], lulls: Iterable[Span]) -> list[Span]:
-    result = merged(spans)
-    for lull in lulls:
-        parts = (
-            (Span(one.from_us, min(one.until_us, lull.from_us)), Span(max(one.from_us, lull.until_us), one.until_us))
-            for one in result
-        )
-        result = [part for pair in parts for part in pair if part.from_us <= part.until_us]
-    return result
+#: A broker does not use a log directory again until it restarts.
+_FAILS_DISK = Trait.FAILS_LOG_DIRECTORY | Trait.FAILS_WRITES
 
 
 class Disturbances:
-    """Says when copies may be stale, and when requests may fail. Ask only when the history has ended.
+    """Says when copies may be stale, and when requests may fail. Ask only when the history has ended."""
 
-    spread_us: the time in which a change reaches every broker of a healthy cluster.
-    """
-
-    def __init__(self, header: Header, events: EventIndex, calls: ClientCalls) -> None:
-        self._header, self._events, self._calls = header, events, calls
-        real_us = _VIRTUAL_SPREAD_US if header.virtual_time else _REAL_SPREAD_US
-        fetch_us = header.timing.get("replica_fetch_wait_max_us", 0)
-        self.spread_us = real_us if header.target else 2 * metadata_spread_us(header) + fetch_us
+    def __init__(self, header: Header, events: EventIndex, calls: ClientCalls, limits: TimeLimits) -> None:
+        self._header, self._events, self._calls, self._limits = header, events, calls, limits
         self._stale: dict[frozenset[int] | None, list[Span]] = {}
         self._elected: dict[str, list[Span]] = {}
-
-    def setting_us(self, name: str, default_ms: int) -> int:
-        """Return a property of the brokers or the consumers that is in milliseconds."""
-        given = self._header.consumer_properties.get(name) or self._header.properties.get(name)
-        return round(float(given or default_ms) * 1_000)
+        self._of_objects: dict[str, list[Span]] = {}
 
     @cached_property
     def clock_error_us(self) -> int:
@@ -114,11 +68,11 @@ class Disturbances:
         header, asked = self._header, frozenset(brokers)
         reach = asked | {*header.controllers} if asked and not header.zookeepers else None
         if reach not in self._stale:
-            faults = (fault for fault in self._faults if self._hits_server(fault) and _reaches(fault, reach))
-            spans = [self._span(fault, self._return_us(fault)) for fault in faults]
-            settle_us = self._session_us + self.spread_us
-            spans += (*self._restarts(settle_us, reach), *self._early_returns(settle_us))
-            self._stale[reach] = self._slow_work or _without(spans, (lull for _, lull in self._lulls))
+            settle_us = self._limits.catch_up_us
+            spans = [*self._of_servers(settle_us, reach), *self._early_returns(settle_us)]
+            # A broker that is paused answers, when it resumes, what it had read before.
+            spans += (span for node, span in self._silent_brokers if reach is None or node in reach)
+            self._stale[reach] = self._slow_work or merged(spans)
         return self._stale[reach]
 
     def of_coordinator(self, group: str, read: Span) -> list[Span]:
@@ -138,66 +92,105 @@ class Disturbances:
 
     # --- what can fail ------------------------------------------------------------------------------------------------
 
-    def of_requests(self, client: int | None, needed: Iterable[str], can_spare_broker: bool = False) -> list[Span]:
+    def of_requests(self, client: int | None, needed: Iterable[str]) -> list[Span]:
         """Return when a client's requests may fail, if they need these topics or partitions."""
+        return merged([*self.of_servers(needed), *self.of_client(client)])
+
+    def of_servers(self, needed: Iterable[str]) -> list[Span]:
+        """Return when the servers may fail the requests that need these topics or partitions."""
+        return merged([*self._outages, *(span for name in needed for span in self._of_object(name))])
+
+    def of_client(self, client: int | None) -> list[Span]:
+        """Return when a fault on a client, or on its links, may fail its requests."""
         own = (fault for fault in self._faults if not self._hits_server(fault) and client in _nodes_of(fault))
-        spans = [self._span(fault, self._recovery_us(fault)) for fault in own]
-        lulls = (lull for node, lull in self._lulls if can_spare_broker or node not in self._header.brokers)
-        moves = (span for name in needed for span in self._moves(name))
-        return self._slow_work or merged([*_without(self._outages, lulls), *spans, *moves])
+        return merged(self._settled(self._time_of(fault), self._after_us(fault)) for fault in own)
+
+    def of_absent_brokers(self) -> list[Span]:
+        """Return when a request may fail that needs every broker, such as a deletion in ZooKeeper mode."""
+        return [self._settled(span) for span in self._shortages.of_brokers()]
+
+    def of_failed_disks(self) -> list[Span]:
+        """Return when a broker may run without a log directory."""
+        return [self._settled(absence.span) for absence in self._failed_disks]
+
+    def of_reassignments(self, topic: str) -> list[Span]:
+        """Return when a partition of the topic is being reassigned."""
+        return [self._settled(span) for span in self._shortages.reassignments(topic)]
+
+    @cached_property
+    def silences(self) -> list[Span]:
+        """When a broker is absent without closing its connections.
+
+        The cluster must do without it. But any attempt of a client can try that broker first, and time out. Simulated
+        work has the same effect.
+        """
+        return merged([*self._slow_work, *(span for _, span in self._silent_brokers)])
 
     def of_admin_call(self, call: Span) -> list[Span]:
         """Return how long a call of Java's Admin may wait for a server that fell silent during it.
 
         An idle KafkaAdminClient can miss request.timeout.ms, and is bound only by the deadline of the call (KIP-533).
         """
-        is_hit = any(call.has(fault.time_us) and _leaves_connections(fault) for fault in self._faults)
+        is_hit = any(call.has(fault.time_us) and not _closes_connections(fault) for fault in self._faults)
         return [Span(call.from_us, min(call.until_us, call.from_us + _ADMIN_CALL_US + BUSY_US))] if is_hit else []
+
+    def of_migration(self) -> list[Span]:
+        """Return when no controller may make a change, because a migration is between its two sides (KIP-866)."""
+        steps = self._events.all(ev.MigrationStep)
+        if not steps:
+            return []
+        return [self._settled(Span(steps[0].time_us, steps[-1].time_us if self._is_migrated else NEVER))]
+
+    @property
+    def _is_migrated(self) -> bool:
+        steps = self._events.all(ev.MigrationStep)
+        return {step.node_ for step in steps if step.step == "finalise-controller"} >= {*self._header.controllers}
 
     @cached_property
     def _outages(self) -> list[Span]:
-        spans = [Span(0, self._session_us + self.spread_us), *self._restarts(self._recovery_us(None))]
-        for fault in filter(self._hits_server, self._faults):
-            does_damage = fault.asked or fault.beyond or fault.log is not None or has_trait(fault.f, _DAMAGES)
-            spans.append(self._span(fault, NEVER if does_damage else self._recovery_us(fault)))
+        """The disturbances that can reach every object."""
+        limits = self._limits
+        spans = [Span(0, limits.session_us + limits.spread_us), *self._of_servers(limits.failover_us, None)]
         changes = self._calls.of(ev.UnregisterBroker, ev.AddController, ev.RemoveController)
-        spans += [self._until_recovered(call.asked.time_us, NEVER) for call in changes if not call.has_failed]
-        return spans
+        spans += (self._settled(call.span) for call in changes if not call.has_failed)
+        spans += (self._settled(Span(step.time_us, step.time_us)) for step in self._events.all(ev.MigrationStep))
+        spans += self._early_returns(limits.failover_us)
+        if self._header.steps:  # The rules about procedures judge the time of the steps.
+            spans += (self._settled(Span(0, heal.time_us)) for heal in self._events.all(ev.Heal))
+        return merged([*spans, *map(self._settled, self._slow_work)])
 
-    @cached_property
-    def _lulls(self) -> list[tuple[int, Span]]:
-        """Each server that a fault has taken out of a calm cluster, and the time in which the others have settled."""
-        lulls = []
-        for fault in self._faults:
-            if (node := self._spared_by(fault)) is None:
-                continue
-            stop = next(self._events.later(fault.index, ev.NodeStopped, node=node), None)
-            own_us = fault.time_us, stop.time_us if stop and has_trait(fault.f, _STOPS) else fault.time_us
-            others = [span for span in self._outages if span.from_us not in own_us]
-            is_alone = sum(one.time_us in own_us for one in self._faults) == 1
-            if is_alone and not any(span.has(fault.time_us) for span in others):
-                from_us = fault.time_us + self._return_us(fault) + (self._lag_us if node in self._header.brokers else 0)
-                ends_us = [
-                    self._span(fault, 0).until_us,
-                    *(one.from_us for one in others if one.from_us > fault.time_us),
-                ]
-                ends_us += (start.time_us for start in self._events.later(fault.index, ev.NodeStarted, node=node))
-                if from_us < min(ends_us):
-                    lulls.append((node, Span(from_us, min(ends_us))))
-        return lulls
-
-    def _spared_by(self, fault: ev.Injected) -> int | None:
-        """Return the one server that a fault silences, if the others can do without it."""
-        header = self._header
-        is_silent = has_trait(fault.f, _STOPS | Trait.PAUSES_PROCESS) or fault.f == "isolate"
-        if not is_silent or len(fault.nodes) != 1 or has_trait(fault.f, _DAMAGES) or header.mode == "migration":
-            return None
-        node, quorum = fault.nodes[0], header.zookeepers or header.voters
-        if node in header.brokers:  # Clients would wait for a broker that keeps its connections.
-            return None if node in quorum or _leaves_connections(fault) else node
-        return node if node in quorum and len(quorum) > 2 else None
+    def _of_object(self, name: str) -> list[Span]:
+        """Return the shortages of a partition or a topic, its elections and its reassignments."""
+        if name not in self._of_objects:
+            spans = [*map(self._settled, self._shortages.of(name)), *self._moves(name)]
+            spread_us = self._limits.spread_us
+            spans += (Span(time_us, time_us + spread_us) for time_us in self._shortages.moves(name))
+            if name in INTERNAL_TOPICS or topic_of(name) in INTERNAL_TOPICS:
+                # Its coordinators load their state. A broker creates the topic when the first client asks for one.
+                spans = [span.extended(BUSY_US) for span in spans]
+                created_us = min(self._shortages.moves(name), default=0)
+                spans.append(Span(max(0, created_us - self._limits.response_us), created_us))
+            self._of_objects[name] = merged(spans)
+        return self._of_objects[name]
 
     # --- the nemesis and the administrators ---------------------------------------------------------------------------
+
+    def _of_servers(self, settle_us: int, reach: frozenset[int] | None) -> Iterator[Span]:
+        """Yield the disturbances of these servers, or of all. settle_us: how long each outlasts its cause."""
+        for fault in self._faults:
+            if self._hits_server(fault) and _reaches(fault, reach):
+                time = self._time_of(fault)
+                whole = self._settled(time, self._after_us(fault), settle_us)
+                if self._removed_by(fault):
+                    timeouts_us = 0 if _closes_connections(fault) else self._limits.silence_us
+                    yield Span(time.from_us, min(whole.until_us, time.from_us + timeouts_us + settle_us))
+                    yield Span(min(time.until_us, whole.until_us), whole.until_us)
+                else:
+                    yield whole
+        for node, (stopped_us, started_us), _ in self._downtimes:
+            if reach is None or node in reach:
+                yield from (self._settled(Span(at_us, at_us), 0, settle_us) for at_us in (stopped_us, started_us))
+        yield from (self._settled(span, 0, settle_us) for span in self._shortages.of_quorums())
 
     @cached_property
     def _faults(self) -> list[ev.Injected]:
@@ -207,7 +200,7 @@ class Disturbances:
     @property
     def _slow_work(self) -> list[Span]:
         """With simulated work, even a healthy server can be late."""
-        return [] if self._header.is_real_kafka or has_known_timing(self._header) else [Span(0, NEVER)]
+        return [] if self._header.is_real_kafka or has_known_timing(self._header) else [ALWAYS]
 
     def _hits_server(self, fault: ev.Injected) -> bool:
         clients = set(self._header.clients)
@@ -215,30 +208,42 @@ class Disturbances:
             return any(clients.isdisjoint(link) for link in fault.links)
         return not clients.issuperset(fault.nodes)
 
-    def _span(self, fault: ev.Injected, settle_us: int) -> Span:
-        """Return the time of a fault, with its effect on messages and disks, and the time to settle."""
+    def _time_of(self, fault: ev.Injected) -> Span:
+        """Return the time of a fault, with its effect on messages, disks and cached addresses."""
         heals = self._events.all(ev.Heal)
         if any(fault.remains and set(heal.outside) & _nodes_of(fault) for heal in heals):
             return Span(fault.time_us, NEVER)
         marks = [*heals, *(mark for mark in self._events.all(ev.EndedEarly) if mark.ended == fault.fault)]
         planned_us = NEVER if fault.remains else fault.time_us + fault.duration_us
         end_us = min([planned_us, *(mark.time_us for mark in marks if mark.index > fault.index)])
-        end_us += _CACHED_ADDRESS_US * fault.new_address
-        return self._until_recovered(fault.time_us, end_us + fault.latency_us + fault.delay_us + settle_us)
+        return Span(fault.time_us, end_us).extended(
+            fault.latency_us + fault.delay_us + _CACHED_ADDRESS_US * fault.new_address
+        )
 
-    def _until_recovered(self, from_us: int, until_us: int) -> Span:
-        """Nothing has to settle any more once the nemesis has seen all servers recover, unless one stays away."""
-        if not any(heal.outside for heal in self._events.all(ev.Heal)):
-            marks = (mark for mark in self._events.all(ev.Recovered) if mark.time_us >= from_us)
-            until_us = min([until_us, *(mark.time_us + self.spread_us for mark in marks)])
-        return Span(from_us, min(until_us, NEVER))
+    def _after_us(self, fault: ev.Injected) -> int:
+        """Return how long connections can stay silent after a fault has ended."""
+        if _closes_connections(fault):
+            return 0
+        if fault.new_address or has_trait(fault.f, _STOPS | Trait.LOSES_PACKETS | Trait.CHANGES_VOTERS):
+            return self._limits.silence_us
+        if not has_trait(fault.f, Trait.CUTS_LINKS):
+            return 0
+        # The cut can swallow the reset with which a host announces the end of its process.
+        time, nodes = self._time_of(fault), _nodes_of(fault)
+        if any(stop.node in nodes and time.has(stop.time_us) for stop in self._events.all(ev.NodeStopped)):
+            return self._limits.silence_us
+        return self._limits.retransmission_us(time.length_us)
 
-    def _restarts(self, settle_us: int, servers: Collection[int] | None = None) -> Iterator[Span]:
-        """Yield the time in which each server was down, also for an upgrade or a migration."""
-        for stop in self._events.all(ev.NodeStopped, ev.UpgradeRestart):
-            if stop.node not in self._header.clients and (servers is None or stop.node in servers):
-                start = self._events.following(stop, ev.NodeStarted)
-                yield self._until_recovered(stop.time_us, NEVER if start is None else start.time_us + settle_us)
+    def _settled(self, cause: Span, silence_us: int = 0, settle_us: int | None = None) -> Span:
+        """Return the time of a cause, and the time to settle after it; by default that of a failover.
+
+        Nothing has to settle any more once the nemesis has seen all servers recover, unless one stays away.
+        """
+        span = cause.extended(silence_us + (self._limits.failover_us if settle_us is None else settle_us))
+        if any(heal.outside for heal in self._events.all(ev.Heal)):
+            return span
+        marks = (mark for mark in self._events.all(ev.Recovered) if mark.time_us >= span.from_us)
+        return Span(span.from_us, min([span.until_us, *(mark.time_us + self._limits.spread_us for mark in marks)]))
 
     def _early_returns(self, settle_us: int) -> Iterator[Span]:
         """Yield the time from each broker's return to ZooKeeper mode until the operator deletes /controller.
@@ -246,62 +251,70 @@ class Disturbances:
         In a rollback in the wrong order, no controller sends metadata to such a broker (KIP-866).
         """
         steps = self._events.all(ev.MigrationStep)
-        for step in (one for one in steps if one.step == "zookeeper"):
-            deletion = next((one for one in steps if one.step == "delete-znodes" and one.index > step.index), None)
+        for step in (step for step in steps if step.step == "zookeeper"):
+            deletion = next((later for later in steps if later.step == "delete-znodes" and later > step), None)
             if deletion is not None:
-                yield self._until_recovered(step.time_us, deletion.time_us + settle_us)
+                yield self._settled(Span(step.time_us, deletion.time_us), 0, settle_us)
 
     def _moves(self, name: str) -> list[Span]:
-        return self._moves_by_name.get(name, [])
+        """Return the elections and reassignments that clients have requested for a partition or a topic."""
+        return [
+            call.span.extended(self._limits.spread_us)
+            for call in self._calls.of(ev.ElectLeader, ev.Reassign)
+            if not call.has_failed and name in (call.asked.key, topic_of(call.asked.key))
+        ]
 
-    @cached_property
-    def _moves_by_name(self) -> dict[str, list[Span]]:
-        """By partition and by topic, the elections and reassignments."""
-        moves: dict[str, list[Span]] = {}
-        for call in self._calls.of(ev.ElectLeader, ev.Reassign):
-            if not call.has_failed:
-                span = Span(call.asked.time_us, call.answer.time_us + self.spread_us)
-                for name in (call.asked.key, topic_of(call.asked.key)):
-                    moves.setdefault(name, []).append(span)
-        return moves
+    # --- absent servers -----------------------------------------------------------------------------------------------
 
-    # --- the times to settle ------------------------------------------------------------------------------------------
+    def _removed_by(self, fault: ev.Injected) -> Collection[int]:
+        """Return the servers that a fault takes away, if it does nothing else.
 
-    @cached_property
-    def _session_us(self) -> int:
-        on_zookeeper = self.setting_us("zookeeper.session.timeout.ms", 18_000) if self._header.zookeepers else 0
-        return max(on_zookeeper, self.setting_us("broker.session.timeout.ms", 9_000) if self._has_quorum else 0)
-
-    @property
-    def _has_quorum(self) -> bool:
-        return bool(self._header.controllers) or not self._header.zookeepers
-
-    def _return_us(self, fault: ev.Injected) -> int:
-        """Return the time after a fault in which every server catches up with the metadata."""
-        if parts := self._header.recovery_us:
-            return parts["quorum"] + parts["brokers"] + parts["connections"] * _leaves_connections(fault)
-        return max(self._session_us, _CONNECTION_US * _leaves_connections(fault)) + self.spread_us
-
-    def _recovery_us(self, fault: ev.Injected | None) -> int:
-        """Return the time after a fault or a restart in which clients are served again."""
-        has_timeouts = fault is not None and _leaves_connections(fault)
-        if parts := self._header.recovery_us:
-            return sum(parts.values()) - (0 if has_timeouts else parts["connections"])
-        return self._session_us + self._lag_us + self.spread_us + (self._silence_us if has_timeouts else 0)
-
-    @cached_property
-    def _silence_us(self) -> int:
-        """The time after which every client and follower has given up a connection that stays silent.
-
-        A replica fetcher sleeps for request.timeout.ms, and then checks whether more than that has passed
-        (NetworkClientUtils.sendAndReceive). If it wakes up on time, it sleeps once more.
+        An isolated broker is not absent if clients still reach it. It serves them old metadata.
         """
-        return max(_CONNECTION_US, 2 * int(self._header.properties.get("request.timeout.ms", 30_000)) * 1_000)
+        if has_trait(fault.f, _STOPS | Trait.PAUSES_PROCESS) and not has_trait(fault.f, Trait.CHANGES_BROKERS):
+            return fault.nodes
+        if fault.f != "isolate":
+            return ()
+        brokers, links = set(self._header.brokers).intersection(fault.nodes), set(map(tuple, fault.links or ()))
+        is_hidden = all((client, broker) in links for broker in brokers for client in self._header.clients)
+        return fault.nodes if is_hidden else ()
 
     @cached_property
-    def _lag_us(self) -> int:
-        """The time in which a leader drops a silent follower."""
-        return self.setting_us("replica.lag.time.max.ms", 30_000) * 3 // 2
+    def _silent_brokers(self) -> list[tuple[int, Span]]:
+        brokers = {*self._header.brokers, *(start.node for start in self._events.all(ev.LeaderStart))}
+        silencing = (fault for fault in self._faults if not _closes_connections(fault))
+        removed = ((node, fault) for fault in silencing for node in self._removed_by(fault))
+        return [(node, self._time_of(fault)) for node, fault in removed if node in brokers]
+
+    @cached_property
+    def _downtimes(self) -> list[Absence]:
+        """The times in which servers were down, also for an upgrade or a migration."""
+        stops = self._events.all(ev.NodeStopped, ev.UpgradeRestart)
+        servers = (stop for stop in stops if stop.node not in self._header.clients)
+        return [Absence(stop.node, self._until_start(stop.node, stop.time_us, stop.time_us)) for stop in servers]
+
+    @cached_property
+    def _failed_disks(self) -> list[Absence]:
+        absences: list[Absence] = []
+        for fault in (fault for fault in self._faults if has_trait(fault.f, _FAILS_DISK)):
+            time = self._time_of(fault)
+            partitions = fault.partitions if has_trait(fault.f, Trait.FAILS_LOG_DIRECTORY) else None
+            absences += (Absence(node, self._until_start(node, *time), partitions) for node in fault.nodes)
+        return absences
+
+    @cached_property
+    def _shortages(self) -> Shortages:
+        absences = [*self._downtimes, *self._failed_disks]
+        absences += (Absence(node, self._time_of(fault)) for fault in self._faults for node in self._removed_by(fault))
+        for call in self._calls.of(ev.UnregisterBroker):  # A process registers only once.
+            if not call.has_failed and call.asked.key.isdecimal():
+                absences.append(Absence(int(call.asked.key), self._until_start(int(call.asked.key), *call.span)))
+        return Shortages(self._header, self._events, absences)
+
+    def _until_start(self, node: int, from_us: int, earliest_us: int) -> Span:
+        """Return the time until a node's first start from `earliest_us` on."""
+        starts_us = (start.time_us for start in self._events.all(ev.NodeStarted, node=node))
+        return Span(from_us, next((start_us for start_us in starts_us if start_us >= earliest_us), NEVER))
 
     # --- coordinators -------------------------------------------------------------------------------------------------
 
@@ -317,9 +330,8 @@ class Disturbances:
         but the former leader has no say in when it should have resigned.
         """
         if home not in self._elected:
-            starts = [
-                Span(one.time_us, one.time_us + self.spread_us) for one in self._events.all(ev.LeaderStart, key=home)
-            ]
+            starts_us = (start.time_us for start in self._events.all(ev.LeaderStart, key=home))
+            starts = [Span(start_us, start_us + self._limits.spread_us) for start_us in starts_us]
             ends = merged([*starts[1:], *self.of_copies()])
             spans = (
                 Span(own.from_us, end.until_us + BUSY_US) for own in starts[1:] for end in ends if end.has(own.from_us)
@@ -365,7 +377,7 @@ def _reaches(fault: ev.Injected, servers: frozenset[int] | None) -> bool:
     return any(map(servers.issuperset, fault.links)) if fault.links else not servers.isdisjoint(fault.nodes)
 
 
-def _leaves_connections(fault: ev.Injected) -> bool:
-    """Whether peers may have to wait for a timeout, because nothing tells them that a connection is gone."""
+def _closes_connections(fault: ev.Injected) -> bool:
+    """Whether peers learn at once that a connection is gone, and so need not wait for a timeout."""
     is_closing = fault.f == "kill" or has_trait(fault.f, Trait.SHUTS_DOWN_PROCESS | Trait.RESETS_CONNECTIONS)
-    return fault.new_address or not is_closing
+    return is_closing and not fault.new_address

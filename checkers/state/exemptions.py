@@ -21,7 +21,6 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors, unregistered_on_request
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import TimingName
 from fencepost.histories.partition_names import index_of, key_of, topic_id_of, topic_of
 
@@ -161,23 +160,8 @@ def left_to_other_rule(about: Subject, request: Event) -> Exemptions:
 
 
 def stale_client(about: Subject, failure: Event) -> Exemptions:
-    """A client may ask a former leader or controller, until a failure has told it so."""
+    """After a disturbance, a client may ask a former leader or controller, until a failure has told it so."""
     yield Exemption(causes.NOT_YET_DUE, about, 0, End(failure.index))
-
-
-def unknown_topic(state: SharedState, about: Subject, poll: ev.Poll) -> Exemptions:
-    """A poll may wait for a topic that does not exist."""
-    if any(map(state.lacks_topic, poll.unlisted)):
-        yield Exemption(causes.NO_CANDIDATE, about, poll.index, End(poll.index))
-
-
-def pending_offsets(state: SharedState, group: str, timeout: Event) -> Exemptions:
-    """A fetch of a group's offsets may wait while a transaction is open in its log. NoHangingTransaction ends that."""
-    home = state.metadata.home(OFFSETS_TOPIC, group)
-    if state.timeline.all(ev.TxnOffsetsAccepted, key=group):
-        for record in state.transaction_logs.open_at_end():
-            if record.partition.key == home:
-                yield Exemption(causes.NOT_YET_DUE, group, record.event.index, End(timeout.index))
 
 
 def deleted_topic(state: SharedState, name: str, created: int | None = None) -> Exemptions:
@@ -420,8 +404,9 @@ def other_topic_id(
     """The consumer protocol assigns by topic id, so two members may own the partitions of two topics of one name."""
     ids = {gain.topic_ids.get(topic) for gain in (earlier, later)}
     may_differ = len(ids) > 1
-    if None in ids:  # A classic member receives no ids. It can have any that the coordinator has had since its epoch.
-        changes = state.timeline.all(ev.ConsumerGroupChanged, key=later.key)
+    changes = state.timeline.all(ev.ConsumerGroupChanged, key=later.key)
+    # A classic member receives no ids. It can have any that the coordinator has had since its epoch.
+    if None in ids and changes:
         since = (one.topics for one in changes if one.group_epoch >= min(earlier.generation, later.generation))
         ids.update(topics[topic][0] for topics in since if topic in topics)
         may_differ = len(ids - {None}) > 1 or state.may_be_deleted(topic, earlier.index)

@@ -27,7 +27,7 @@ from fencepost.checkers.policy.causes import LAST_REPLICA, REPLACED_LEADER, Caus
 from fencepost.checkers.policy.policy import Finding, Policy
 from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.checkers.state.event_index import EventIndex
-from fencepost.checkers.state.metadata_view import MetadataView
+from fencepost.checkers.state.metadata_view import MetadataView, effective_min_isr
 from fencepost.checkers.state.partition_ledger import (
     Acknowledgement,
     CommitMark,
@@ -150,7 +150,7 @@ class Ledger(ReplicaState):
         state = self.view.partitions.get(partition.name)
         if partition.topic_id in self.view.removed:  # The number of its replicas is no longer known.
             return min(configured, leader.min_isr)
-        required = configured if state is None or configured <= len(state.replicas) else len(state.replicas)
+        required = configured if state is None else effective_min_isr(configured, len(state.replicas))
         if state is None or leader.min_isr >= required:
             return required
         return min(required, max(leader.min_isr, self.view.fewest_replicas(partition.name, leader.known_epoch)))

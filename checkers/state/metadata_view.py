@@ -28,6 +28,12 @@ NO_LEADER = -1
 NO_LEADER_CHANGE = -2
 #: The ZkMigrationState in which ZooKeeper still owns the metadata.
 PRE_MIGRATION = 2
+_MIN_ISR = "min.insync.replicas"
+
+
+def effective_min_isr(configured: int, replicas: int) -> int:
+    """Return the ISR size that a leader needs to commit: min.insync.replicas, but at most all replicas (KIP-966)."""
+    return min(configured, replicas)
 
 
 class Registration(NamedTuple):
@@ -303,6 +309,13 @@ class MetadataView(EventRouter):
                 return value
         return str(self._properties.get(name, default))
 
+    def min_isr(self, name: str) -> int:
+        """Return a partition's effective minimum ISR, by the committed settings of its topic and of its leader."""
+        partition, topic = self.partitions[name], topic_of(name)
+        own = self.own_settings("broker", str(partition.leader)) | self.own_settings("topic", topic)
+        configured = own.get(_MIN_ISR) or self.setting(topic, _MIN_ISR, "1")
+        return effective_min_isr(int(configured), len(partition.replicas))
+
     def own_settings(self, resource_type: str, resource_name: str) -> dict[str, str]:
         """Return the dynamic settings of one topic, broker or group."""
         resource = resource_type, resource_name
@@ -313,7 +326,7 @@ class MetadataView(EventRouter):
         return [
             name
             for _, kind, fields in self.new_records
-            if kind == "ConfigRecord" and fields["name"] == "min.insync.replicas"
+            if kind == "ConfigRecord" and fields["name"] == _MIN_ISR
             for name in self.partitions
             if fields["resource_name"] in ("", topic_of(name))
         ]

@@ -29,6 +29,7 @@ from fencepost.checkers.state.metadata_branches import MetadataBranches
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.checkers.state.settings import BrokerSettings
 from fencepost.checkers.state.syncs import Syncs
+from fencepost.checkers.state.time_limits import TimeLimits
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.topic_lives import TopicLives
 from fencepost.checkers.state.transaction_logs import TransactionLogs, Written
@@ -51,6 +52,7 @@ class SharedState:
     Read the parts through this object each time, and do not change them.
     timeline: the nodes, replicas, consumers and faults, now and at any earlier event.
     calls, disturbances: at the end, the clients' operations, and when faults and changes could affect them.
+    limits: how long a correct cluster may take.
     metadata: the committed brokers, topics and partitions.
     settings: the values of a setting that each broker can hold.
     syncs: keeps `durable` of each log in the ledger: the offset up to which that replica must have synced.
@@ -76,7 +78,8 @@ class SharedState:
         self._has_zookeeper = header.mode not in ("", KRAFT) or bool(header.zookeepers)
         self.timeline = Timeline(header)
         self.calls = ClientCalls(header, self.timeline)
-        self.disturbances = Disturbances(header, self.timeline, self.calls)
+        self.limits = TimeLimits(header)
+        self.disturbances = Disturbances(header, self.timeline, self.calls, self.limits)
         self.clocks = WallClocks(self.timeline)
         self.appends = LeaderAppends(self.timeline)
         #: The highest applied metadata offset and whether a controller has it, among so many events.

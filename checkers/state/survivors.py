@@ -17,7 +17,6 @@ from fencepost.checkers.policy.causes import NO_CAUSE, NODE_MISSING, Cause
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.remote_tier import RemoteTier
-from fencepost.checkers.state.settings import MIN_ISR
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, OK, Event
@@ -114,12 +113,8 @@ class Survivors:
 
         Reads need as many replicas as writes: a new leader reports its end only after its high watermark moves.
         """
-        metadata, topic = self._state.metadata, topic_of(name)
-        partition = metadata.partitions[name]
-        replicas = list(partition.replicas)
-        # The leader can have a value of its own. Only the committed one counts, not the one that it reports.
-        own = metadata.own_settings("broker", str(partition.leader)) | metadata.own_settings("topic", topic)
-        wanted = int(own.get(MIN_ISR.name) or metadata.setting(topic, MIN_ISR.name, "1"))
+        metadata = self._state.metadata
+        replicas, wanted = list(metadata.partitions[name].replicas), metadata.min_isr(name)
         if len(self.among(replicas)) >= wanted or self.failed.isdisjoint(replicas):
             return NO_CAUSE
         why = f"Of the replicas {replicas} of {key_of(name)}, fewer than min.insync.replicas={wanted} survive"

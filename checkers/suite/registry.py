@@ -27,13 +27,12 @@ from fencepost.checkers.kafka.derived.stable_offsets import StableOffsets
 from fencepost.checkers.kafka.derived.zk_caches import ZkCaches
 from fencepost.checkers.kafka.groups.classic_requests import ClassicRequests
 from fencepost.checkers.kafka.groups.consumer_requests import ConsumerRequests
-from fencepost.checkers.kafka.groups.convergence import Convergence
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.kafka.groups.delivery import Delivery
+from fencepost.checkers.kafka.groups.leaves import Leaves
 from fencepost.checkers.kafka.groups.logged_groups import LoggedGroups
 from fencepost.checkers.kafka.groups.ownership import Ownership
 from fencepost.checkers.kafka.groups.sessions import Sessions
-from fencepost.checkers.kafka.groups.told_assignments import ToldAssignments
 from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
 from fencepost.checkers.kafka.metadata.authorisation import AclEnforced
 from fencepost.checkers.kafka.metadata.broker_admission import BrokerAdmission
@@ -96,7 +95,7 @@ from fencepost.checkers.kafka.replication.producer_expiry import ProducerExpiry
 from fencepost.checkers.kafka.replication.reassignments import Reassignments
 from fencepost.checkers.kafka.replication.retention import Retention
 from fencepost.checkers.kafka.replication.synced_records import SyncedRecords
-from fencepost.checkers.kafka.run.gaps import CatastrophicFaults, RunGaps
+from fencepost.checkers.kafka.run.gaps import CatastrophicFaults, ImpossibleRecovery, RunGaps
 from fencepost.checkers.kafka.run.paired_operations import PairedOperations
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
@@ -105,6 +104,7 @@ from fencepost.checkers.kafka.share_groups.coordinators import ShareCoordinators
 from fencepost.checkers.kafka.share_groups.locks import ShareLocks
 from fencepost.checkers.kafka.share_groups.records import ShareRecords
 from fencepost.checkers.kafka.specification.access import Access
+from fencepost.checkers.kafka.specification.convergence import Convergence
 from fencepost.checkers.kafka.specification.failures import Failures
 from fencepost.checkers.kafka.specification.generations import KeptGenerations
 from fencepost.checkers.kafka.specification.logs import KeptLogs
@@ -198,9 +198,9 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     LoggedGroups,
     Sessions,
     Ownership,
+    Leaves,
     Delivery,
     Convergence,
-    ToldAssignments,
     ShareLocks,
     ShareRecords,
     ShareCoordinators,
@@ -278,6 +278,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     PairedOperations,
     RequestedFaults,
     CatastrophicFaults,
+    ImpossibleRecovery,
     RunGaps,
 )
 

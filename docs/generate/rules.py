@@ -128,13 +128,12 @@ def _section(package: str, rules: list[Rule], notes: list[Note]) -> list[str]:
 def _refusals(refusals: tuple[Refusal, ...]) -> str:
     """Return a list of the errors that NoFalseRefusal allows, each with its operations and its condition."""
     items = []
-    for errors, applies, operations, may_last in refusals:
+    for errors, applies, operations in refusals:
         names = [f"`{f}`" for f, kind in OPERATIONS.items() if issubclass(kind, operations)]
         only = "" if operations is KafkaOperation else f" for {', '.join(names)}"
-        lasting = "" if may_last else "; this must not last"
         text = applies.__doc__ if applies else "Not checked, because other rules check their conditions"
         condition = " ".join((text or "").split())
-        items.append(f"- {condition} ({', '.join(errors)}{only}{lasting})")
+        items.append(f"- {condition} ({', '.join(errors)}{only})")
     return "\n".join(items)
 
 

@@ -469,6 +469,7 @@ class Execution:
             begun_operations={},
             repeats_final_reads=True,
             closes_dead_connections=True,
+            has_config_permissions=True,
         )
         for part in (
             self.cluster.header(),

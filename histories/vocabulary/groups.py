@@ -276,11 +276,16 @@ class ConsumerEvent(KeyedObservation, section=Section.GROUPS, key="group"):
 
 
 class ConsumerState(ConsumerEvent, f="consumer-state"):
-    """A consumer's membership changed."""
+    """A consumer's membership changed.
+
+    With `by_regex`, it subscribes with a regular expression that matches `topics`. Java's consumer is `joining`
+    only after it has lost its partitions, and never `leaving`.
+    """
 
     protocol: str
     topics: Sequence[str]
     state: Literal["subscribed", "joining", "joined", "leaving", "left", "closed"]
+    by_regex: bool | None = None
 
 
 class ConsumerRebalanced(ConsumerEvent, f="consumer-rebalanced"):

@@ -6,12 +6,11 @@ is open only with allow.everyone.if.no.acl.found. Super users are always allowed
 Not modelled: hosts.
 """
 
-from fencepost.histories.acl_patterns import PREFIXED, covers
+from fencepost.histories.acls import PREFIXED, allowing, covers
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 
-_IMPLY_DESCRIBE = ("READ", "WRITE", "DELETE", "ALTER", "DESCRIBE", "ALL")
 #: Real clients can name any number of resources.
 _MOST_DECISIONS = 4096
 
@@ -64,7 +63,7 @@ class Authorizer:
 
     def is_allowed(self, principal: str, operation: str, entries: list[tuple[str, str, str, str, str]]) -> bool:
         """Return the decision of a resource's ACLs: one of them must allow the operation, and none may deny it."""
-        wanted = _IMPLY_DESCRIBE if operation == "DESCRIBE" else (operation, "ALL")
+        wanted = allowing(operation)
         allowed = False
         for holder, granted, permission, _, _ in entries:
             if holder in (principal, "User:*"):

@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import lru_cache
 from typing import Any
 
+from fencepost.histories.acls import PERMISSIONS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.broker.applied_settings import DynamicSettings
 from fencepost.model.broker.authorizer import Authorizer
@@ -29,24 +30,6 @@ from fencepost.model.metadata.records import CLUSTER_NAME
 from fencepost.model.protocol import consumer_group, data, errors, group
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
 from fencepost.model.protocol.transaction import WriteTxnMarkersRequest
-
-#: administration operation -> (operation to authorise, resource type, the argument that names the resource)
-_ADMIN_RIGHTS: dict[str, tuple[str, str, str | None]] = {
-    "create-topic": ("CREATE", "topic", "name"),
-    "delete-topic": ("DELETE", "topic", "name"),
-    "create-partitions": ("ALTER", "topic", "name"),
-    "alter-config": ("ALTER", "topic", "resource_name"),
-    "alter-client": ("ALTER", "cluster", None),
-    "create-acl": ("ALTER", "cluster", None),
-    "delete-acl": ("ALTER", "cluster", None),
-    "elect-leader": ("ALTER", "cluster", None),
-    "reassign": ("ALTER", "cluster", None),
-    "unregister-broker": ("ALTER", "cluster", None),
-    "update-feature": ("ALTER", "cluster", None),
-    "describe-quorum": ("DESCRIBE", "cluster", None),
-    "add-controller": ("ALTER", "cluster", None),
-    "remove-controller": ("ALTER", "cluster", None),
-}
 
 
 class _PartlyRefused(ReplyWrapper):
@@ -245,9 +228,13 @@ class KafkaApis:
             for name, topic_id in sorted(image.topics.items())
         }
 
+    def _may_describe(self, request: data.DescribeRequest) -> bool:
+        operation = PERMISSIONS[f"describe-{request.what}"].operation
+        return self.authorizer.authorise(request.principal, operation, request.resource_type, request.resource_name)
+
     def _handle_describe(self, request: data.DescribeRequest, reply: Reply) -> None:
         image = self.image
-        if not self.authorizer.authorise(request.principal, "DESCRIBE", request.resource_type, request.resource_name):
+        if not self._may_describe(request):
             reply.send(data.DescribeResponse(errors.TOPIC_AUTHORIZATION_FAILED))
             return
         if request.what == "acls":
@@ -426,10 +413,10 @@ class KafkaApis:
     # --- administration -------------------------------------------------------------------------------------------
 
     def _handle_admin(self, request: AdminRequest, reply: Reply) -> None:
-        operation, resource_type, argument = _ADMIN_RIGHTS[request.operation]
-        if request.operation == "alter-config" and request.arguments["resource_type"] == "group":
-            operation, resource_type = "ALTER_CONFIGS", "group"
-        resource_name = CLUSTER_NAME if argument is None else request.arguments[argument]
+        is_of_group = request.operation == "alter-config" and request.arguments["resource_type"] == "group"
+        operation, resource_type = PERMISSIONS["alter-group-config" if is_of_group else request.operation]
+        argument = "resource_name" if request.operation == "alter-config" else "name"
+        resource_name = CLUSTER_NAME if resource_type == "cluster" else request.arguments[argument]
         if not self.authorizer.authorise(request.principal, operation, resource_type, resource_name):
             reply.send(
                 AdminResponse(

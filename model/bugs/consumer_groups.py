@@ -1,6 +1,6 @@
 """Known bugs of the consumer group protocol (KIP-848), and of how consumers rebalance and commit."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from fencepost.model.broker.coordinator_loads import ReplayError
 from fencepost.model.broker.groups.classic.membership import GroupMembership
@@ -194,6 +194,13 @@ class RevokesBetweenPolls(HeartbeatMember):
         return (self.auto_commit is None and self.joined) or super().can_change_partitions()
 
 
+class FetchesFormerTopics(Consumer):
+    """A member reads all that it owns, also after it has changed its subscription."""
+
+    def fetchable(self, member: Membership) -> Iterable[TopicPartition]:
+        return member.readable if isinstance(member, HeartbeatMember) else super().fetchable(member)
+
+
 class AutoCommitAfterFetch(Consumer):
     """The positions move when records are fetched, and the automatic commit follows within the poll."""
 
@@ -365,6 +372,19 @@ BUGS: tuple[KnownBug, ...] = (
             "A classic static member replaces one that had a pattern. It concerns the group until that member sends "
             "one, or is removed.",
             WRONG_ASSIGNMENT,
+        ),
+    ),
+    KnownBug(
+        "KAFKA-19356",
+        "kraft",
+        "A consumer returns records of a topic that it no longer subscribes to. It does so until its coordinator takes "
+        "those partitions away.",
+        "PR apache/kafka#19983; SubscriptionState.fetchablePartitions",
+        ("NoRecordAfterRevocation",),
+        (FetchesFormerTopics,),
+        consumer_properties=_NEW,
+        releases=Affected(
+            first="4.0", fixed=("4.1.0",), seen=("4.0.0",), caveat="in virtual time only", product=Product.CLIENT
         ),
     ),
     KnownBug(

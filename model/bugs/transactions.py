@@ -127,6 +127,13 @@ class AnswersFromMemory(TransactionCoordinator):
         return False
 
 
+class TakesCommitForRetry(TransactionCoordinator):
+    """A commit with the epoch before the coordinator's abort counts as a retry with the wrong decision."""
+
+    def error_of_commit_after_abort(self) -> str:
+        return errors.INVALID_TXN_STATE
+
+
 class SkipsLeaderlessPartitions(TransactionCoordinator):
     """A partition without a leader counts as deleted."""
 
@@ -401,6 +408,23 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.TRANSACTIONS,
         harm="after a failover, a producer's retry of InitProducerId fences it",
         workaround="restart the producer",
+    ),
+    _bug(
+        "KAFKA-20785",
+        "kraft",
+        "A commit that follows the coordinator's abort gets INVALID_TXN_STATE. Applications recover from "
+        "PRODUCER_FENCED, but not from that error.",
+        "PR apache/kafka#23204; TransactionCoordinator.endTransaction",
+        (_SPURIOUS,),
+        (TakesCommitForRetry,),
+        releases=Affected(first="4.0", seen=("4.4.0",), caveat="in virtual time only", is_reported=True),
+        condition=Condition.TRANSACTIONS,
+        harm="a producer fails fatally when its transaction times out",
+        workaround="handle INVALID_TXN_STATE of a commit like PRODUCER_FENCED",
+        trigger=Trigger(
+            "A coordinator answers a commit with INVALID_TXN_STATE, after it has completed an abort of its own. It "
+            "concerns only the transaction that gets this response."
+        ),
     ),
     _bug(
         "KAFKA-20734",

@@ -8,6 +8,7 @@ OFFSET_OUT_OF_RANGE the consumer restarts at the start of the log (auto.offset.r
 Not modelled: fetching from followers (KIP-392).
 """
 
+from collections.abc import Iterable
 from dataclasses import replace
 from itertools import filterfalse
 from typing import Any
@@ -203,12 +204,19 @@ class Consumer:
         else:
             client.try_later(operation, self._find_positions, operation, member)
 
+    def fetchable(self, member: Membership) -> Iterable[TopicPartition]:
+        """Return the partitions to read. A member owns those of its former topics until it revokes them (KAFKA-19356).
+
+        Only the coordinator knows what a regular expression matches.
+        """
+        return (tp for tp in member.readable if member.by_regex or tp[0] in member.topics)
+
     def _fetch(self, operation: Operation, member: Membership, may_ask: bool) -> None:
         """Fetch from every known leader. A partition without one after a metadata request waits for the next poll."""
         client = self._client
         if not operation.is_open:
             return
-        leaders = [(tp, *client.metadata.leader_of(*tp, client.now_us)) for tp in member.readable]
+        leaders = [(tp, *client.metadata.leader_of(*tp, client.now_us)) for tp in self.fetchable(member)]
         known = [(tp, leader, epoch) for tp, leader, epoch in leaders if leader >= 0]
         if may_ask and len(known) < len(leaders):
             client.ask_metadata(self._fetch, operation, member, False)

@@ -152,7 +152,7 @@ CLUSTER_NAME = "kafka-cluster"
 
 class AccessControlEntryRecord(NamedTuple):
     """An ACL is added. permission is "ALLOW" or "DENY"; operation "READ", "WRITE", "CREATE", "DELETE", "ALTER",
-    "DESCRIBE" or "ALL"; resource_type "topic", "group" or "cluster"; resource_name: see `histories.acl_patterns`."""
+    "DESCRIBE" or "ALL"; resource_type "topic", "group" or "cluster"; resource_name: see `histories.acls`."""
 
     principal: str
     operation: str

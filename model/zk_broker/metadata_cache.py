@@ -7,7 +7,7 @@ by one. The cache knows which brokers are alive, but not their epochs.
 
 from typing import Any
 
-from fencepost.histories.acl_patterns import covers
+from fencepost.histories.acls import covers
 from fencepost.model.broker.controller_channel import ControllerLocator
 from fencepost.model.metadata.image import BrokerRegistration, MetadataImage, PartitionRegistration, Undo
 from fencepost.model.metadata.records import NO_LEADER

@@ -163,9 +163,7 @@ class ZkBrokerServer(KafkaApis):
 
     def _handle_describe(self, request: data.DescribeRequest, reply: Reply) -> None:
         """Describe a configuration by reading it from ZooKeeper. Any broker does this."""
-        if request.what == "acls" or not self.authorizer.authorise(
-            request.principal, "DESCRIBE", request.resource_type, request.resource_name
-        ):
+        if request.what == "acls" or not self._may_describe(request):
             super()._handle_describe(request, reply)
         elif request.resource_type == "topic" and request.resource_name not in self.image.topics:
             reply.send(data.DescribeResponse(errors.UNKNOWN_TOPIC_OR_PARTITION))

@@ -31,7 +31,6 @@ NO_FIXES = {
     "KAFKA-16538": "a part of KIP-853",
     "KAFKA-17543": "an error message",
     "KAFKA-19655": "a change of defaults, which the table of settings has",
-    "KAFKA-20785": "a behaviour that 4.4.0 still has",
 }
 
 

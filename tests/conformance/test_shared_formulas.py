@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.harness.java.distributions import java_command, kafka_artifacts
-from fencepost.histories.acl_patterns import PREFIXED, covers
+from fencepost.histories.acls import PREFIXED, covers
 from fencepost.histories.group_partitions import group_partition
 from fencepost.model.protocol.share_group import ShareKey
 

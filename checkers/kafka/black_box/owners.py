@@ -34,6 +34,11 @@ class DescribedOwners(BaseChecker):
     targets = (HistorySource.REAL_KAFKA,)
     needs = frozenset({"consumer-rebalanced"})
 
+    @classmethod
+    def is_wanted(cls, header: Header) -> bool:
+        """Whether the history lacks the coordinators' decisions, with which `Ownership` checks every change."""
+        return not header.offers(ev.GroupGeneration.F)
+
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         #: (group, partition) -> consumer -> the callback that assigned it, oldest first

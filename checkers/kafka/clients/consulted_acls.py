@@ -143,7 +143,7 @@ class ConsultedAcls(BaseChecker):
             return
         invocation = self._open[event.process]
         principal = self._principals[event.process % len(self._principals)]
-        for operation, resource_type, name in needed_permissions(invocation, event):
+        for operation, resource_type, name in needed_permissions(self.header, invocation, event):
             resource = f"{resource_type}:{name}"
             acls = self._acls.get(resource)
             if acls:

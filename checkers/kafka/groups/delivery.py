@@ -5,7 +5,8 @@ Each poll is checked for ownership at once. Repeated and skipped offsets are col
 something else can have moved the group's offset.
 
 *NoRecordAfterRevocation.* Example: a poll has fetched records of orders-0. The consumer gives up the partition in the
-background, and the poll then returns them (KAFKA-20321, KAFKA-20332).
+background, and the poll then returns them (KAFKA-20321, KAFKA-20332). Or a consumer changes its subscription, and its
+next poll returns records of the former topic (KAFKA-19356).
 
 *AutoCommitNotAhead.* Example: offset 10 of orders-0 is committed while the poll that fetched the record at offset 9 has
 not returned. If the consumer dies now, the group never gets that record.
@@ -45,11 +46,13 @@ from fencepost.checkers.kafka.groups.rules import AFTER_REVOCATION, HAND_OVER, N
 from fencepost.checkers.kafka.offsets.deletions import deletes
 from fencepost.checkers.policy.causes import NOT_OBSERVED, UNCLEAN_ELECTION, Cause
 from fencepost.checkers.state.group_losses import loss_at, loss_of_commit
+from fencepost.checkers.state.roles import ConsumerInstance
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.unclean_elections import unclean_elections
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.vocabulary import ACKS_ALL
 
@@ -276,9 +279,21 @@ class Delivery(ConsumerChecker):
                     details=Details(keys=(group,)),
                 )
                 continue
+            self._check_subscription(key, invocation, event, consumer)
             partition.read.setdefault(name, {}).update(records)
             if partition.handed is not None and consumer.owned[key].index > partition.handed.revocation.index:
                 self._check_first_records(group, key, partition, event)
+
+    def _check_subscription(self, key: str, invocation: Event, poll: ev.Poll, consumer: ConsumerInstance) -> None:
+        """Only the coordinator knows which topics a regular expression matches, so its consumer need not."""
+        subscription = consumer.state
+        if subscription is not None and subscription.by_regex is False and topic_of(key) not in subscription.topics:
+            message = (
+                f"At {seconds(poll.time_us)} a poll of consumer {consumer.name} in group {consumer.group} returned "
+                f"offset {poll.records[key][0][0]} of {key}, although it subscribed to {', '.join(subscription.topics)}"
+            )
+            shown = invocation.index, subscription.index
+            self.report(AFTER_REVOCATION, message, poll, shown, key=key, details=Details(keys=(consumer.group,)))
 
     def _check_first_records(self, group: str, key: str, partition: _Partition, poll: ev.Poll) -> None:
         """Compare the first poll after a hand-over with what the former owner had returned."""

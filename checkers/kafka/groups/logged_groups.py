@@ -162,7 +162,7 @@ class LoggedGroups(ExchangeChecker):
 
     def _longest_session_us(self, group: str, requests: Sequence[ev.GroupRequest]) -> int:
         """A classic member asks for its session, and gets that of the consumer protocol at a load."""
-        setting_us = self.state.disturbances.setting_us
+        setting_us = self.state.limits.setting_us
         return max(
             setting_us("session.timeout.ms", _SESSION_MS),
             setting_us("group.consumer.session.timeout.ms", _SESSION_MS),

@@ -1,195 +1,150 @@
-"""Checks that no two consumers of a group own one partition, and that joins and leaves take effect.
-
-Whenever a consumer gains a partition, no other consumer may still own it. A consumer whose assignment has expired does
-not count; `GivenAssignments` knows which have.
+"""Checks each change of a partition's owner, from the consumers' rebalance callbacks and their coordinator's decisions.
 
 *NoDoubleClientAssignment.* Example: a late heartbeat of m1 lists what it owned before it gained orders-0. The
 coordinator takes it for the revocation of orders-0, and m2 gets the partition while m1 still reads it.
 
-*NoDoubleClientAssignment.* A removed member may go on reading, so what it owned up to that epoch does not count.
-Neither do assignments from before an upgrade or a downgrade. In a classic group, both consumers must take part in the
-same generation, because a static member that misses a rebalance stays in the group.
+*NoDoubleClientAssignment.* Each gain of a partition is checked, also during faults, upgrades and downgrades. Only a
+member that its coordinator has removed may still own the partition. So may a static member of a classic group that has
+missed the rebalance (KIP-345). Two owners are counted as not checked if they may mean different topics of one name. A
+loss is tolerated only if it took a record of either owner's membership.
 
-*NoDoubleClientAssignment.* Two owners are counted as not checked if they may mean different topics of one name, or if
-only one got its assignment in the consumer protocol. A loss is tolerated only if it took a record of the earlier
-owner's membership.
+*LostIsNotRevoked.* Example: a consumer exceeds max.poll.interval.ms and leaves its group, and another gets orders-0.
+The first is then closed, and is told that orders-0 is revoked. Its application commits an old offset (KAFKA-21834).
 
-*LeaveTakesEffect.* Example: a coordinator acknowledges LeaveGroup and keeps the member until its session expires.
+*LostIsNotRevoked.* A client knows that it was removed if it has sent the leave itself. It also knows if a heartbeat
+was refused, and no disturbance can have kept the response from it.
 """
 
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.kafka.groups.assignments import GivenAssignments, MemberKey
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
-from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
-from fencepost.checkers.policy.causes import NOT_OBSERVED
+from fencepost.checkers.kafka.groups.memberships import Memberships
+from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, FENCED, LOST
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.group_losses import loss_of_member
 from fencepost.checkers.state.roles import ConsumerInstance
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.spans import Span, overlapping
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import seconds
 
-_FENCED = ("FENCED_MEMBER_EPOCH", "UNKNOWN_MEMBER_ID")
-
 
 class Ownership(ConsumerChecker):
-    """Compares what consumers believe with what their coordinators have decided."""
+    """Checks that no partition gets a second owner, and that a consumer reports a lost partition as lost."""
 
     name = "ownership"
     claim = ClaimKind.CONSUMER_GROUPS
-    rules = (DOUBLE_OWNER, LEAVES, SPURIOUS)
-    due = MappingProxyType({SPURIOUS: ev.ConsumerState})
-    consumes = GivenAssignments.consumes
+    rules = (DOUBLE_OWNER, LOST)
+    due = MappingProxyType({DOUBLE_OWNER: ev.ConsumerRebalanced})
+    needs = frozenset({ev.ConsumerRebalanced.F, ev.GroupGeneration.F})
+    consumes = Memberships.consumes
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        self._assignments = GivenAssignments()
-        #: consumer of a classic group -> its partitions that others have gained in another generation than its own
-        self._gained_by_others: dict[str, list[tuple[str, ev.ConsumerRebalanced]]] = {}
-        #: member -> the event in which its consumer began to leave, until it has a response
-        self._leaving: dict[MemberKey, ev.ConsumerState] = {}
+        self._memberships = Memberships()
+        #: (group, member id) -> the leave that it has sent, or the refusal that it was sent, since it last joined
+        self._removals: dict[tuple[str, str], ev.GroupRequest | ev.GroupResponse] = {}
+        #: Each revocation of what another consumer had got: that event, the other's gain, and the member's removal.
+        self._late: list[tuple[ev.ConsumerRebalanced, ev.ConsumerRebalanced, Event]] = []
+        #: (group, partition) -> its last gain
+        self._gains: dict[tuple[str, str], ev.ConsumerRebalanced] = {}
+
+    def is_due(self, event: Event) -> bool:
+        return isinstance(event, ev.ConsumerRebalanced) and event.how == "assigned" and bool(event.partitions)
 
     @handles()
     def _on_event(self, event: Event) -> None:
-        self._assignments.feed(event)
+        self._memberships.feed(event)
 
-    # --- owners ---------------------------------------------------------------------------------------------------
+    @handles()
+    def _on_request(self, request: ev.GroupRequest) -> None:
+        is_heartbeat = request.api == "consumer-heartbeat"
+        if request.api == "leave" or (is_heartbeat and request.generation < ev.JOIN_EPOCH):
+            self._removals[request.key, request.member] = request
+
+    @handles()
+    def _on_response(self, response: ev.GroupResponse) -> None:
+        request = self.state.exchanges.answered
+        if response.error in FENCED and isinstance(request, ev.GroupRequest) and request.api.endswith("heartbeat"):
+            self._removals.setdefault((request.key, request.member), response)
 
     @handles()
     def _on_rebalanced(self, event: ev.ConsumerRebalanced) -> None:
-        consumer = self.state.timeline.consumers.now[event.consumer]
-        gained_by_others = self._gained_by_others.pop(consumer.name, ())
-        if self._assignments.has_expired(consumer) or event.how == "lost":
-            return
-        for partition, gain in gained_by_others:
-            # The consumer has taken part in that generation after all, so it should have revoked the partition first.
-            if gain.generation == consumer.generation:
-                self._report_double(partition, gain, consumer, event)
-        if event.how != "assigned":
-            return
-        for partition in event.partitions:
-            self.compared(DOUBLE_OWNER)
-            for owner in self.consumers_of(consumer.group):
-                if owner is not consumer and partition in owner.owned and not self._assignments.has_expired(owner):
-                    self._check_gain(partition, event, consumer, owner)
+        if event.how == "assigned":
+            self._removals.pop((event.key, event.member), None)
+            for partition in event.partitions:
+                self._check_gain(partition, event)
+        elif event.how == "revoked" and event.partitions:
+            self._note_revocation(event)
 
-    def _check_gain(
-        self, partition: str, gain: ev.ConsumerRebalanced, consumer: ConsumerInstance, owner: ConsumerInstance
-    ) -> None:
-        """Check a consumer's gain of a partition that `owner` has not given up."""
-        of_consumer_protocol = list(map(self._assignments.is_of_consumer_protocol, (consumer, owner)))
-        if not any(of_consumer_protocol):
-            if consumer.generation != owner.generation:
-                # A static member misses a rebalance, and stays in the group with its old partitions. That is allowed.
-                # Its next rebalance shows whether it has really missed this one.
-                self._gained_by_others.setdefault(owner.name, []).append((partition, gain))
-                return
-        elif self.is_exempt_in_advance(
-            [DOUBLE_OWNER],
-            exemptions.other_topic_id(self.state, topic_of(partition), owner.owned[partition], gain),
-            gain,
-        ):
-            return
-        elif not all(of_consumer_protocol):
-            self.skip(DOUBLE_OWNER, NOT_OBSERVED)  # a generation and a member epoch cannot be compared
-            return
-        self._report_double(partition, gain, owner, gain, owner.owned[partition].index)
+    # --- a second owner -----------------------------------------------------------------------------------------------
 
-    def _report_double(
-        self, partition: str, gain: ev.ConsumerRebalanced, owner: ConsumerInstance, event: Event, *others: int
-    ) -> None:
+    def _check_gain(self, partition: str, gain: ev.ConsumerRebalanced) -> None:
+        self.compared(DOUBLE_OWNER)
+        group = self._memberships.groups[gain.key]
+        if not group.has(gain.member):  # The callback is late, and its consumer is a zombie already.
+            return
+        self._gains[gain.key, partition] = gain
+        for owner in self.consumers_of(gain.key):
+            earlier = owner.owned.get(partition)
+            if earlier is None or owner.name == gain.consumer or not group.has(earlier.member):
+                continue
+            topics = exemptions.other_topic_id(self.state, topic_of(partition), earlier, gain)
+            if not self.is_exempt(DOUBLE_OWNER, topics, gain):
+                self._report_double(partition, gain, owner)
+
+    def _report_double(self, partition: str, gain: ev.ConsumerRebalanced, owner: ConsumerInstance) -> None:
+        earlier, decisions = owner.owned[partition], self._memberships.groups[gain.key].decisions
         message = (
-            f"At {seconds(gain.time_us)} consumer {gain.consumer} of group {gain.key} got {partition} in epoch "
-            f"{gain.generation}. But {owner} had not given it up, and was still a member"
+            f"At {seconds(gain.time_us)} consumer {gain.consumer} of group {gain.key} got {partition}. But {owner} had "
+            f"owned it since {seconds(earlier.time_us)}, had not given it up, and was still a member"
         )
+        # A busy consumer acts on its coordinator's decision much later.
         since, member = min(
-            (self._assignments.decision_behind(rebalance), rebalance.member)
-            for rebalance in (gain, owner.rebalanced or gain)
+            (min(decisions.get(report.member, report), report), report.member)
+            for report in (gain, owner.rebalanced or gain)
         )
         cause = loss_of_member(self.header, self.state, gain.key, since, member)
-        self.report(
-            DOUBLE_OWNER, message, event, (gain.index, *others), cause=cause, details=Details(keys=(partition,))
-        )
+        self.report(DOUBLE_OWNER, message, gain, (earlier.index,), cause=cause, details=Details(keys=(partition,)))
 
-    # --- leaving --------------------------------------------------------------------------------------------------
+    # --- revoked after it was lost ------------------------------------------------------------------------------------
 
-    @handles()
-    def _on_stopped(self, event: ev.NodeStopped) -> None:
-        self._leaving = {member: began for member, began in self._leaving.items() if began.node != event.node}
+    def _note_revocation(self, revocation: ev.ConsumerRebalanced) -> None:
+        self.compared(LOST)
+        before = self.state.timeline.consumers.at(revocation.index - 1).get(revocation.consumer)
+        for partition in revocation.partitions:
+            own, last = before and before.owned.get(partition), self._gains.get((revocation.key, partition))
+            removal = self._removals.get((revocation.key, own.member)) if own else None
+            if own and last and removal and own < last and last.consumer != revocation.consumer:
+                self._late.append((revocation, last, removal))
+                return
 
-    @handles()
-    def _on_removed(self, event: ev.GroupMemberRemoved) -> None:
-        """Check that a delayed request to leave has not removed a member that has joined again."""
-        sent = self._assignments.last_epoch_sent((event.key, event.member))
-        if event.why != "left" or sent is None or (sent.coordinator_epoch != event.coordinator_epoch):
-            return
-        for consumer in self.consumers_of(event.key):
-            if consumer.member == event.member and consumer.state is not None and consumer.status == "joined":
-                self.report(
-                    SPURIOUS,
-                    f"At {seconds(event.time_us)} coordinator {event.node} removed {consumer} from group "
-                    f"{event.key} because of a late request to leave. The member had joined again at "
-                    f"{seconds(consumer.state.time_us)}",
-                    event,
-                    (consumer.state.index, sent.index),
-                )
-
-    @handles()
-    def _check_join(self, event: ev.ConsumerState) -> None:
-        """Check that a join is not fenced. In the consumer protocol it has no epoch that could be wrong."""
-        self.compared(SPURIOUS)
-        consumer = self.state.timeline.consumers.at(event.index - 1).get(event.consumer)
-        if (
-            event.error in _FENCED
-            and event.state == "subscribed"
-            and consumer is not None
-            and (consumer.state is not None and consumer.status == "joining")
-        ):
-            self.report(
-                SPURIOUS,
-                f"At {seconds(event.time_us)} the join of {consumer} to group {event.key} ended with "
-                f"{event.error}. A join must have epoch 0, and a coordinator must accept that from any member",
-                event,
-                (consumer.state.index,),
+    def finish(self) -> Result:
+        for revocation, gain, removal in self._late:
+            if isinstance(removal, ev.GroupRequest):
+                known = "had left its group"
+            elif self._has_reached(removal, revocation):
+                known = f"had been refused with {removal.error}"
+            else:
+                continue
+            partitions = [partition for partition in revocation.partitions if partition in gain.partitions]
+            message = (
+                f"At {seconds(revocation.time_us)} consumer {revocation.consumer} of group {revocation.key} was told "
+                f"that {', '.join(partitions)} was revoked, and not that it was lost. It {known} at "
+                f"{seconds(removal.time_us)}, and consumer {gain.consumer} had taken over at {seconds(gain.time_us)}"
             )
+            self.report(LOST, message, revocation, (removal.index, gain.index), details=Details(keys=(*partitions,)))
+        return super().finish()
 
-    @handles()
-    def _on_state(self, event: ev.ConsumerState) -> None:
-        member = event.key, event.member
-        if event.state == "leaving":
-            self._leaving[member] = event
-        elif event.state == "left" and (began := self._leaving.pop(member, None)) is not None:
-            self.compared(LEAVES)
-            removal = self._assignments.removals.get(member)
-            if event.error is None and (removal is None or removal.index < began.index):
-                self.report(
-                    LEAVES,
-                    f"At {seconds(event.time_us)} the leave of member {event.member} from group {event.key} was "
-                    "acknowledged, but no coordinator had removed the member",
-                    event,
-                    (began.index,),
-                )
-
-    @handles()
-    def _on_end(self, end: ev.QuietEnd) -> None:
-        """Check that each leave has ended, with a response or an error, within the timeouts of two requests."""
-        due_us = end.time_us - 2 * self.header.recovery_us["clients"]
-        for (group, member), began in self._leaving.items():
-            self.compared(LEAVES)
-            if max(began.time_us, self.state.faults.healthy_since((began.node,))) < due_us:
-                self.report(
-                    LEAVES,
-                    f"Member {member} of group {group} should have left at {seconds(began.time_us)}, but its "
-                    "client never sent the request",
-                    end,
-                    (began.index,),
-                    began.node,
-                    group,
-                )
+    def _has_reached(self, refusal: Event, revocation: ev.ConsumerRebalanced) -> bool:
+        """Whether a response has certainly reached its consumer before a revocation."""
+        on_the_way = Span(refusal.time_us, refusal.time_us + self.state.limits.spread_us)
+        disturbed = self.state.disturbances.of_requests(revocation.node, ())
+        return on_the_way.until_us < revocation.time_us and overlapping(on_the_way, disturbed) is None

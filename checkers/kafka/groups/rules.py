@@ -1,9 +1,11 @@
 """The rules of this package. The first four names are those of the TLA+ specification of KIP-848."""
 
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, MECHANISM, Assumption, Layer, Rule
+from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, MECHANISM, MESSAGES_AND_FILES, Assumption, Layer, Rule
 
 _SOURCE = "KIP-848"
+#: The errors that tell a consumer that it is no member any more.
+FENCED = ("FENCED_MEMBER_EPOCH", "UNKNOWN_MEMBER_ID")
 
 
 def _of_coordinators(name: str, statement: str) -> Rule:
@@ -26,6 +28,15 @@ DOUBLE_OWNER = Rule(
     _SOURCE,
     assumes=INTACT_RECORDS,
     layer=Layer.COORDINATORS,
+    evidence=MESSAGES_AND_FILES,
+)
+LOST = Rule(
+    "LostIsNotRevoked",
+    "A consumer that knows of its removal reports its partitions as lost, and not as revoked.",
+    "KIP-429",
+    assumes=(),
+    layer=Layer.CLIENTS,
+    evidence=MESSAGES_AND_FILES,
 )
 ONE_OWNER = _of_coordinators("OneOwnerPerEpoch", "A partition's successive owners hold it in rising epochs.")
 MONOTONE = _of_coordinators(
@@ -62,14 +73,15 @@ LEAVES = Rule(
 )
 CONVERGES = Rule(
     "GroupEventuallyConverges",
-    "After the faults, one consumer owns each subscribed partition.",
+    "Within the deadline of a rebalance, all consumers join, and one of them owns each subscribed partition.",
     _SOURCE,
     assumes=(*INTACT_RECORDS, Assumption.TIME),
     layer=Layer.COORDINATORS,
+    evidence=MESSAGES_AND_FILES,
 )
 AFTER_REVOCATION = Rule(
     "NoRecordAfterRevocation",
-    "A poll returns records only of partitions that the consumer owns.",
+    "A poll returns records only of partitions that the consumer owns, and whose topics it subscribes to.",
     "KIP-429",
     assumes=(),
     layer=Layer.COORDINATORS,

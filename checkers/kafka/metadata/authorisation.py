@@ -22,7 +22,7 @@ from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.acl_patterns import covers
+from fencepost.histories.acls import allowing, covers
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
@@ -33,9 +33,6 @@ ACL_ENFORCED = Rule(
     layer=Layer.METADATA,
 )
 
-
-#: Operations whose permission includes DESCRIBE.
-IMPLY_DESCRIBE = frozenset({"READ", "WRITE", "DELETE", "ALTER", "DESCRIBE", "ALL"})
 
 #: principal, operation, permission, resource type, resource name
 Acl = tuple[str, str, str, str, str]
@@ -155,7 +152,6 @@ def decide(acls: list[Acl], principal: str, operation: str) -> tuple[bool, Acl |
     A matching DENY wins. Otherwise a matching ALLOW is needed. An ACL matches by principal (or "User:*") and by
     operation (or ALL). An ALLOW for READ, WRITE, DELETE or ALTER also allows DESCRIBE.
     """
-    allowing = IMPLY_DESCRIBE if operation == "DESCRIBE" else frozenset({operation, "ALL"})
     first_allow = None
     for acl in acls:
         acl_principal, acl_operation, permission, _, _ = acl
@@ -163,6 +159,6 @@ def decide(acls: list[Acl], principal: str, operation: str) -> tuple[bool, Acl |
             continue
         if permission == "DENY" and acl_operation in (operation, "ALL"):
             return False, acl
-        if permission == "ALLOW" and acl_operation in allowing and first_allow is None:
+        if permission == "ALLOW" and acl_operation in allowing(operation) and first_allow is None:
             first_allow = acl
     return first_allow is not None, first_allow

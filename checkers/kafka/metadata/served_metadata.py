@@ -6,6 +6,7 @@ apart from the leader and the ISR, so there the two parts may be of different st
 
 *EventuallyMetadataConverges.* On whole Kafka, each broker is asked after the recovery for its partitions, its dynamic
 settings, those of the topics, and in KRaft mode the ACLs. It is asked again until they are the newest, for a minute.
+The polls of its metadata must show each partition's last leader too, unless a disturbance keeps that from it.
 """
 
 import re
@@ -14,6 +15,7 @@ from decimal import Decimal
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -23,6 +25,7 @@ from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.metadata_view import NO_LEADER, MetadataView, PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.spans import Span, outside
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import is_stand_in_id, key_of, topic_of
@@ -91,6 +94,31 @@ class ServedMetadata(BaseChecker):
         # That controller announces the end of a reassignment before it stores it.
         ends = ({*state.replicas} - dropped for _, state in states for dropped in (set(), {*state.removing}))
         return bool(fitting) and {*served.replicas} in ends
+
+    def finish(self) -> Result:
+        last = {(seen.told_by, seen.key): seen for seen in self.state.timeline.all(ev.LeaderSeen)}
+        for seen in last.values():
+            self._check_last_poll(seen)
+        return super().finish()
+
+    def _check_last_poll(self, seen: ev.LeaderSeen) -> None:
+        """Check that a polled broker has learned of a partition's last leader. Only changes are recorded."""
+        name, timeline = identity(seen.key, seen.topic_id or ""), self.state.timeline
+        state = self.state.metadata.partitions.get(name)
+        election = state and self.state.metadata.elections.get((name, state.leader_epoch))
+        if not election or election.leader == NO_LEADER or self.state.is_deletion_requested(name):
+            return
+        self.compared(METADATA)
+        polls = [poll for poll in timeline.later(election.event, ev.BrokerPolled, node=seen.told_by) if not poll.error]
+        if seen.leader_epoch >= election.leader_epoch or not polls:
+            return
+        stale, explained = Span(election.time_us, polls[-1].time_us), self.state.disturbances.of_copies([seen.told_by])
+        if any(calm.length_us > self.state.limits.spread_us for calm in outside(stale, explained)):
+            message = (
+                f"At {seconds(stale.until_us)} broker {seen.told_by} still named broker {seen.node} as the leader of "
+                f"{seen.key}. Broker {election.leader} had been elected at {seconds(election.time_us)}"
+            )
+            self.report(METADATA, message, polls[-1], (seen.index, election.event), key=seen.key)
 
     def _may_be_dead(self, state: PartitionMetadata, since: int) -> bool:
         """Whether a broker with this state can have had its leader as fenced. ZooKeeper's controller learns it late."""

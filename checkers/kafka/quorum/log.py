@@ -36,7 +36,7 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import KRAFT, MECHANISM, MESSAGES_AND_FILES, WITH_QUORUM, Layer, Rule
+from fencepost.checkers.core.rule import INTACT_METADATA, KRAFT, MECHANISM, MESSAGES_AND_FILES, WITH_QUORUM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause
@@ -114,7 +114,7 @@ MONOTONIC = Rule(
 )
 NO_TRUNCATION = Rule(
     "NoTruncationBelowHighWatermark",
-    "No node truncates its metadata log below its own high watermark.",
+    "No node truncates its metadata log below its own high watermark, or drops a committed record after a restart.",
     "KAFKA-12460",
     modes=WITH_QUORUM,
     assumes=(),
@@ -340,7 +340,22 @@ class RaftLogRules(BaseChecker):
                 event,
                 () if previous is None else (previous.index,),
             )
+        else:
+            self._check_kept(event)
         self._truncate(event, end)
+
+    def _check_kept(self, event: ev.RaftTruncate) -> None:
+        """A node that has restarted knows no high watermark, but must still keep what the quorum has committed."""
+        log = self._ledger.log(event.node)
+        for batch in log.after(max(event.end_offset, log.snapshot_end)):
+            if (committed := self._committed.get(batch.base)) is not None and committed.batch.epoch == batch.epoch:
+                message = (
+                    f"At {seconds(event.time_us)} node {event.node} truncated its metadata log from offset "
+                    f"{event.old_end_offset} to {event.end_offset}, although offset {batch.base} was committed. No "
+                    "fault had destroyed that record"
+                )
+                self.report(NO_TRUNCATION, message, event, assumes=INTACT_METADATA)
+                return
 
     @handles()
     def _on_log_start(self, event: ev.RaftLogStart) -> None:

@@ -10,6 +10,9 @@ clock that passes its `Deadline`.
 *UnfencedBoundedTime*, *LeaderBoundedTime*, *IsrBoundedTime*, *CoordinatorBoundedTime*, *CommitBoundedTime.* This needs
 an active controller that reaches a healthy majority of the quorum or the ensemble, and the brokers involved.
 
+*ControllerBoundedTime*, *LeaderBoundedTime.* On whole Kafka, a leader of the quorum counts as the active controller
+once it has committed, and a partition's committed leader works while its process runs.
+
 *IsrBoundedTime.* A follower that is behind its leader's local log also needs the remote store and the metadata of
 tiered storage. Its limit restarts when it is rebuilt from there. An ISR member is needed too if the leader has only a
 former broker epoch of it.
@@ -41,7 +44,7 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind, Count
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import Handler, handles
-from fencepost.checkers.core.rule import MIGRATION, ZK, Layer
+from fencepost.checkers.core.rule import MESSAGES_AND_FILES, MIGRATION, ZK, Layer
 from fencepost.checkers.kafka.deadlines import NO_NODE, Clock, Deadline, DeadlineChecker, timed_rule
 from fencepost.checkers.kafka.recovery.ensemble_failover import EnsembleFailover
 from fencepost.checkers.kafka.recovery.liveness import WORK_GRACE_US
@@ -68,22 +71,26 @@ CONTROLLER = timed_rule(
     "While a majority of the voters or ZooKeeper servers is healthy, a controller becomes active within a time limit.",
     source="KIP-631",
     layer=Layer.METADATA,
+    evidence=MESSAGES_AND_FILES,
 )
 UNFENCED = timed_rule(
     "UnfencedBoundedTime",
     "A healthy broker is registered and unfenced within a time limit.",
     source="KIP-631",
     layer=Layer.METADATA,
+    evidence=MESSAGES_AND_FILES,
 )
 LEADER = timed_rule(
     "LeaderBoundedTime",
     "A partition with a healthy ISR member or eligible leader replica has a working leader within a time limit.",
     layer=Layer.METADATA,
+    evidence=MESSAGES_AND_FILES,
 )
 ISR = timed_rule(
     "IsrBoundedTime",
     "A healthy replica of a healthy leader joins the ISR within a time limit.",
     layer=Layer.REPLICATION,
+    evidence=MESSAGES_AND_FILES,
 )
 COORDINATOR = timed_rule(
     "CoordinatorBoundedTime",
@@ -128,13 +135,15 @@ class DuringFaults(DeadlineChecker):
     claim = ClaimKind.RECOVERY
     rules = (CONTROLLER, UNFENCED, LEADER, ISR, COORDINATOR, COMMIT)
     due = MappingProxyType({CONTROLLER: ev.ControllerClaimed, UNFENCED: ev.BrokerState, LEADER: ev.LeaderStart})
-    needs = frozenset({"controller-claimed", "controller-renounced", "metadata-applied", "leader-start"})
+    needs = frozenset({"controller-claimed", "metadata-applied", "leader-start"})
     consumes = DeadlineChecker.consumes | {ev.DeleteTopic.F, ev.ZkState.F, ev.ZkSessionAttached.F}
     frequent = frozenset({"metadata-applied", "log-append", "high-watermark", *_ROLE_CHANGES})
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._limits_us: dict[RecoveryPart, int] = defaultdict(int, header.recovery_us)
+        #: A broker shows its role only when it serves a request, so the committed metadata stands in for it.
+        self._infers_roles = not header.shows_server_state
         self._tier = RemoteTier(header, state)
         self._is_zookeeper_mode = header.mode in (ZK, MIGRATION)
         #: The ZooKeeper servers, or the voter set in force and the other sets that some voters still use.
@@ -310,6 +319,17 @@ class DuringFaults(DeadlineChecker):
             self._claims[event.node] = event.controller_epoch
         self._update_controller(event)
 
+    @handles()
+    def _on_quorum_leader(self, event: ev.RaftState | ev.RaftHighWatermark) -> None:
+        """Messages and files show an idle controller only as a leader that commits, or that needs no follower."""
+        if not self._infers_roles or self._is_zookeeper_mode:
+            return
+        if isinstance(event, ev.RaftState) and (event.state != "leader" or len(self.state.voters.of(event.node)) > 1):
+            self._claims.pop(event.node, None)
+        elif self.state.timeline.node(event.node).now.quorum_epoch == event.leader_epoch:
+            self._claims[event.node] = event.leader_epoch
+        self._update_controller(event)
+
     def _update_controller(self, event: Event) -> None:
         claims = [(epoch, node) for node, epoch in self._claims.items() if self._may_control(node)]
         controller = max(claims)[1] if claims else None
@@ -345,7 +365,7 @@ class DuringFaults(DeadlineChecker):
     @handles()
     def _on_leader_start(self, event: ev.LeaderStart) -> None:
         name = identity(event.key, event.topic_id)
-        if event.leader_epoch >= self._leaders.get(name, _NO_LEADER).epoch:
+        if not self._infers_roles and event.leader_epoch >= self._leaders.get(name, _NO_LEADER).epoch:
             leader = self._leaders[name] = _Leader(event.node, event.leader_epoch, min_isr=event.min_isr)
             if event.min_isr is not None:
                 leader.end_offset, leader.high_watermark = event.end_offset, event.high_watermark
@@ -355,7 +375,7 @@ class DuringFaults(DeadlineChecker):
     @handles()
     def _on_leader_stop(self, event: ev.FollowerStart | ev.ReplicaStopped) -> None:
         name = identity(event.key, event.topic_id)
-        if self._leaders.get(name, _NO_LEADER).node == event.node:
+        if not self._infers_roles and self._leaders.get(name, _NO_LEADER).node == event.node:
             del self._leaders[name]
             self._update_partition(name, event)
 
@@ -406,8 +426,11 @@ class DuringFaults(DeadlineChecker):
             return
         if self._elected.get(name) != state.leader:
             self._on_election(name, state.leader, state.leader_epoch, event)
-        works = leader.epoch >= state.leader_epoch and self._is_up(leader.node)
-        is_unloaded = name.startswith(OFFSETS_TOPIC) and self._loaded.get(key_of(name)) != (leader.node, leader.epoch)
+        if self._infers_roles:
+            leader = self._leaders[name] = _Leader(state.leader, state.leader_epoch)
+        works = leader.node >= 0 and leader.epoch >= state.leader_epoch and self._is_up(leader.node)
+        has_groups = name.startswith(OFFSETS_TOPIC) and not self._infers_roles
+        is_unloaded = has_groups and self._loaded.get(key_of(name)) != (leader.node, leader.epoch)
         self.require(works and leader.high_watermark < leader.end_offset, self._commit, event, key=name)
         if not works or is_unloaded or not set(state.isr).issuperset(state.replicas):
             self._unsettled.add(name)
@@ -424,6 +447,8 @@ class DuringFaults(DeadlineChecker):
     def _on_election(self, name: str, leader: int, epoch: int, event: Event) -> None:
         former, self._elected[name] = self._elected.get(name, -1), leader
         election = self.state.metadata.elections.get((name, epoch))
+        if self._infers_roles and leader >= 0:
+            self.compared(LEADER)  # A leader that works from its election on starts no clock.
         if former >= 0:
             self._restart_election(name, former, event)
         elif leader >= 0 and election and election.before and not election.before.may_elect(leader):

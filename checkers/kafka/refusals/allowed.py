@@ -14,29 +14,24 @@ from fencepost.histories import vocabulary as ev
 
 
 class Refusal(NamedTuple):
-    """These operations may fail with these errors if `applies` says so. Without it, another rule checks them.
-
-    may_last: that can go on for ever in a cluster that works.
-    """
+    """These operations may fail with these errors if `applies` says so. Without it, another rule checks them."""
 
     errors: tuple[str, ...]
     applies: Callable[[FailedRequest], bool] | None
     operations: type[ev.KafkaOperation] | UnionType = ev.KafkaOperation
-    may_last: bool = True
 
 
 DENIALS = tuple(f"{kind}_AUTHORIZATION_FAILED" for kind in ("TOPIC", "GROUP", "TRANSACTIONAL_ID", "CLUSTER"))
 #: How a wait can end. A client whose own request timeout is the shortest closes the connection.
-_TIMEOUTS = ("TIMED_OUT", "REQUEST_TIMED_OUT", "DISCONNECTED")
-SILENCE = (*_TIMEOUTS, "NEVER_SENT")
-_MOVED = ("NOT_LEADER_OR_FOLLOWER", "FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", "NOT_COORDINATOR")
+SILENCE = ("TIMED_OUT", "REQUEST_TIMED_OUT", "DISCONNECTED", "NEVER_SENT")
+MOVED = ("NOT_LEADER_OR_FOLLOWER", "FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", "NOT_COORDINATOR")
 _UNAVAILABLE = (
     *("COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS", "LEADER_NOT_AVAILABLE", "OFFSET_NOT_AVAILABLE"),
     *("NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"),
 )
 #: A client retries after these. NoLastingFailure judges them, and NoFalseRefusal does not.
-RETRIABLE = (*SILENCE, *_MOVED, *_UNAVAILABLE)
-_OF_STALE_MEMBERS = (
+RETRIABLE = (*SILENCE, *MOVED, *_UNAVAILABLE)
+OF_STALE_MEMBERS = (
     *("UNKNOWN_MEMBER_ID", "ILLEGAL_GENERATION", "REBALANCE_IN_PROGRESS", "STALE_MEMBER_EPOCH", "FENCED_MEMBER_EPOCH"),
 )
 _OF_UNFIT_MEMBERS = (*CONFLICTS, "FENCED_INSTANCE_ID", "GROUP_MAX_SIZE_REACHED", "INVALID_SESSION_TIMEOUT")
@@ -70,24 +65,20 @@ FACTS = (
 FACT_OF = {error: fact for fact in FACTS for error in fact.errors}
 #: A fault on a needed node explains any other error. Without one, these remain.
 WITHOUT_FAULT = (
-    Refusal(_OF_STALE_MEMBERS, conditions.has_stale_member, ev.Txn),
+    Refusal(OF_STALE_MEMBERS, conditions.has_stale_member, ev.Txn),
     Refusal(CONFLICTS, conditions.may_have_rival, Member),
     Refusal(("FENCED_INSTANCE_ID",), conditions.has_shared_instance, Member),
     Refusal(("GROUP_MAX_SIZE_REACHED",), conditions.may_be_full, Member),
     Refusal(("INVALID_SESSION_TIMEOUT",), conditions.has_invalid_session_timeout, Member),
     Refusal(("UNSUPPORTED_ASSIGNOR",), conditions.may_want_other_assignor, Member | ev.CommitOffsets),
     Refusal(("INVALID_TRANSACTION_TIMEOUT",), conditions.has_invalid_transaction_timeout, ev.TransactionalOperation),
-    Refusal(("NOT_LEADER_OR_FOLLOWER",), conditions.may_have_resigned, _VoterChange, may_last=False),
-    Refusal((*_OF_LOCKS, *_MOVED), facts.may_have_lost_lock, ev.ShareAcknowledge),
-    Refusal(("NEVER_SENT",), facts.may_be_missing, ev.AlterShareOffsets),  # The request needs the topic's id.
-    Refusal(RETRIABLE, conditions.may_never_be_served),
-    Refusal(("REQUEST_TIMED_OUT",), conditions.may_wait_for_followers, ev.DeleteRecords),
-    Refusal(_TIMEOUTS, conditions.may_wait_for_topic, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic),
-    Refusal((*_OF_STALE_MEMBERS, *_OF_UNFIT_MEMBERS), None, Member | ev.CommitOffsets, may_last=False),
+    Refusal(("NOT_LEADER_OR_FOLLOWER",), conditions.may_have_resigned, _VoterChange),
+    Refusal(_OF_LOCKS, facts.may_have_lost_lock, ev.ShareAcknowledge),
+    Refusal(OF_STALE_MEMBERS, None, Member | ev.CommitOffsets),
+    Refusal(_OF_UNFIT_MEMBERS, None, ev.CommitOffsets),
     Refusal(("UNSUPPORTED_VERSION", "INVALID_GROUP_ID"), None, Member | ev.CommitOffsets),
-    Refusal(("INVALID_TRANSACTION_TIMEOUT",), None, ev.TransactionalOperation, may_last=False),
     Refusal(_OF_PRODUCERS, None, ev.TransactionalOperation),
-    Refusal(("DUPLICATE_VOTER", "VOTER_NOT_FOUND", "UNSUPPORTED_VERSION", *SILENCE), None, _VoterChange),
+    Refusal(("DUPLICATE_VOTER", "VOTER_NOT_FOUND", "UNSUPPORTED_VERSION"), None, _VoterChange),
     Refusal(("INVALID_UPDATE_VERSION",), None, ev.UpdateFeature),
 )
 
@@ -98,18 +89,9 @@ def is_retriable(request: FailedRequest) -> bool:
     return request.error in RETRIABLE and not is_misdirected
 
 
-def is_timeout(request: FailedRequest) -> bool:
-    """Whether the client has waited in vain. An early disconnection, or a controller's early timeout, is a refusal."""
-    is_of_controller = request.error == "REQUEST_TIMED_OUT" and isinstance(request.invocation, ev.TopicChange)
-    is_early = (is_of_controller or request.error == "DISCONNECTED") and request.duration_us < conditions.SHORT_US
-    return request.error in SILENCE and not is_early
-
-
-def refusal_for(request: FailedRequest, for_good: bool = False) -> Refusal | None:
-    """Return the row by which healthy nodes may answer a request with its error. for_good: again and again."""
+def refusal_for(request: FailedRequest) -> Refusal | None:
+    """Return the row by which healthy nodes may answer a request with its error."""
     rows = (
         row for row in WITHOUT_FAULT if request.error in row.errors and isinstance(request.invocation, row.operations)
     )
-    return next(
-        (row for row in rows if (row.may_last or not for_good) and (not row.applies or row.applies(request))), None
-    )
+    return next((row for row in rows if not row.applies or row.applies(request)), None)

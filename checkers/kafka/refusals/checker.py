@@ -21,20 +21,16 @@ from types import MappingProxyType
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Layer, Rule
-from fencepost.checkers.kafka.deadlines import RecoveryChecker
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.refusals.allowed import (
     DENIALS,
     FACT_OF,
-    FACTS,
     RETRIABLE,
-    Member,
     is_retriable,
-    is_timeout,
     refusal_for,
 )
 from fencepost.checkers.kafka.refusals.facts import may_be_outdated
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest, PartitionVersion
-from fencepost.checkers.kafka.refusals.lasting import LASTING, LastingFailures, OnceOnly
 from fencepost.checkers.kafka.refusals.sequences import Sequences
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause
 from fencepost.checkers.policy.exemptions import Exemption
@@ -55,22 +51,21 @@ FALSE_REFUSAL = Rule(
 )
 
 
-class FalseRefusals(RecoveryChecker):
-    """Checks that a valid request to healthy nodes succeeds, and that no operation keeps failing after the faults.
+class FalseRefusals(BaseChecker):
+    """Checks that a valid request to healthy nodes succeeds.
 
     Looks for an explanation of each operation that ends with an error.
     """
 
     name = "false-refusals"
     claim = ClaimKind.RECOVERY
-    rules = (FALSE_REFUSAL, LASTING)
+    rules = (FALSE_REFUSAL,)
     due = MappingProxyType({FALSE_REFUSAL: ev.KafkaOperation})
     needs = frozenset({"authorised", "log-truncate"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._sequences = Sequences(state)
-        self._lasting = LastingFailures(header, state)
         #: process -> its open operation
         self._invoked: dict[int, ev.KafkaOperation] = {}
         self._versions: dict[str, list[PartitionVersion]] = {}
@@ -113,24 +108,6 @@ class FalseRefusals(RecoveryChecker):
             self._check(event, event.error)
 
     @handles(OK)
-    def _on_success(self, event: ev.KafkaOperation) -> None:
-        if event.process in self._invoked:
-            self._lasting.take_success(self._invoked[event.process])
-
-    @handles()
-    def _on_end(self, _: ev.QuietEnd) -> None:
-        for subject, failures in self._lasting.subjects():
-            self.compared(LASTING)
-            if failures:
-                first, last = failures[0], failures[-1]
-                what = (
-                    f"{f'{subject.f} {subject.key}'.rstrip()} has failed {len(failures)} times since "
-                    f"{seconds(first.invocation.time_us)} without a success, the last time with {last.error}"
-                )
-                shown = first.invocation.index, last.completion.index
-                self.report_unrecovered(LASTING, what, *shown, key=subject.key or None, cause=self._lasting.cause(last))
-
-    @handles(OK)
     def _on_partial_success(self, event: ev.CommitOffsets | ev.ShareAcknowledge) -> None:
         for part, error in (event.refused if isinstance(event, ev.CommitOffsets) else event.errors).items():
             self._check(event, error, part)
@@ -142,8 +119,6 @@ class FalseRefusals(RecoveryChecker):
     def _check(self, completion: ev.KafkaOperation, error: str, part: str | None = None) -> None:
         invocation = self._invoked[completion.process]
         request = FailedRequest(self.header, self.state, self._versions, invocation, completion, error, part)
-        if part is None and self._lasting.is_watched(invocation):
-            self._note_late_failure(request)
         if is_retriable(request):
             return
         self.compared(FALSE_REFUSAL)
@@ -160,23 +135,6 @@ class FalseRefusals(RecoveryChecker):
 
     def _is_exempt(self, rule: Rule, request: FailedRequest, *found: Iterable[Exemption]) -> bool:
         return self.is_exempt(rule, chain(*found), request.completion, request.subject, began=request.invocation)
-
-    def _note_late_failure(self, request: FailedRequest) -> None:
-        row = FACT_OF.get(request.error) or refusal_for(request, for_good=True)
-        if row is not None and row.applies is not None:
-            if row in FACTS and isinstance(request.invocation, OnceOnly):
-                self._lasting.take_success(request.invocation)
-            return  # It is the right answer, or NoFalseRefusal reports it.
-        self.compared(LASTING)
-        may_be_lost = is_timeout(request) and (isinstance(request.invocation, Member) or self.state.faults.failed)
-        if may_be_lost and not self.header.closes_dead_connections:
-            self.withdraw(LASTING, NOT_OBSERVED)
-            return
-        other = exemptions.left_to_other_rule(request.subject, request.invocation) if row else ()
-        # With a node that stays down, the finding's cause decides. Otherwise other rules report an unhealthy node.
-        faults = () if self.state.faults.failed else _faults(request)
-        if not self._is_exempt(LASTING, request, other, faults, self._lasting.exemptions_of(request)):
-            self._lasting.take_failure(request)
 
     def _check_fact(self, request: FailedRequest) -> None:
         is_true = FACT_OF[request.error].applies

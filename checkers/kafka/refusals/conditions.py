@@ -8,14 +8,9 @@ from collections.abc import Sequence
 from itertools import islice
 
 from fencepost.checkers.kafka.recovery.rivals import has_rival, last_refusal
-from fencepost.checkers.kafka.refusals.facts import may_lack_brokers
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
-from fencepost.checkers.state.metadata_view import identity
-from fencepost.checkers.state.settings import MIN_ISR
 from fencepost.histories import vocabulary as ev
 
-#: Even a healthy cluster can miss a time limit that is shorter than this.
-SHORT_US = 200_000
 #: Kafka's defaults. A classic group has no limit in the model.
 _MAX_SIZES = {"group.share.max.size": 200, "group.consumer.max.size": 2**31 - 1}
 
@@ -111,44 +106,6 @@ def may_have_resigned(request: FailedRequest) -> bool:
     """A node of the quorum has changed its role since all were healthy, and that may not have spread yet."""
     role = request.state.timeline.last(request.completion.index, ev.RaftState)
     return role is not None and role.time_us >= max(request.healthy_since_us, request.known_until_us)
-
-
-def may_never_be_served(request: FailedRequest) -> bool:
-    """A partition that it needs is missing, is being deleted, or has fewer replicas than `min.insync.replicas`."""
-    for log in request.logs:
-        if (state := next(request.states(log))) is None:
-            return True
-        name = identity(log, state.topic_id)
-        minimums = request.state.settings.numbers(state.leader, name, MIN_ISR, request.invocation.index)
-        if max(minimums, default=1) > len(state.replicas) or request.state.is_deletion_requested(name):
-            return True
-    return False
-
-
-def may_wait_for_followers(request: FailedRequest) -> bool:
-    """It has waited 200 ms, and less than `replica.fetch.wait.max.ms` more. Each follower's fetch must end first."""
-    has_followers = any(state and len(state.replicas) > 1 for state in request.states(request.key))
-    return has_followers and 0 <= request.duration_us - SHORT_US < request.header.timing.get(
-        "replica_fetch_wait_max_us", 0
-    )
-
-
-def may_wait_for_topic(request: FailedRequest) -> bool:
-    """A new topic lacks brokers, or a deletion is under way. ZooKeeper mode also waits for a reassignment.
-
-    There, an unanswered deletion counts until that topic is gone or the run ends, because its znode is not observed.
-    """
-    if isinstance(request.invocation, ev.CreateTopic) and may_lack_brokers(request):
-        return True
-    deletions = request.rivals(ev.DeleteTopic)
-    if any(map(request.may_overlap, deletions)):
-        return True
-    if not request.header.zookeepers:
-        return False
-    states = [state for key in request.partitions_of(request.key) for state in request.states(key) if state]
-    earlier = (one for state in states for one in request.state.deletions(request.key, state.topic_id))
-    is_marked = any(one.attempts and one.invoked != request.invocation.index for one in earlier)
-    return is_marked or any(state.adding or state.removing for state in states)
 
 
 def _limit_us(request: FailedRequest, name: str) -> int | None:

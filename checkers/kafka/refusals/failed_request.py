@@ -103,12 +103,6 @@ class FailedRequest:
                 return [home(OFFSETS_TOPIC, self.key), *self.partitions_of(SHARE_TOPIC)]
         return self.partitions if self.group is None else [home(OFFSETS_TOPIC, self.group)]
 
-    def earlier_of_client(self) -> Iterator[ev.KafkaOperation]:
-        """Yield the same client's earlier invocations and completions of this kind of operation, the latest first."""
-        asked, clients = self.invocation, max(1, len(self.header.clients))
-        earlier = self.state.timeline.earlier(asked.index, type(asked))
-        return (operation for operation in earlier if (operation.process - asked.process) % clients == 0)
-
     def partitions_of(self, topic: str) -> list[str]:
         """Return the partitions that topics of this name have ever had; at least the first."""
         return [key for key in self.versions if topic_of(key) == topic] or [f"{topic}-0"]

@@ -198,10 +198,10 @@ class Retention(BaseChecker):
     def _check_outdated(self, event: ev.LogStart, changed_us: int, objections: str) -> None:
         """Report a deletion by a replaced value, unless the change may not have reached the broker yet."""
         disturbances = self.state.disturbances
-        known_us = event.time_us - disturbances.spread_us
+        known_us = event.time_us - self.state.limits.spread_us
         for span in reversed(disturbances.of_copies([event.node])):
             if span.from_us <= event.time_us and known_us <= span.until_us:
-                known_us = min(known_us, span.from_us - disturbances.spread_us)
+                known_us = min(known_us, span.from_us - self.state.limits.spread_us)
         if changed_us < known_us:
             self._report(ONLY_EXPIRED, event, f"{objections} (the settings last changed at {seconds(changed_us)})")
 

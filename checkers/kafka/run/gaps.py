@@ -12,11 +12,14 @@ leader's log lacks metadata that it knows to be committed. The topics that are g
 
 from collections.abc import Sequence
 
+from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.rule import Assumption
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
+from fencepost.checkers.state.majorities import lost_majority
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
@@ -53,6 +56,33 @@ class RunGaps(BaseChecker):
     def finish(self) -> Result:
         for reason in self.header.gaps:
             self.gap(reason)
+        return super().finish()
+
+
+class ImpossibleRecovery(BaseChecker):
+    """Leaves the recovery unchecked if a written fault has taken the quorum's majority, although it was to end."""
+
+    name = "impossible-recovery"
+    claim = ClaimKind.RECOVERY
+    targets = (HistorySource.SIMULATION, HistorySource.REAL_KAFKA)
+    views = (View.WHOLE,)
+    consumes: frozenset[str] = frozenset()
+
+    @classmethod
+    def is_wanted(cls, header: Header) -> bool:
+        return bool(header.asked) and not header.steps
+
+    def finish(self) -> Result:
+        cause, lost = lost_majority(self.state), self.state.voters.why_lost()
+        faults = [fault for fault in self.state.timeline.faults if not lost.keys().isdisjoint(fault.nodes)]
+        destroying = [fault for fault in faults if has_trait(fault.f, Trait.WIPES_DISK | Trait.CHANGES_VOTERS)]
+        written = next((fault for fault in destroying if fault.asked and not (fault.beyond or fault.remains)), None)
+        if cause.reason is None or written is None:
+            return self.not_applicable()
+        self.gap(
+            f"the {written.f} at {seconds(written.time_us)} has made a recovery impossible. {cause.explanation}; if "
+            'you mean that, mark the fault with `"beyond": true`'
+        )
         return super().finish()
 
 

@@ -7,8 +7,8 @@ Examples of violations:
 - NoFalseRefusal: a DENY ACL is deleted, and its client is still denied seconds later.
 
 *DenialEnforced.* A produce needs WRITE on the topic, and a poll needs READ on the topics that it returns. An offset
-commit needs READ on the group and on each topic. Reading offsets or settings needs DESCRIBE. A produce with acks=0 has
-no response and is not checked.
+commit needs READ on the group and on each topic. Reading offsets needs DESCRIBE. A topic's settings need
+DESCRIBE_CONFIGS or ALTER_CONFIGS. A produce with acks=0 has no response and is not checked.
 """
 
 from types import MappingProxyType
@@ -63,8 +63,6 @@ class Access(ObjectChecker):
         for call in self.state.calls.of(*Checked.__args__):
             if is_in_zookeeper and isinstance(call.asked, ev.CommitOffsets | ev.FetchOffsets):
                 continue  # No broker takes part.
-            if self.header.is_tapped and isinstance(call.asked, ev.DescribeConfig):
-                continue  # Kafka needs another permission for it than the model, so a super user sends it.
             if (principal := principals.get(call.client or 0)) is not None:
                 self._take_request(call, principal)
         for listing in self.state.calls.of(ev.DescribeAcls):
@@ -87,7 +85,11 @@ class Access(ObjectChecker):
 
     def _take_request(self, call: ClientCall[Checked], principal: str) -> None:
         f, rule, outcome = ("allow", DENIAL, "succeeded") if call.is_ok else ("deny", FALSE_REFUSAL, "was denied")
-        needed = list(needed_permissions(call.asked, call.answer)) if call.is_ok or _is_denied(call.answer) else []
+        needed = (
+            list(needed_permissions(self.header, call.asked, call.answer))
+            if call.is_ok or _is_denied(call.answer)
+            else []
+        )
         if not call.is_ok:  # The error names only the type of the resource.
             needed = [one for one in needed if call.answer.error == f"{one[1].upper()}_AUTHORIZATION_FAILED"]
         if not call.is_ok and len(needed) != 1:

@@ -19,12 +19,15 @@ from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause, Reason
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.client_calls import ClientCall
-from fencepost.checkers.state.disturbances import Span
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.spans import Span
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
+
+#: Each repetition of a write multiplies the orders that the search may have to try.
+_MOST_REPETITIONS = 2
 
 
 @dataclass(slots=True)
@@ -32,6 +35,8 @@ class Write:
     """A function of an object, which took effect between two events. Unless it is certain, it may do so later or never.
 
     words: what it has done, as a clause.
+    may_repeat: it may take effect again between those events. A broker resends a request that it forwards to the
+        controller, after NOT_CONTROLLER or a lost connection (NodeToControllerRequestThread).
     """
 
     f: str
@@ -40,6 +45,7 @@ class Write:
     ended: Event
     words: str = ""
     is_certain: bool = True
+    may_repeat: bool = False
 
 
 @dataclass(slots=True)
@@ -119,7 +125,8 @@ class ObjectChecker(SearchingChecker):
     ) -> None:
         """Add what an operation has done, and what its attempts without a definite answer may do."""
         if call.is_ok:
-            self.writes[subject].append(Write(f, argument, call.asked, call.answer, words))
+            is_forwarded = isinstance(call.asked, ev.Administration) and bool(self.header.controllers)
+            self.writes[subject].append(Write(f, argument, call.asked, call.answer, words, may_repeat=is_forwarded))
         if call.may_act_later:
             self.writes[subject].append(Write(f, argument, call.asked, call.answer, words, is_certain=False))
 
@@ -146,10 +153,12 @@ class ObjectChecker(SearchingChecker):
         for operation, read in placed.items():
             self.claim_of(read.rule).count(Count.READS)
             self.claim_of(read.rule).count(Count.STRICT_READS, int(operation.call == read.began.index))
+        operations = [
+            _operation(write, write.began.index, write.ended.index if write.is_certain else None)
+            for write in writes
+            for _ in range(1 + _repetitions(write, writes))
+        ]
         while placed:
-            operations = [
-                _operation(one, one.began.index, one.ended.index if one.is_certain else None) for one in writes
-            ]
             failed = self.search(reads[0].rule, str(subject), [*operations, *placed], subject)
             if failed is None or self._is_violation(subject, placed.pop(failed.counterexample.operation), failed):
                 return
@@ -161,7 +170,7 @@ class ObjectChecker(SearchingChecker):
             return read.began.index
         span = _overlapped(read)
         since_us = read.began.time_us if span is None else min(span.from_us, read.began.time_us)
-        spread_us = self.state.disturbances.spread_us if read.is_of_copy else 0
+        spread_us = self.state.limits.spread_us if read.is_of_copy else 0
         # Staleness matters only if there is a write to miss.
         missable = [one for one in writes if one.began < read.began and one.ended.time_us + spread_us >= since_us]
         if not missable or (span is None and not read.is_of_copy):
@@ -217,7 +226,7 @@ class ObjectChecker(SearchingChecker):
         return None
 
     def _too_soon(self, subject: KafkaObject, read: Sighting) -> str:
-        since_us = read.began.time_us - self.state.disturbances.spread_us
+        since_us = read.began.time_us - self.state.limits.spread_us
         is_spreading = any(one.began < read.began and one.ended.time_us >= since_us for one in self.writes[subject])
         is_open = read.is_final and read.is_of_copy and is_spreading
         return (
@@ -234,6 +243,14 @@ class ObjectChecker(SearchingChecker):
         seen = [one for one in self.reads[subject] if since < one.ended.index < read.began.index]
         if seen and (seen[-1].f, seen[-1].words) != (read.f, read.words):
             yield f"At {seconds(seen[-1].ended.time_us)} {seen[-1].words}."
+
+
+def _repetitions(write: Write, writes: Sequence[Write]) -> int:
+    """Return how many more effects of a write a read could tell apart: one after each other write during it."""
+    if not write.may_repeat:
+        return 0
+    rivals = (other for other in writes if other.began is not write.began and other.began < write.ended)
+    return min(sum(write.began < other.ended or not other.is_certain for other in rivals), _MOST_REPETITIONS)
 
 
 def _overlapped(read: Sighting) -> Span | None:

@@ -1,32 +1,32 @@
-"""When the state of the objects, or a disturbance, explains why a client's requests keep failing."""
+"""When a disturbance, or the state of the objects, explains why a client's request fails or waits.
+
+Each explanation has an end. Example: a client deletes the topic orders at 5 s, and creates it again at 9 s. That
+explains a failed write to orders-0 from 5 s until the creation has spread, and none afterwards.
+"""
 
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE, NEVER, awaited_topics, is_read_committed
-from fencepost.checkers.kafka.specification.objects import Acls, Offset
-from fencepost.checkers.kafka.specification.settings import settings_of
+from fencepost.checkers.kafka.specification.denials import denials
+from fencepost.checkers.kafka.specification.objects import Offset
+from fencepost.checkers.kafka.specification.rebalances import Rebalances
+from fencepost.checkers.kafka.specification.services import SERVICE_OF, Service, group_of, key_of, needed_by
 from fencepost.checkers.state.client_calls import ClientCall
-from fencepost.checkers.state.disturbances import Span
+from fencepost.checkers.state.internal_topics import INTERNAL_TOPICS
 from fencepost.checkers.state.partition_ledger import LeaderStart
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.spans import ALWAYS, Span, merged, overlapping
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import split_partition, topic_of
+from fencepost.histories.partition_names import is_partition, split_partition, topic_of
 
-OfPartition = ev.Produce | ev.ListOffsets | ev.DeleteRecords
-OfGroup = ev.OffsetWrite | ev.OffsetFetch | ev.DescribeGroup | ev.ListGroups
-OfMember = ev.Poll | ev.Subscribe
-OfController = ev.CreateTopic | ev.SettingChange | ev.AclChange | ev.ElectLeader | ev.Reassign
-#: The internal topics, with how the names of their settings begin.
-_INTERNAL = {OFFSETS_TOPIC: "offsets.topic", TRANSACTIONS_TOPIC: "transaction.state.log"}
-_ALWAYS = Span(0, NEVER)
+#: No simulated client gives a server less time for a request.
+_SHORT_US = 200_000
 
-
-def key_of(operation: ev.KafkaOperation) -> str | None:
-    """Return the partition, the group or the other object of an operation."""
-    return operation.group if isinstance(operation, ev.Poll) else operation.key
+type Call = ClientCall[ev.KafkaOperation]
 
 
 class Explanations:
@@ -34,104 +34,111 @@ class Explanations:
 
     def __init__(self, header: Header, state: SharedState) -> None:
         self._header, self._state, self._calls = header, state, state.calls
-        self._disturbances = state.disturbances
+        self._disturbances, self._limits = state.disturbances, state.limits
+        self._missing: dict[str, list[Span]] = {}
 
-    def of_requests(self, calls: Sequence[ClientCall[ev.KafkaOperation]], is_of_member: bool) -> Iterator[Span]:
-        """Yield what may make requests fail.
+    @cached_property
+    def rebalances(self) -> Rebalances:
+        return Rebalances(self._header, self._state)
 
-        calls: the operations of one kind that a client has made on one key.
-        is_of_member: they may wait for a rebalance.
-        """
-        asked, client, needed = calls[0].asked, calls[0].client, list[str]()
-        if isinstance(asked, OfPartition | ev.ElectLeader | ev.Reassign):
-            needed.append(asked.key)
-        elif isinstance(asked, ev.AlterConfig | ev.DescribeConfig):
-            yield from self._missing(f"{asked.key}-0")
-        elif isinstance(asked, ev.CreateTopic):  # In ZooKeeper mode, it waits for a deletion and for its leaders.
-            if self._header.zookeepers:
-                yield _ALWAYS
-        elif isinstance(asked, OfGroup | OfMember):
-            needed.append(OFFSETS_TOPIC)
-            yield from self.open_transactions(OFFSETS_TOPIC) if isinstance(asked, ev.OffsetFetch | ev.Poll) else ()
-            yield from self._other_members(key_of(asked), client) if is_of_member else ()
-        elif isinstance(asked, ev.TransactionalOperation):
-            needed.append(TRANSACTIONS_TOPIC)
-        for topic in dict.fromkeys(topic for call in calls for topic in awaited_topics(call.asked, call.answer)):
-            yield from self._missing(f"{topic}-0")
-        for answer in (call.answer for call in calls):
-            if isinstance(answer, ev.Txn):
-                needed += (key for key, _, _ in answer.sends)
-                if answer.group is not None:  # It is a member's operation too.
-                    yield _ALWAYS
-            elif isinstance(answer, ev.CommitOffsets | ev.DeleteOffsets):
-                named = answer.partitions if isinstance(answer, ev.DeleteOffsets) else answer.offsets or ()
-                yield from (span for key in named for span in self._missing(key))
-        if isinstance(asked, OfController) or _INTERNAL.keys() & needed:
-            # No controller makes a change or an internal topic between the two sides of a migration (KIP-866).
-            yield from (Span(step.time_us, NEVER) for step in self._state.timeline.all(ev.MigrationStep)[:1])
-        yield from (span for name in dict.fromkeys(needed) for span in self._missing(name))
-        if self._header.virtual_time and not isinstance(asked, ev.Produce | OfMember | ev.TransactionalOperation):
-            for call in calls:
-                yield from self._disturbances.of_admin_call(Span(call.asked.time_us, call.answer.time_us))
-        can_spare_broker = isinstance(asked, ev.Produce | ev.ListOffsets) and self._spare_replicas(asked.key) > 0
-        yield from self._disturbances.of_requests(client, needed, can_spare_broker)
+    def needed_by(self, calls: Sequence[Call]) -> list[str]:
+        """Return the partitions and topics that any of these operations needs."""
+        return list(dict.fromkeys(name for call in calls for name in needed_by(self._state, call)))
+
+    def of_state(self, calls: Sequence[Call]) -> Iterator[Span]:
+        """Yield when the state may make requests fail. calls: those of one kind that a client has made on one key."""
+        asked, needed = calls[0].asked, self.needed_by(calls)
+        service = SERVICE_OF[type(asked)]
+        named = (name for call in calls for name in _named_by(call))
+        yield from (span for name in dict.fromkeys((*needed, *named)) for span in self.missing(name))
+        if service is Service.CONTROLLER or any(_topic(name) in INTERNAL_TOPICS for name in needed):
+            yield from self._disturbances.of_migration()
+        if isinstance(asked, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic):
+            yield from self._of_topic_change(asked)
+        elif isinstance(asked, ev.AddController | ev.RemoveController):
+            yield ALWAYS  # It may name a voter that does not run. VoterAdditionEnds limits the others.
+        elif isinstance(asked, ev.DeleteRecords):  # It waits for the replica of each live broker, in the ISR or not.
+            yield from self._disturbances.of_failed_disks()
+            # Each follower's waiting fetch must end first.
+            wait_us = _SHORT_US + self._limits.setting_us("replica.fetch.wait.max.ms", 500)
+            timeouts = (call.span for call in calls if call.answer.error == "REQUEST_TIMED_OUT")
+            yield from (span for span in timeouts if _SHORT_US <= span.length_us < wait_us)
+        elif isinstance(asked, ev.OffsetFetch | ev.Poll):
+            yield from self._pending(self.open_transactions(OFFSETS_TOPIC))
+        elif isinstance(asked, ev.FinalRead) and is_read_committed(asked):
+            yield from self._pending(self.open_transactions(asked.key))
+        if isinstance(asked, ev.Txn) and (groups := dict.fromkeys(filter(None, map(group_of, calls)))):
+            yield from self._pending(self.open_transactions(OFFSETS_TOPIC))  # Its consumer fetches stable offsets.
+            yield from (span for group in groups for span in self.rebalances.of(group))
+        elif service is Service.MEMBER:
+            yield from self.rebalances.of(key_of(asked) or "")
+        if self._header.virtual_time and _is_of_admin(asked):
+            yield from (span for call in calls for span in self._disturbances.of_admin_call(call.span))
 
     def of_empty_polls(self, own: Offset, poll: ClientCall[ev.Poll]) -> Iterator[Span]:
         """Yield what may keep polls empty. own: a position at which the log has records. poll: one of that consumer."""
-        yield from self._disturbances.of_requests(poll.client, (OFFSETS_TOPIC, own.key))
-        yield from (*self._missing(own.key), self._denials(own))
-        yield from self.open_transactions(own.key) if is_read_committed(poll.asked) else ()
+        yield from self._disturbances.of_requests(poll.client, (*needed_by(self._state, poll), own.key))
+        yield from self.missing(own.key)
+        yield from denials(self._header, self._state, f"topic:{topic_of(own.key)}", f"group:{own.group}")
+        yield from self._pending(self.open_transactions(own.key)) if is_read_committed(poll.asked) else ()
         if poll.answer.consumer is None:  # It does not report whether it still has the partition.
-            yield from self._other_members(own.group, poll.client)
+            yield from (span.extended(self.rebalances.limit_us(own.group)) for span in self.rebalances.of(own.group))
 
-    def _missing(self, name: str) -> Iterator[Span]:
-        """A partition or an internal topic may not exist, or may have fewer replicas than min.insync.replicas."""
-        if self._spare_replicas(name) < 0:
-            yield _ALWAYS
-        elif name not in _INTERNAL:
-            topic, index = split_partition(name)
-            changes: list[ClientCall[ev.CreateTopic | ev.CreatePartitions]]
-            changes = self._calls.of(ev.CreateTopic, ev.CreatePartitions)
-            creations = [
-                call
-                for call in changes
-                if call.asked.key == topic and call.is_ok and index in map(str, range(_partitions_of(call.asked)))
-            ]
-            deletions = {call.asked.index: call.asked.time_us for call in self._calls.of(ev.DeleteTopic)}
-            since_us = 0
-            for life in self._state.lives.of(topic):
-                own = next((call for call in creations if life.begin <= call.answer.index < life.end), None)
-                if own is not None:
-                    yield Span(since_us, own.answer.time_us + self._disturbances.spread_us)
-                    since_us = deletions.get(life.end, NEVER)
-            yield Span(since_us, NEVER)
+    def awaited_by(self, group: str) -> Iterator[Span]:
+        """Yield when a topic may not exist for which a consumer of the group has waited."""
+        calls = (call for call in self._calls.of(ev.Poll, ev.Subscribe) if group_of(call) == group)
+        for name in dict.fromkeys(name for call in calls for name in _named_by(call)):
+            yield from self.missing(name)
 
-    def _spare_replicas(self, name: str) -> int:
-        """Return how many replicas a partition or an internal topic has always had beyond min.insync.replicas."""
-        topic = name if name in _INTERNAL else topic_of(name)
-        calls = (call for call in self._calls.of(ev.CreateTopic, ev.Reassign) if not call.has_failed)
-        sizes: list[int] = []
-        for asked in (call.asked for call in calls):
-            if isinstance(asked, ev.CreateTopic) and asked.key == topic:
-                sizes += self._sizes(asked)
-            elif isinstance(asked, ev.Reassign) and asked.replicas and topic_of(asked.key) == topic:
-                sizes.append(len(asked.replicas))
-        if name in _INTERNAL:
-            factor = int(self._header.properties.get(f"{_INTERNAL[name]}.replication.factor", 3))
-            sizes.append(factor if factor <= len(self._header.brokers) else 0)
-        names = ("min.insync.replicas", f"{_INTERNAL.get(topic)}.min.isr")
-        minimums = (value for setting, value in settings_of(self._header, self._calls, topic) if setting in names)
-        return min(sizes, default=1) - max((int(value) for value in minimums if value.isdecimal()), default=1)
+    def missing(self, name: str) -> list[Span]:
+        """Return when a partition or a topic may not exist."""
+        if name not in self._missing:
+            self._missing[name] = merged(self._find_missing(name))
+        return self._missing[name]
 
-    def _sizes(self, creation: ev.CreateTopic) -> list[int]:
-        """Return how many replicas the partitions of a new topic have."""
-        if assignments := creation.assignments or self._header.assignments.get(creation.key):
-            return list(map(len, assignments))
+    def _find_missing(self, name: str) -> Iterator[Span]:
+        if (prefix := INTERNAL_TOPICS.get(_topic(name))) is not None:
+            if int(self._header.properties.get(f"{prefix}.replication.factor", 3)) > len(self._header.brokers):
+                yield ALWAYS
+            return
+        topic, index = (name, "0") if _topic(name) == name else split_partition(name)
+        changes: list[ClientCall[ev.CreateTopic | ev.CreatePartitions]]
+        changes = self._calls.of(ev.CreateTopic, ev.CreatePartitions)
+        creations = [
+            call
+            for call in changes
+            if call.asked.key == topic and call.is_ok and index in map(str, range(_partitions_of(call.asked)))
+        ]
+        deletions = {call.asked.index: call.asked.time_us for call in self._calls.of(ev.DeleteTopic)}
+        since_us = 0
+        for life in self._state.lives.of(topic):
+            own = next((call for call in creations if life.begin <= call.answer.index < life.end), None)
+            if own is not None:
+                yield Span(since_us, own.answer.time_us + self._limits.spread_us)
+                since_us = deletions.get(life.end, NEVER)
+        yield Span(since_us, NEVER)
+
+    def _of_topic_change(self, change: ev.TopicChange) -> Iterator[Span]:
+        """A new topic may need every broker. ZooKeeper mode also waits for a deletion, and that for reassignments."""
+        if isinstance(change, ev.CreateTopic) or self._header.zookeepers:
+            yield from self._disturbances.of_absent_brokers()
+        if isinstance(change, ev.CreateTopic) and not self._fits_cluster(change):
+            yield ALWAYS
+        if self._header.zookeepers:
+            yield from self._disturbances.of_reassignments(change.key)
+
+    def _fits_cluster(self, creation: ev.CreateTopic) -> bool:
+        """Whether the first brokers suffice for a topic. A client retries until they do."""
         default = int(self._header.properties.get("default.replication.factor", 1))
-        return [creation.replication_factor if creation.replication_factor > 0 else default]
+        if assignments := creation.assignments or self._header.assignments.get(creation.key):
+            return all(set(replicas).issubset(self._header.brokers) for replicas in assignments)
+        factor = creation.replication_factor if creation.replication_factor > 0 else default
+        return factor <= len(self._header.brokers)
+
+    # --- transactions -------------------------------------------------------------------------------------------------
 
     def open_transactions(self, name: str, read_us: int = 0) -> Iterator[Span]:
-        """A transaction may be open there. `NoHangingTransaction` limits one that its producer has not ended.
+        """A transaction may be open there. One that its producer has not ended stays so until its timeout.
 
         read_us: a read ends then. If a marker was lost before, it sees that transaction as open since its first batch.
         """
@@ -141,7 +148,33 @@ class Explanations:
             written = [name] if answer.type == INVOKE else [key for key, _, _ in answer.sends]
             if name in written or (name == OFFSETS_TOPIC and answer.group is not None):
                 is_ended = call.is_ok or (answer.end == "abort" and answer.error == ABORTED_ON_PURPOSE)
-                yield Span(call.asked.time_us, answer.time_us + self._disturbances.spread_us if is_ended else NEVER)
+                end_us = answer.time_us + self._limits.spread_us if is_ended else self._timed_out_us(call)
+                yield Span(call.asked.time_us, end_us)
+
+    def _timed_out_us(self, call: ClientCall[ev.Txn]) -> int:
+        """Return by when the coordinator has aborted a transaction that its producer has left open."""
+        starts = self._state.timeline.earlier(call.answer.index, ev.InitTransactions, key=call.asked.key)
+        timeout_us = next((start.timeout_us for start in starts if start.producer == call.asked.producer), None)
+        if timeout_us is None or call.answer.type == INVOKE:
+            return NEVER
+        wait_us = timeout_us + self._limits.abort_us + self._disturbances.clock_error_us
+        end_us, disturbed = call.answer.time_us + wait_us, self._of_markers
+        # A held request can begin the transaction late, and a disturbance can delay its abort.
+        while (span := overlapping(Span(end_us - wait_us, end_us), disturbed)) and span.until_us > end_us - wait_us:
+            end_us = span.until_us + 1 + wait_us
+        return min(end_us, NEVER)
+
+    def _pending(self, transactions: Iterator[Span]) -> Iterator[Span]:
+        """Yield the times of transactions until their markers are written, which a disturbance can delay."""
+        for span in transactions:
+            delay = overlapping(Span(span.until_us, span.until_us), self._of_markers)
+            yield span if delay is None else Span(span.from_us, delay.until_us)
+
+    @cached_property
+    def _of_markers(self) -> list[Span]:
+        calls = self._calls.of(ev.Txn)
+        of_clients = map(self._disturbances.of_client, dict.fromkeys(call.client for call in calls))
+        return merged([*self._disturbances.of_servers(self.needed_by(calls)), *sum(of_clients, list[Span]())])
 
     def _hanging(self, name: str, read_us: int) -> list[Span]:
         """A transaction that its producer has ended stays open if a log has lost its marker or its state."""
@@ -149,14 +182,16 @@ class Explanations:
             log for key, log in self._state.ledger.named.items() if {key, topic_of(key)} & {name, TRANSACTIONS_TOPIC}
         )
         starts = ((log.key, loss.start, loss.start.event.time_us) for log in logs for loss in log.losses())
-        return [Span(self._open_since_us(key, one) if at_us <= read_us else at_us, NEVER) for key, one, at_us in starts]
+        return [
+            Span(self._open_since_us(key, start) if at_us <= read_us else at_us, NEVER) for key, start, at_us in starts
+        ]
 
     def _open_since_us(self, key: str, start: LeaderStart) -> int:
         """Return when the oldest transaction began that has no marker in a new leader's log, or else its start."""
         first: dict[int, int] = {}
         for append in self._state.timeline.all(ev.LogAppend, key=key):
             held = start.entries[append.base_offset : append.base_offset + 1]
-            is_held = append.index < start.event.index and any(one.record in append.records for one in held)
+            is_held = append.index < start.event.index and any(entry.record in append.records for entry in held)
             if append.role != "leader" or append.producer is None or not is_held:
                 continue
             if append.marker:
@@ -165,27 +200,32 @@ class Explanations:
                 first.setdefault(append.producer[0], append.time_us)
         return min([start.event.time_us, *first.values()])
 
-    def _other_members(self, group: str | None, client: int | None) -> Iterator[Span]:
-        """A member may wait for that of another client, which can be busy for max.poll.interval.ms."""
-        for call in self._calls.of(ev.Poll, ev.Subscribe, ev.Txn):
-            if call.client != client and group == (
-                call.answer.group if isinstance(call.answer, ev.Txn) else key_of(call.asked)
-            ):
-                yield Span(call.asked.time_us, NEVER)
 
-    def _denials(self, own: Offset) -> Span:
-        """An ACL may keep a consumer from its records. Its polls then return none."""
-        if self._header.principals and self._header.properties.get("allow.everyone.if.no.acl.found") != "true":
-            return _ALWAYS
-        resources = Acls(f"topic:{topic_of(own.key)}", is_open=True), Acls(f"group:{own.group}", is_open=True)
-        asked = (call.asked for call in self._calls.of(ev.AclChange) if not call.has_failed)
-        changes = (one for one in asked if any(acls.applies(one.key) for acls in resources))
-        return Span(min((one.time_us for one in changes if not _allows_all(one)), default=NEVER), NEVER)
+def _topic(name: str) -> str:
+    """Return the topic of a partition, or the topic that has this name."""
+    return topic_of(name) if is_partition(name) else name
 
 
-def _allows_all(change: ev.AclChange) -> bool:
-    acl = change.principal, change.operation, change.permission
-    return isinstance(change, ev.CreateAcl) and acl == ("User:*", "ALL", "ALLOW")
+def _named_by(call: Call) -> Sequence[str]:
+    """Return the topics and partitions that must exist for an operation, although their leaders take no part."""
+    match call.answer:
+        case ev.CommitOffsets(offsets=offsets):
+            return list(offsets or ())
+        case ev.DeleteOffsets(partitions=partitions) | ev.OffsetFetch(partitions=partitions):
+            return partitions
+        case ev.Txn(offsets=offsets):
+            return list(offsets)
+        case ev.AlterShareOffsets(topic=topic):
+            return [f"{topic}-0"]
+        case ev.AlterConfig() | ev.DescribeConfig() | ev.CreatePartitions() | ev.DeleteTopic():
+            return [f"{call.asked.key}-0"]
+    return [f"{topic}-0" for topic in awaited_topics(call.asked, call.answer)]
+
+
+def _is_of_admin(operation: ev.KafkaOperation) -> bool:
+    """Whether whole Kafka's clients may send it with an Admin."""
+    service = SERVICE_OF[type(operation)]
+    return not (isinstance(operation, ev.Produce) or service in (Service.MEMBER, Service.TRANSACTION))
 
 
 def _partitions_of(creation: ev.CreateTopic | ev.CreatePartitions) -> int:

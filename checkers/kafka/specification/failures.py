@@ -1,72 +1,72 @@
-"""Checks the requests that fail: a valid one may keep failing only during a disturbance.
+"""Checks the requests that fail or wait. Each needs a cause that can reach its object, and each cause ends.
 
 Examples of violations:
 
-- NoLastingFailure: no fault is active, and a leader refuses each write with NOT_ENOUGH_REPLICAS for 20 s. Or a
-  consumer's polls return nothing, although an acknowledged record waits at its position.
+- NoLastingFailure: no fault is active, and a leader refuses a write with NOT_ENOUGH_REPLICAS. Or a consumer's polls
+  keep returning nothing, although an acknowledged record waits at its position.
 - NoSpuriousFatalError: a poll of Java's consumer throws a plain KafkaException, because one of its topics was deleted.
 
-*NoLastingFailure.* Outside of disturbances, a client's request keeps failing if it has failed three times or has waited
-for an answer, for twice as long as a change needs to spread. In real time that is only a note, because
-a busy machine stalls too. The state explains a failure if a topic may not exist or may have fewer replicas than
-`min.insync.replicas`, while a transaction is open, and while a member may wait for the members of other clients.
+*NoLastingFailure.* Outside of disturbances, one failed attempt breaks the rule. So does a wait of more than twice the
+time in which a change spreads, plus one fetch backoff. In real time both are only notes, because a busy machine stalls
+too. A client may still learn of an earlier disturbance from an error such as NOT_LEADER_OR_FOLLOWER, once for each
+broker. A fault on a client explains only such errors and timeouts, and only a disk fault explains KAFKA_STORAGE_ERROR.
+
+*NoLastingFailure.* The state explains a failure while a topic may not exist, and while a transaction may be open. A
+member's requests may fail until the deadline of a rebalance (see GroupEventuallyConverges). While a broker is absent
+without having closed its connections, a client's requests may fail for as long as it needs to give up one connection.
 The failures of a transactional id are a loss by design if a log had lost that id's committed state, records or markers
 before they began, and the id has not committed in a new epoch since.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import cached_property, partial
-from itertools import groupby, pairwise
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
+from itertools import groupby
 from types import MappingProxyType
 from typing import NamedTuple
 
-from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.claims import ClaimKind, Count
 from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.notes import Note, NoteKind
-from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.rule import Layer
 from fencepost.checkers.kafka.black_box.refusals import is_denied
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
+from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.recovery.remaining_faults import loss_of_id
-from fencepost.checkers.kafka.refusals.allowed import RETRIABLE
-from fencepost.checkers.kafka.refusals.lasting import LASTING
+from fencepost.checkers.kafka.refusals.allowed import MOVED, OF_STALE_MEMBERS, RETRIABLE, SILENCE
 from fencepost.checkers.kafka.specification.checker import uses_specification
-from fencepost.checkers.kafka.specification.explanations import (
-    Explanations,
-    OfController,
-    OfGroup,
-    OfMember,
-    OfPartition,
-    key_of,
-)
+from fencepost.checkers.kafka.specification.explanations import Call, Explanations
 from fencepost.checkers.kafka.specification.polls import Polls
+from fencepost.checkers.kafka.specification.services import SERVICE_OF, Service, group_of, is_prompt, key_of
 from fencepost.checkers.kafka.transactions.timeouts import SPURIOUS
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state import exemptions
-from fencepost.checkers.state.client_calls import ClientCall
-from fencepost.checkers.state.disturbances import BUSY_US, Span, merged
+from fencepost.checkers.state.spans import Span, merged, outside, overlapping
+from fencepost.checkers.state.time_limits import BUSY_US
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.fault_traits import TRAITS_BY_PLANE
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 
-#: The errors that no valid request gets for long. Any other states a fact about the request or its client.
-_FAILURES = frozenset(
-    {*RETRIABLE, "UNKNOWN_SERVER_ERROR", "KAFKA_STORAGE_ERROR", "CORRUPT_MESSAGE", "NOT_CONTROLLER"}
-    | {"UNSTABLE_OFFSET_COMMIT", "CONCURRENT_TRANSACTIONS", "INVALID_GROUP_ID", "UNKNOWN_TOPIC_OR_PARTITION"}
+LASTING = timed_rule(
+    "NoLastingFailure", "Outside of a disturbance, no valid request fails or waits for long.", layer=Layer.CLIENTS
 )
+#: Only a disk fault causes these.
+_OF_DISKS = ("KAFKA_STORAGE_ERROR", "CORRUPT_MESSAGE")
+#: The errors that a valid request gets only for a cause. Any other states a fact about the request or its client.
+_FAILURES = frozenset(
+    {*RETRIABLE, *_OF_DISKS, "UNKNOWN_SERVER_ERROR", "NOT_CONTROLLER", "UNKNOWN_TOPIC_OR_PARTITION"}
+    | {"UNSTABLE_OFFSET_COMMIT", "CONCURRENT_TRANSACTIONS", "INVALID_GROUP_ID"}
+)
+#: With these, a client learns that its metadata or its connection is out of date.
+_OF_STALE_CLIENTS = frozenset({*MOVED, "DISCONNECTED", "NOT_CONTROLLER", "UNKNOWN_TOPIC_OR_PARTITION"})
 #: The exceptions without an error code that the documentation of KafkaConsumer.poll gives a cause.
 _DOCUMENTED = ("NoOffsetForPartitionException", "OffsetOutOfRangeException", "LogTruncationException")
-#: This lasts only as long as a rebalance may.
-_REBALANCING = "REBALANCE_IN_PROGRESS"
 #: Only the longest stalls get a note. A busy machine causes many, which would bury the other notes.
 _SHOWN_STALLS = 3
-
-
-#: Returns the times in which something explains a failure. Most operations never need them.
-Spans = Callable[[], Iterable[Span]]
 
 
 class _Attempt(NamedTuple):
@@ -77,9 +77,13 @@ class _Attempt(NamedTuple):
     has_failed: bool
     is_prompt: bool = False
 
+    @property
+    def span(self) -> Span:
+        return Span(self.began.time_us, self.ended.time_us)
+
 
 class _Stall(NamedTuple):
-    """A time outside of disturbances in which all attempts have failed."""
+    """A time outside of disturbances in which all attempts have failed or waited."""
 
     what: str
     span: Span
@@ -107,12 +111,12 @@ class Failures(BaseChecker):
     def finish(self) -> Result:
         self._check_exceptions()
         stalls = [*self._of_requests(), *self._of_polls()]
-        if self.header.is_real_kafka and not self.header.virtual_time:
+        if not self.header.has_virtual_clock:
             self._note([*stalls, *self._of_brokers()])
             return super().finish()
         for what, span, attempts, key in stalls:
             first, last = attempts[0], attempts[-1]
-            how = f", the last time with {last.ended.error}" if last.ended.error else ""
+            how = f", {'the last time ' * (len(attempts) > 1)}with {last.ended.error}" if last.ended.error else ""
             message = (
                 f"From {seconds(span.from_us)} to {seconds(span.until_us)} {what}. It tried "
                 f"{count(len(attempts), 'time')}{how}"
@@ -132,8 +136,11 @@ class Failures(BaseChecker):
             return NO_CAUSE
         return loss_of_id(self.state, failure.key, self.state.needed_by(failure), last.began, first.ended.index)
 
-    def _note(self, stalls: list[_Stall]) -> None:
-        stalls.sort(key=lambda stall: stall.span.from_us - stall.span.until_us)
+    def _note(self, found: list[_Stall]) -> None:
+        longest: dict[str, _Stall] = {}
+        for stall in sorted(found, key=lambda stall: -stall.span.length_us):
+            longest.setdefault(stall.what, stall)
+        stalls = list(longest.values())
         for what, span, _, _ in stalls[:_SHOWN_STALLS]:
             words = f"a stall without a fault: {what} from {seconds(span.from_us)} to {seconds(span.until_us)}"
             self.notes.append(Note.of(NoteKind.STALL, what, words))
@@ -159,49 +166,96 @@ class Failures(BaseChecker):
                 )
                 self.report(SPURIOUS, message, call.answer, (call.asked.index,), key=group)
 
-    # --- what has stood still -----------------------------------------------------------------------------------------
+    # --- requests -----------------------------------------------------------------------------------------------------
 
     def _of_requests(self) -> Iterator[_Stall]:
-        series: dict[tuple[str, str | None, int | None, int], list[ClientCall[ev.KafkaOperation]]] = defaultdict(list)
-        kinds = OfPartition | OfGroup | OfMember | OfController | ev.MetadataRead | ev.TransactionalOperation
-        for call in self.state.calls.of(*kinds.__args__):
-            acks = call.asked.acks if isinstance(call.asked, ev.Produce) else ev.ACKS_ALL
-            if call.answer.type != INVOKE and acks != 0 and not self._was_overtaken(call):
-                series[call.asked.f, key_of(call.asked), call.client, acks].append(call)
+        series: dict[tuple[str, str | None, int | None, object], list[Call]] = defaultdict(list)
+        for call in self.state.calls.of(ev.KafkaOperation):
+            asked = call.asked
+            # A client has one producer for each of these settings, and each producer has its own metadata.
+            acks, is_idempotent = (asked.acks, asked.idempotent) if isinstance(asked, ev.Produce) else (None, None)
+            # An empty name is invalid.
+            if call.answer.type != INVOKE and acks != 0 and key_of(asked) != "" and not self._was_overtaken(call):
+                series[asked.f, key_of(asked), call.client, (acks, is_idempotent)].append(call)
         for (f, key, client, _), calls in series.items():
-            self.compared(LASTING)
             what = f"no {f'{f} {key}' if key else f} succeeded" + (f" for client {client}" if client else "")
-            if key == "":  # An empty name is invalid.
+            yield from (_Stall(what, span, attempts, key) for span, attempts in self._of_series(calls))
+
+    def _of_series(self, calls: Sequence[Call]) -> Iterator[tuple[Span, Sequence[_Attempt]]]:
+        """Yield the stalls among the operations of one kind that a client has made on one key."""
+        asked, disturbances, explanations = calls[0].asked, self.state.disturbances, self._explanations
+        of_servers = disturbances.of_servers(explanations.needed_by(calls))
+        explained = merged([*of_servers, *explanations.of_state(calls)])
+        disturbed = merged([*explained, *disturbances.of_client(calls[0].client)])
+        attempts = [_Attempt(call.asked, call.answer, self._has_failed(call), is_prompt(call)) for call in calls]
+        self._count(attempts, disturbed)
+        limit_us, group = self._limit_us(asked), next(filter(None, map(group_of, calls)), None)
+        if group is not None:
+            yield from self._too_long(attempts, disturbed, limit_us + explanations.rebalances.limit_us(group))
+        else:
+            yield from self._too_long(attempts, disturbed, limit_us)
+            yield from self._unexplained(attempts, explained, disturbed)
+        if any(map(_waits_for_rebalance, calls)):
+            rebalances, group = explanations.rebalances, group or key_of(asked) or ""
+            refused = [_Attempt(call.asked, call.answer, _waits_for_rebalance(call)) for call in calls]
+            excused = merged([*disturbed, *rebalances.of(group)])
+            yield from self._too_long(refused, excused, rebalances.limit_us(group))
+
+    def _count(self, attempts: Sequence[_Attempt], disturbed: Sequence[Span]) -> None:
+        claim, excused = self.claim_of(LASTING), merged([*disturbed, *self.state.disturbances.silences])
+        strict = [attempt for attempt in attempts if overlapping(attempt.span, excused) is None]
+        self.compared(LASTING)
+        claim.count(Count.ATTEMPTS, len(attempts))
+        claim.count(Count.STRICT_ATTEMPTS, len(strict))
+        claim.count(Count.FAILED_ATTEMPTS, sum(bool(attempt.ended.error) for attempt in attempts))
+        claim.count(Count.STRICT_FAILED_ATTEMPTS, sum(bool(attempt.ended.error) for attempt in strict))
+
+    def _unexplained(
+        self, attempts: Sequence[_Attempt], explained: Sequence[Span], disturbed: Sequence[Span]
+    ) -> Iterator[tuple[Span, Sequence[_Attempt]]]:
+        """Yield each failed attempt whose error has no cause.
+
+        explained: the causes of any error. disturbed: those and the faults on the client.
+        """
+        informed_us, lessons = -1, 0
+        for attempt in attempts:
+            error = attempt.ended.error
+            if not attempt.has_failed:
+                informed_us, lessons = attempt.began.time_us, 0
                 continue
-            attempts = [_Attempt(one.asked, one.answer, self._has_failed(one), _is_prompt(one)) for one in calls]
-            yield from self._of_series(what, calls, attempts, isinstance(calls[0].asked, OfMember))
-            if any(one.answer.error == _REBALANCING for one in calls):
-                attempts = [_Attempt(one.asked, one.answer, one.answer.error == _REBALANCING) for one in calls]
-                yield from self._of_series(what, calls, attempts, is_of_member=True)
+            is_of_client = error in SILENCE or error in _OF_STALE_CLIENTS
+            if error in _OF_DISKS and not self._has_had_disk_fault(attempt.ended):
+                yield attempt.span, [attempt]
+            elif overlapping(attempt.span, self.state.disturbances.silences if is_of_client else ()):
+                continue
+            elif overlapping(attempt.span, disturbed if is_of_client else explained) is None:
+                lessons += 1
+                may_be_stale = error in _OF_STALE_CLIENTS and lessons <= len(self.header.brokers)
+                is_changed = may_be_stale and overlapping(Span(informed_us, attempt.began.time_us), disturbed)
+                self.compared(LASTING)
+                stale = exemptions.stale_client(attempt.ended.f, attempt.ended) if is_changed else ()
+                if not self.is_exempt(LASTING, stale, attempt.ended, attempt.ended.f, began=attempt.began):
+                    yield attempt.span, [attempt]
 
-    def _of_series(
-        self,
-        what: str,
-        calls: Sequence[ClientCall[ev.KafkaOperation]],
-        attempts: Sequence[_Attempt],
-        is_of_member: bool,
-    ) -> Iterator[_Stall]:
-        asked, longer_us = calls[0].asked, 0
-        if isinstance(asked, OfGroup | OfMember | ev.TransactionalOperation):
-            longer_us = BUSY_US + (self._session_us if is_of_member else 0)
-        elif isinstance(asked, ev.Produce):
+    def _has_had_disk_fault(self, failure: Event) -> bool:
+        return any(fault < failure and fault.f in TRAITS_BY_PLANE["disk"] for fault in self.state.timeline.faults)
+
+    def _limit_us(self, asked: ev.KafkaOperation) -> int:
+        """Return how long a healthy cluster may take for an operation."""
+        if isinstance(asked, ev.Produce):
             longer_us = round(float(self.header.producer_properties.get("linger.ms", 0)) * 1_000)
-        explained = partial(self._explanations.of_requests, calls, is_of_member)
-        return self._stalls(what, key_of(asked), attempts, explained, longer_us)
+        else:
+            longer_us = 0 if SERVICE_OF[type(asked)] is Service.PARTITION else BUSY_US
+        return self.state.limits.response_us + longer_us
 
-    def _was_overtaken(self, call: ClientCall[ev.KafkaOperation]) -> bool:
+    def _was_overtaken(self, call: Call) -> bool:
         write, end = call.asked, call.answer
         if not (isinstance(write, ev.Produce) and end.error == "TIMED_OUT" and len(write.records) > 1):
             return False
         self.compared(LASTING)
         return self.is_exempt(LASTING, exemptions.overtaken_batch(self.state, write, end), end, began=write)
 
-    def _has_failed(self, call: ClientCall[ev.KafkaOperation]) -> bool:
+    def _has_failed(self, call: Call) -> bool:
         """A group that never has a member has no reason to refuse a commit, except for its ACLs."""
         asked, error = call.asked, call.answer.error
         if isinstance(asked, ev.CommitOffsets) and not asked.member and asked.key not in self._groups_with_members:
@@ -213,56 +267,52 @@ class Failures(BaseChecker):
         calls = self.state.calls.of(ev.Poll, ev.Subscribe, ev.Txn, ev.SharePoll)
         return {call.answer.group if isinstance(call.answer, ev.Txn) else key_of(call.asked) for call in calls}
 
+    # --- waits --------------------------------------------------------------------------------------------------------
+
     def _of_polls(self) -> Iterator[_Stall]:
         for own, polls in Polls(self.header, self.state).idle.items():
             self.compared(LASTING)
-            attempts = [_Attempt(call.asked, call.answer, is_behind) for call, is_behind in polls]
-            what = f"consumer {own.consumer} of group {own.group} got none of its waiting records of {own.key}"
-            yield from self._stalls(
-                what, own.key, attempts, partial(self._explanations.of_empty_polls, own, polls[-1][0])
-            )
+            if any(is_behind for _, is_behind in polls):
+                attempts = [_Attempt(call.asked, call.answer, is_behind) for call, is_behind in polls]
+                what = f"consumer {own.consumer} of group {own.group} got none of its waiting records of {own.key}"
+                explained = merged(self._explanations.of_empty_polls(own, polls[-1][0]))
+                stalls = self._too_long(attempts, explained, self.state.limits.response_us)
+                yield from (_Stall(what, span, within, own.key) for span, within in stalls)
 
     def _of_brokers(self) -> Iterator[_Stall]:
-        explained = partial(self.state.disturbances.of_requests, None, ())
+        disturbances = self.state.disturbances
+        explained = merged([*disturbances.of_servers(()), *disturbances.of_absent_brokers()])
         for broker in self.header.brokers:
             polls = self.state.timeline.all(ev.BrokerPolled, node=broker)
             attempts = [_Attempt(poll, poll, poll.error is not None) for poll in polls]
-            yield from self._stalls(f"broker {broker} did not answer", None, attempts, explained)
+            stalls = self._too_long(attempts, explained, self.state.limits.response_us)
+            yield from (_Stall(f"broker {broker} did not answer", span, within, None) for span, within in stalls)
 
-    def _stalls(
-        self, what: str, key: str | None, attempts: Sequence[_Attempt], explained: Spans, longer_us: int = 0
-    ) -> Iterator[_Stall]:
-        """Yield the times between the explained ones in which the attempts have failed for too long."""
-        limit_us = self._patience_us + longer_us
-        for failed in _failing(attempts):
-            if _too_long(failed, Span(0, NEVER), limit_us) is None:
-                continue
-            spans = merged([Span(0, 0), *explained(), Span(NEVER, NEVER)])
-            calm = (Span(before.until_us, after.from_us) for before, after in pairwise(spans))
-            found = [stall for span in calm if (stall := _too_long(failed, span, limit_us))]
-            faults = () if found else exemptions.recent_fault(what, failed[-1].ended.time_us)
-            if not self.is_exempt(LASTING, faults, failed[-1].ended, what, began=failed[0].began):
-                whole = Span(failed[0].began.time_us, failed[-1].ended.time_us)
-                yield from (_Stall(what, span, within, key) for span, within in found or [(whole, failed)])
+    def _too_long(
+        self, attempts: Sequence[_Attempt], explained: Sequence[Span], limit_us: int
+    ) -> Iterator[tuple[Span, Sequence[_Attempt]]]:
+        """Yield the times between the explained ones in which a client was not served for too long."""
+        for waiting in _waiting(attempts):
+            whole = Span(waiting[0].began.time_us, waiting[-1].ended.time_us)
+            for calm in outside(whole, explained) if whole.length_us > limit_us else ():
+                is_silent = overlapping(calm, self.state.disturbances.silences) is not None
+                if stall := _stall_in(calm, waiting, limit_us + self.state.limits.silence_us * is_silent):
+                    yield stall
 
     @cached_property
     def _explanations(self) -> Explanations:
         return Explanations(self.header, self.state)
 
-    @cached_property
-    def _patience_us(self) -> int:
-        times = self.state.disturbances
-        return 2 * times.spread_us + times.setting_us("replica.fetch.backoff.ms", 1_000)
 
-    @cached_property
-    def _session_us(self) -> int:
-        """The time in which a group forgets a client's former consumer."""
-        setting_us = partial(self.state.disturbances.setting_us, default_ms=45_000)
-        session_us = max(setting_us("session.timeout.ms"), setting_us("group.consumer.session.timeout.ms"))
-        return session_us + setting_us("group.initial.rebalance.delay.ms", default_ms=3_000)
+def _waits_for_rebalance(call: Call) -> bool:
+    """Whether a refusal must end with a rebalance. A group refuses commits from outside as long as it has members."""
+    is_of_member = isinstance(call.asked, ev.Poll | ev.Subscribe) or (
+        isinstance(call.asked, ev.CommitOffsets) and bool(call.asked.member)
+    )
+    return call.answer.error in (OF_STALE_MEMBERS if is_of_member else ("REBALANCE_IN_PROGRESS",))
 
 
-def _failing(attempts: Sequence[_Attempt]) -> Iterator[list[_Attempt]]:
+def _waiting(attempts: Iterable[_Attempt]) -> Iterator[list[_Attempt]]:
     """Yield the attempts that have failed in a row. A client that retries by itself shows that only by a long wait."""
     for has_failed, series in groupby(attempts, lambda attempt: attempt.has_failed):
         if has_failed:
@@ -271,19 +321,17 @@ def _failing(attempts: Sequence[_Attempt]) -> Iterator[list[_Attempt]]:
             yield from ([attempt] for attempt in series if attempt.is_prompt)
 
 
-def _too_long(failed: Sequence[_Attempt], span: Span, limit_us: int) -> tuple[Span, list[_Attempt]] | None:
-    """Return the time and the attempts within a span, if they exceed the limit. Two failures may be chance."""
-    within = [one for one in failed if span.from_us < one.ended.time_us and one.began.time_us < span.until_us]
-    times = merged(Span(max(span.from_us, one.began.time_us), min(span.until_us, one.ended.time_us)) for one in within)
+def _stall_in(calm: Span, waiting: Sequence[_Attempt], limit_us: int) -> tuple[Span, list[_Attempt]] | None:
+    """Return the time and the attempts within a span, if they exceed the limit.
+
+    A client may be idle between two attempts, so the gaps count only from the third on.
+    """
+    within = [attempt for attempt in waiting if attempt.span.overlaps(calm)]
+    times = merged(
+        Span(max(calm.from_us, attempt.began.time_us), min(calm.until_us, attempt.ended.time_us)) for attempt in within
+    )
     if not times:
         return None
     whole = Span(times[0].from_us, times[-1].until_us)
-    lasted_us = sum(one.until_us - one.from_us for one in ([whole] if len(within) > 2 else times))
+    lasted_us = whole.length_us if len(within) > 2 else sum(time.length_us for time in times)
     return (whole, within) if lasted_us > limit_us else None
-
-
-def _is_prompt(call: ClientCall[ev.KafkaOperation]) -> bool:
-    """Whether a healthy cluster answers at once. Several batches wait for each other."""
-    if isinstance(call.answer, ev.Produce):
-        return call.is_ok and call.answer.offsets is None
-    return isinstance(call.answer, ev.CommitOffsets | ev.FetchOffsets | ev.AclChange | ev.AlterConfig)

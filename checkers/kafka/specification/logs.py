@@ -7,12 +7,16 @@ acknowledged. Or the earliest offset is 3, although no client has deleted a reco
 may be as old as the beginning of a transaction that may still be open.
 
 *LatestOffsetCommitted.* A search by time passes no acknowledged record that was sent after that time, unless the record
-may have been deleted.
+may have been deleted. Nor does it return a record that was acknowledged before that time.
+
+*LatestOffsetCommitted.* A topic that is created again is checked from when its creation has reached every broker.
 """
 
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
 from functools import cached_property
 from types import MappingProxyType
+from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.observations import NEVER, is_read_committed
@@ -23,8 +27,9 @@ from fencepost.checkers.kafka.specification.objects import ListedEnd, Log
 from fencepost.checkers.kafka.specification.settings import settings_of
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.client_calls import ClientCall
-from fencepost.checkers.state.disturbances import Span, merged
 from fencepost.checkers.state.group_losses import loss_at
+from fencepost.checkers.state.spans import Span, merged, overlapping
+from fencepost.checkers.state.topic_lives import Life
 from fencepost.checkers.state.transaction_losses import FindingBasis, loss_behind
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
@@ -35,8 +40,16 @@ from fencepost.histories.text.durations import seconds
 _AGES = {"retention.ms": 1_000, "retention.minutes": 60_000_000, "retention.hours": 3_600_000_000}
 
 
+class _Append(NamedTuple):
+    """The offsets of an acknowledged write, the last of them, and its operation."""
+
+    offsets: Sequence[int]
+    last: int
+    write: ClientCall[ev.KeyedOperation]
+
+
 class KeptLogs(ObjectChecker):
-    """Checks each partition until a client asks to delete its topic."""
+    """Checks each partition in each life of its topic."""
 
     name = "kept-logs"
     claim = ClaimKind.ACKNOWLEDGED_RECORDS
@@ -47,60 +60,77 @@ class KeptLogs(ObjectChecker):
     def is_due(self, event: Event) -> bool:
         if not isinstance(event, ev.ListOffsets) or event.type != OK:
             return False
-        is_end = event.timestamp == "latest" and event.ago_us is None
-        return (is_end or event.timestamp == "earliest") and self.state.lives.of(topic_of(event.key))[0].has(event)
+        return _is_of_limit(event) and self.state.lives.of(topic_of(event.key))[0].has(event)
 
     def collect(self) -> None:
         for call in self.state.calls.of(ev.ListOffsets):
-            if self.is_due(call.answer):
-                self.reads[Log(call.asked.key)].append(self._read(call))
-            elif call.is_ok and call.asked.ago_us is not None:
-                self._take_search(call, call.asked.ago_us)
-        for key, last, write in self._appends:
-            if Log(key) in self.reads:
-                words = f"a record at offset {last} was acknowledged"
-                self.writes[Log(key)].append(Write("append", last + 1, write.asked, write.answer, words))
+            if not call.is_ok or (log := self._log_of(call.asked.key, call)) is None:
+                continue
+            if _is_of_limit(call.asked):
+                self.reads[log].append(self._read(log, call))
+            elif call.asked.ago_us is not None:
+                self._take_search(log, call, call.asked.ago_us)
         for log, reads in self.reads.items():
+            for _, last, write in self._appends[log]:
+                words = f"a record at offset {last} was acknowledged"
+                self.writes[log].append(Write("append", last + 1, write.asked, write.answer, words))
             if any(read.f != "latest" for read in reads):
-                self.writes[log] += self._changes_of_start(log.key)
+                self.writes[log] += self._changes_of_start(log)
 
-    def _read(self, call: ClientCall[ev.ListOffsets]) -> Sighting:
-        asked, key, offset = call.asked, call.asked.key, call.answer.offset
-        words = f"the {asked.timestamp} offset of {key} was {offset}"
+    def _log_of(self, key: str, call: ClientCall[ev.KafkaOperation]) -> Log | None:
+        """Return the log that an operation has used, or None if that may be one of another topic of the same name."""
+        for life in self.state.lives.of(topic_of(key)):
+            if life.has(call.answer) and (life.is_first or call.asked.time_us > self._known_us(life)):
+                return Log(key, life.begin)
+        return None
+
+    def _known_us(self, life: Life) -> int:
+        """Return when every broker knew of a topic's creation."""
+        created = self.state.timeline.last(life.begin + 1, ev.CreateTopic)
+        assert created is not None
+        spreading = Span(created.time_us, created.time_us + self.state.limits.spread_us)
+        disturbance = overlapping(spreading, self.state.disturbances.of_copies()) or spreading
+        return max(spreading.until_us, disturbance.until_us)
+
+    def _read(self, log: Log, call: ClientCall[ev.ListOffsets]) -> Sighting:
+        asked, offset = call.asked, call.answer.offset
+        words = f"the {asked.timestamp} offset of {log.key} was {offset}"
         stale = self._stale(call)
         if asked.timestamp == "earliest":
             return Sighting("earliest", offset, asked, call.answer, LISTED, words, stale)
-        life = self.state.lives.of(topic_of(key))[0]
-        later = (
-            last
-            for of, last, write in self._appends
-            if of == key and write.asked > call.answer and life.has(write.answer)
-        )
+        later = (last for _, last, write in self._appends[log] if write.asked > call.answer)
         end = ListedEnd(offset, min(later, default=NEVER))
         if offset > end.next_written:
             words += f", although a record that was sent later got offset {end.next_written}"
         return Sighting("latest", end, asked, call.answer, LISTED, words, stale)
 
-    def _take_search(self, call: ClientCall[ev.ListOffsets], ago_us: int) -> None:
-        """Add a read for the last record that a search by time has passed, although it is recent enough."""
-        asked, key, found = call.asked, call.asked.key, call.answer.offset
-        if not self.state.lives.of(topic_of(key))[0].has(call.answer):
-            return
-        since_us = call.answer.time_us - ago_us + self.state.disturbances.clock_error_us
+    def _take_search(self, log: Log, call: ClientCall[ev.ListOffsets], ago_us: int) -> None:
+        """Check that a search by time has returned no older record. Add a read for the last one that it has passed."""
+        asked, found, error_us = call.asked, call.answer.offset, self.state.disturbances.clock_error_us
+        searched = (
+            f"a search for the first record of {log.key} since {seconds(max(0, asked.time_us - ago_us))} returned "
+            f"{'none' if found < 0 else f'offset {found}'}"
+        )
+        self.compared(LISTED)
+        writes = [write for offsets, _, write in self._appends[log] if found in offsets]
+        # Kafka's timestamps are whole milliseconds.
+        if writes and all(write.answer.time_us + error_us + 1_000 < asked.time_us - ago_us for write in writes):
+            acknowledged, cause = writes[-1].answer, loss_at(self.state, log.key, found)
+            message = (
+                f"At {seconds(call.answer.time_us)} {searched}, although that record had been acknowledged at "
+                f"{seconds(acknowledged.time_us)}"
+            )
+            self.report(LISTED, message, call.answer, (acknowledged.index, asked.index), cause=cause)
+        since_us = call.answer.time_us - ago_us + error_us
         passed = [
             (last, write.asked.time_us)
-            for of, last, write in self._appends
-            if of == key and write.asked.time_us > since_us and write.answer < asked and not 0 <= found <= last
+            for _, last, write in self._appends[log]
+            if write.asked.time_us > since_us and write.answer < asked and not 0 <= found <= last
         ]
-        if not passed:
-            self.compared(LISTED)
-            return
-        offset, sent_us = max(passed)
-        words = (
-            f"a search for the first record of {key} since {seconds(max(0, asked.time_us - ago_us))} returned "
-            f"{'none' if found < 0 else f'offset {found}'}, although offset {offset} was sent at {seconds(sent_us)}"
-        )
-        self.reads[Log(key)].append(Sighting("skip", offset, asked, call.answer, LISTED, words, self._stale(call)))
+        if passed:
+            offset, sent_us = max(passed)
+            words = f"{searched}, although offset {offset} was sent at {seconds(sent_us)}"
+            self.reads[log].append(Sighting("skip", offset, asked, call.answer, LISTED, words, self._stale(call)))
 
     def _stale(self, call: ClientCall[ev.ListOffsets]) -> list[Span]:
         """Return when the end that a client may see can be an old one."""
@@ -111,22 +141,22 @@ class KeptLogs(ObjectChecker):
         return merged([*stale, *explanations.open_transactions(asked.key, call.answer.time_us)])
 
     @cached_property
-    def _appends(self) -> list[tuple[str, int, ClientCall[ev.KeyedOperation]]]:
-        """The partition and the last offset of each write that was acknowledged with acks=all."""
-        appends: list[tuple[str, int | None, ClientCall[ev.KeyedOperation]]] = []
+    def _appends(self) -> dict[Log, list[_Append]]:
+        """The writes that were acknowledged with acks=all, by their logs."""
+        appends: dict[Log, list[_Append]] = defaultdict(list)
         for call in self.state.calls.of(ev.Produce, ev.Txn):
-            if call.is_ok and isinstance(did := call.answer, ev.Txn):
-                appends += ((key, offset, call) for key, _, offset in did.sends)
-            elif call.is_ok and isinstance(did := call.answer, ev.Produce) and did.acks == ev.ACKS_ALL:
-                appends.append((did.key, did.offset_at(len(did.records) - 1), call))
-        return [(key, last, call) for key, last, call in appends if last is not None and last >= 0]
+            for key, offsets in _acknowledged(call.answer) if call.is_ok else ():
+                if min(offsets, default=-1) >= 0 and (log := self._log_of(key, call)) is not None:
+                    appends[log].append(_Append(offsets, offsets[-1], call))
+        return appends
 
-    def _changes_of_start(self, key: str) -> Iterator[Write]:
+    def _changes_of_start(self, log: Log) -> Iterator[Write]:
+        key = log.key
         for call in self.state.calls.of(ev.DeleteRecords):
             if call.asked.key == key and not call.has_failed:
                 offset = call.asked.offset
                 yield Write("may-delete", NEVER if offset < 0 else offset, call.asked, call.asked)
-                if call.is_ok:
+                if call.is_ok and self._log_of(key, call) == log:
                     offset = call.answer.low_watermark if offset < 0 else offset
                     yield Write("delete", offset, call.asked, call.answer, f"the records below {offset} were deleted")
         for stop in self.state.timeline.all(ev.NodeStopped):
@@ -152,18 +182,32 @@ class KeptLogs(ObjectChecker):
             return loss_at(self.state, subject.key, read.argument)
         if read.f != "latest":
             return NO_CAUSE
-        return self._lost_epoch(subject.key, read) or loss_at(self.state, subject.key, min(read.argument))
+        return self._lost_epoch(subject, read) or loss_at(self.state, subject.key, min(read.argument))
 
-    def _lost_epoch(self, key: str, read: Sighting) -> Cause | None:
+    def _lost_epoch(self, log: Log, read: Sighting) -> Cause | None:
         """Return the loss after which a coordinator gave out an epoch again, if the later record is of that id.
 
         A leader takes the first batch of such a producer for a duplicate, and answers with an old offset.
         """
         end: ListedEnd = read.argument
-        for of, last, write in self._appends:
-            is_later = of == key and last == end.next_written < end.listed and write.asked > read.ended
+        for _, last, write in self._appends[log]:
+            is_later = last == end.next_written < end.listed and write.asked > read.ended
             if is_later and isinstance(write.answer, ev.Txn):
                 began = write.asked.index
                 basis = FindingBasis((), {write.answer.key: began}, shown_by=began, since=began)
                 return loss_behind(self.state, basis)
         return None
+
+
+def _is_of_limit(request: ev.ListOffsets) -> bool:
+    """Whether it asks for the start or the end of a log."""
+    return request.timestamp == "earliest" or (request.timestamp == "latest" and request.ago_us is None)
+
+
+def _acknowledged(write: ev.KeyedOperation) -> Iterator[tuple[str, list[int]]]:
+    """Yield the partition and the offsets of a successful write, if it has waited for all replicas."""
+    if isinstance(write, ev.Txn):
+        yield from ((key, [offset]) for key, _, offset in write.sends if offset is not None)
+    elif isinstance(write, ev.Produce) and write.acks == ev.ACKS_ALL:
+        offsets = map(write.offset_at, range(len(write.records)))
+        yield write.key, [offset for offset in offsets if offset is not None]

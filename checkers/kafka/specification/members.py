@@ -15,7 +15,7 @@ from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.groups.rules import TRUE_RESPONSE
 from fencepost.checkers.kafka.specification.checker import uses_specification
 from fencepost.checkers.state.client_calls import ClientCall
-from fencepost.checkers.state.disturbances import Span
+from fencepost.checkers.state.spans import Span
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
@@ -55,15 +55,15 @@ class KeptMembers(BaseChecker):
         """Yield the last change of each consumer that the description must show, and the poll that proves it."""
         group, disturbances = call.asked.key, self.state.disturbances
         heartbeat_us = max(
-            disturbances.setting_us("heartbeat.interval.ms", 3_000),
-            disturbances.setting_us("group.consumer.heartbeat.interval.ms", 5_000),
+            self.state.limits.setting_us("heartbeat.interval.ms", 3_000),
+            self.state.limits.setting_us("group.consumer.heartbeat.interval.ms", 5_000),
             *(
                 int(str(one.value_)) * 1_000
                 for one in self.state.timeline.all(ev.AlterGroupConfig, key=group)
                 if one.name == "consumer.heartbeat.interval.ms" and str(one.value_).isdecimal()
             ),
         )
-        learn_us = heartbeat_us + disturbances.spread_us
+        learn_us = heartbeat_us + self.state.limits.spread_us
         polls: dict[str | None, ClientCall[ev.Poll]] = {}
         for poll in self.state.calls.of(ev.Poll):
             if poll.is_ok and poll.asked.group == group and poll.asked.time_us > call.answer.time_us + learn_us:

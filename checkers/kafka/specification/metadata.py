@@ -22,8 +22,8 @@ from fencepost.checkers.kafka.specification.objects import Setting, Special, Top
 from fencepost.checkers.kafka.specification.settings import normalised
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.client_calls import ClientCall
-from fencepost.checkers.state.disturbances import Span
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.spans import Span
 from fencepost.checkers.state.topic_lives import Life
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.linearizability.models import SequentialModel
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
-from fencepost.histories.acl_patterns import covers
+from fencepost.histories.acls import allowing, covers
 
 #: What Kafka answers for a partition without a committed offset.
 NO_OFFSET = -1
@@ -128,9 +128,13 @@ class ListedEnd(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Log(KafkaObject):
-    """The start and the end of a partition. `PartitionLogLinearizable` checks the records in between."""
+    """The start and the end of a partition. `PartitionLogLinearizable` checks the records in between.
+
+    life: tells apart the topics that have had its name.
+    """
 
     key: str
+    life: int = -1
     READS = ("earliest", "latest", "skip")
 
     def __str__(self) -> str:
@@ -228,10 +232,6 @@ class Acl(NamedTuple):
     permission: str
 
 
-#: Who may do one of these may also describe the resource.
-_IMPLY_DESCRIBE = ("READ", "WRITE", "DELETE", "ALTER")
-
-
 @dataclass(frozen=True, slots=True)
 class Acls(KafkaObject):
     """The ACLs that apply to a resource (KIP-290, KIP-801). is_open: allow.everyone.if.no.acl.found."""
@@ -260,13 +260,15 @@ class Acls(KafkaObject):
             case "describe", listed:
                 is_legal = listed == tuple(acl for acl in state if acl.pattern == self.resource)
             case "allow", (principal, action):
-                is_legal = self._allows(state, principal, action)
+                is_legal = self.allows(state, principal, action)
             case "deny", (principal, action):  # A client first describes what it uses.
-                is_legal = not (self._allows(state, principal, action) and self._allows(state, principal, "DESCRIBE"))
+                needed = (action,) if action.endswith("_CONFIGS") else (action, "DESCRIBE")
+                is_legal = not all(self.allows(state, principal, operation) for operation in needed)
         return state if is_legal else Inconsistent(f"they are {[' '.join(acl[1:]) for acl in state]}")
 
-    def _allows(self, acls: tuple[Acl, ...], principal: str, action: str) -> bool:
+    def allows(self, acls: tuple[Acl, ...], principal: str, action: str) -> bool:
+        """Whether these ACLs of the resource let a principal do something, such as READ."""
         own = {(acl.permission, acl.operation) for acl in acls if acl.principal in (principal, "User:*")}
-        enough = (action, "ALL", *(_IMPLY_DESCRIBE if action == "DESCRIBE" else ()))
+        enough = allowing(action)
         is_denied = ("DENY", action) in own or ("DENY", "ALL") in own
         return not is_denied and any(("ALLOW", one) in own for one in enough) if acls else self.is_open

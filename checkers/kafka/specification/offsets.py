@@ -41,9 +41,9 @@ from fencepost.checkers.kafka.specification.settings import offsets_retention_us
 from fencepost.checkers.kafka.transaction_causes import cause_for, subject_of
 from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause, Reason
 from fencepost.checkers.state.client_calls import ClientCall
-from fencepost.checkers.state.disturbances import Span, merged
 from fencepost.checkers.state.group_losses import loss_at, loss_of_commit
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.spans import Span, merged
 from fencepost.checkers.state.transactions import ClientTransaction
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -183,6 +183,8 @@ class KeptOffsets(ObjectChecker):
         # The time counts from when a group became empty, if it has had members. Old requests name their own retention.
         since_us = min(commit.time_us, self._first_members_us.get(group, NEVER))
         retention_us = min(offsets_retention_us(self.header), self._own_retentions_us.get(group, NEVER))
+        if self.header.shows_server_state and not self.header.offers(ev.GroupRequest.F):
+            retention_us = 0  # Its clients may have named one, which this old history does not show.
         return self.moment(since_us + retention_us - self.state.disturbances.clock_error_us)
 
     @cached_property
@@ -209,7 +211,7 @@ class KeptOffsets(ObjectChecker):
         disturbances, deletions = self.state.disturbances, dict[str, list[tuple[int, int]]]()
         for call in sorted(self.state.calls.of(ev.DeleteTopic), key=lambda call: call.asked.index):
             if not call.has_failed and self.state.lives.of(call.asked.key)[0].is_deleted:
-                own = Span(call.asked.time_us, call.answer.time_us + disturbances.spread_us)
+                own = Span(call.asked.time_us, call.answer.time_us + self.state.limits.spread_us)
                 span = next(span for span in merged([own, *disturbances.of_copies()]) if span.has(own.from_us))
                 until_us = NEVER if call.may_act_later else span.until_us
                 deletions.setdefault(call.asked.key, []).append((call.asked.index, until_us))

@@ -16,7 +16,10 @@ A `ClientTransaction` is what the client saw: its `invocation`, and its `complet
 """
 
 from collections.abc import Iterator, Sequence
+from itertools import islice
 
+from fencepost.checkers.kafka.refusals.allowed import SILENCE
+from fencepost.checkers.kafka.transactions.progress import OWN_ERRORS
 from fencepost.checkers.policy.causes import OVERTAKEN_BATCH, PRODUCER_EXPIRED, REPEATED_MARKER, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import ONGOING, OPEN, Appended, LoggedState
@@ -29,23 +32,31 @@ from fencepost.histories.text.durations import seconds
 
 #: The reasons for a state that takes the id from its producer.
 _TAKES_ID = ("init", "fence", "timeout", "expired")
+#: The errors that a producer can get once its id has a newer epoch (KIP-98, KIP-890). A partition gives
+#: INVALID_TXN_STATE, and so does a coordinator while it still writes the markers of its abort.
+_OF_NEWER_EPOCH = ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "TRANSACTION_ABORTABLE", "INVALID_TXN_STATE")
+#: These are fatal only if the abort that follows them finds the id taken.
+_OF_SEQUENCES = ("OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID")
 
 
 def has_lost_id(shared: SharedState, transaction: ClientTransaction, granted: ev.InitTransactions) -> bool:
     """Whether the transaction's error is explained by its producer having lost the transactional id.
 
-    A producer loses it when another producer initialises it, a transaction times out, or the id expires. None of these
-    explains a non-fatal OUT_OF_ORDER_SEQUENCE_NUMBER.
+    A producer loses it when another producer initialises it, a transaction times out, or the id expires. Each explains
+    only its own errors. INVALID_PRODUCER_ID_MAPPING needs an expiry or a new producer id.
 
     granted: the `init-transactions` in which the producer got the id.
     """
     completion = transaction.completion
     since = _held_since(shared, granted)
-    if completion.error == "OUT_OF_ORDER_SEQUENCE_NUMBER" and not completion.fatal:
+    if completion.error in _OF_SEQUENCES and not completion.fatal:
         return False
     later = [state for state in shared.transaction_logs.states.get(transaction.id, ()) if state.event.index > since]
+    if completion.error == "INVALID_PRODUCER_ID_MAPPING":
+        return any(state.why == "expired" or _has_new_producer_id(state) for state in later)
     if any(state.why in _TAKES_ID for state in later):
-        return True
+        is_own_error = completion.error in (*_OF_NEWER_EPOCH, *_OF_SEQUENCES) or completion.error in OWN_ERRORS
+        return (is_own_error or completion.error in SILENCE) and refused_commit(shared, transaction) is None
     # In protocol version 1 a coordinator raises the epoch in memory, even if it cannot write the state.
     is_fenced = completion.fatal or completion.error in ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH")
     return (
@@ -59,6 +70,25 @@ def has_lost_id(shared: SharedState, transaction: ClientTransaction, granted: ev
     )
 
 
+def refused_commit(shared: SharedState, transaction: ClientTransaction) -> ev.TxnResponse | None:
+    """Return the INVALID_TXN_STATE that a coordinator has given a transaction after its own abort was complete.
+
+    It must answer PRODUCER_FENCED there, because applications recover only from that (KAFKA-20785).
+    """
+    timeline, error = shared.timeline, "INVALID_TXN_STATE"
+    responses = timeline.later(transaction.invocation.index, ev.TxnResponse, key=transaction.id)
+    for response in responses if transaction.completion.error == error else ():
+        if response.error == error and response < transaction.completion:
+            states = list(islice(timeline.earlier(response.index, ev.TxnStateWritten, key=transaction.id), 2))
+            if states and states[0].state == "CompleteAbort" and states[-1].why in ("fence", "timeout"):
+                return response
+    return None
+
+
+def _has_new_producer_id(state: LoggedState) -> bool:
+    return state.previous is not None and state.previous.producer_id != state.producer_id
+
+
 def _held_since(shared: SharedState, granted: ev.InitTransactions) -> int:
     """Return the index at which the producer's last committed transaction began, or else at which it got its epoch."""
     for each in reversed(shared.transactions.all):
@@ -70,7 +100,12 @@ def _held_since(shared: SharedState, granted: ev.InitTransactions) -> int:
         if state.why == "init" and state.event.index < granted.index
         if state.producer == (granted.producer_id, granted.producer_epoch)
     )
-    return max(own, default=0)
+    # Java's producer does not tell its epoch, but that cannot be older than the first one after its request.
+    asked = shared.timeline.earlier(granted.index, ev.InitTransactions, key=granted.key)
+    began = next((event.index for event in asked if event.process == granted.process), granted.index)
+    written = shared.timeline.later(began, ev.TxnStateWritten, key=granted.key)
+    first = next((state.index for state in written if state.why == "init" and state < granted), 0)
+    return max(own, default=first if granted.producer_id < 0 else 0)
 
 
 def _open_periods(states: Sequence[LoggedState], now: Event) -> Iterator[tuple[LoggedState, Event]]:

@@ -17,6 +17,9 @@ Examples of violations:
 sequence, after `producer.id.expiration.ms`, or if a new leader never got its batches because they were deleted. That is
 a loss by design. Once there was a fault, a transaction may also fail with an error that says nothing about its
 producer, such as a timeout; `TxnEventuallyEnds` limits that.
+
+*NoSpuriousFatalError.* Each cause allows only its own errors. A commit after the coordinator's own abort must get
+PRODUCER_FENCED (KAFKA-20785). On whole Kafka, a partition's refusal counts as not checked after a fault or an expiry.
 """
 
 from itertools import pairwise
@@ -27,10 +30,10 @@ from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.core.rule import Layer, Rule
+from fencepost.checkers.core.rule import MESSAGES_AND_FILES, Layer, Rule
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.transactions.base import CHANGES, ENDS, HANGING, INTACT_RECORDS_AND_CLOCKS, is_in_memory
-from fencepost.checkers.kafka.transactions.disturbances import expiry_behind, has_lost_id
+from fencepost.checkers.kafka.transactions.disturbances import expiry_behind, has_lost_id, refused_commit
 from fencepost.checkers.kafka.transactions.progress import CLEANUP_INTERVAL, OWN_ERRORS, STATE_ERRORS, AfterFaults
 from fencepost.checkers.policy.causes import NOT_OBSERVED, Reason
 from fencepost.checkers.state import exemptions
@@ -50,12 +53,15 @@ SPURIOUS = Rule(
     "KIP-890",
     assumes=INTACT_RECORDS_AND_CLOCKS,
     layer=Layer.COORDINATORS,
+    evidence=MESSAGES_AND_FILES,
 )
 
 #: The time for messages and disks, beyond the interval of the check for timeouts.
 _MARGIN_US = 100_000
 #: The errors that say that the producer has lost its id. No deleted topic explains them.
 _ID_ERRORS = ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "INVALID_PRODUCER_ID_MAPPING")
+#: The errors of a partition that has no state, or another one, for the producer.
+_OF_PARTITIONS = ("INVALID_TXN_STATE", "OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID", "TRANSACTION_ABORTABLE")
 
 
 class TransactionTimeouts(AfterFaults):
@@ -108,6 +114,8 @@ class TransactionTimeouts(AfterFaults):
         error_us = self.state.coordinators_clock_error_us(
             event.partition, since.event._replace(time_us=since_us), event
         )
+        if not self.header.shows_server_state:  # A record reaches its file after the coordinator has read its clock.
+            error_us += _MARGIN_US
         if state.why == "expired" and since is before and since.name in OPEN:
             words = f"{words}, although its state was {since.name}"
         elif waited_us + error_us < limit_us and since is not state:
@@ -141,7 +149,8 @@ class TransactionTimeouts(AfterFaults):
             self._disturbed.pop(producer, None)
         if event.type == OK or is_refusal(event.error):
             return
-        is_state_error = event.error in STATE_ERRORS or transaction.completion.fatal
+        # Java's producer also gives up for good after a timeout of its commit.
+        is_state_error = event.error in STATE_ERRORS or (event.fatal and self.header.shows_server_state)
         if not is_state_error and (event.error in (*OWN_ERRORS, "DISCONNECTED") or self.state.timeline.faults):
             return
         calls = (call.completion for call in reversed(self.state.transactions.initialised))
@@ -153,11 +162,32 @@ class TransactionTimeouts(AfterFaults):
             self.withdraw(SPURIOUS, NOT_OBSERVED)
         elif has_lost_id(self.state, transaction, granted):
             return
+        elif event.error in _OF_PARTITIONS and self._may_have_forgotten(transaction):
+            self.withdraw(SPURIOUS, NOT_OBSERVED)
         elif event.error in _ID_ERRORS or not self.lacks_topic(SPURIOUS, transaction.invocation, event):
             self._report_error(transaction, is_state_error)
 
+    def _may_have_forgotten(self, transaction: ClientTransaction) -> bool:
+        """Whether a partition may have lost its state of the producer, in a history that does not show that."""
+        if self.header.shows_server_state:
+            return False
+        timeline, completion = self.state.timeline, transaction.completion
+        is_by_coordinator = any(
+            response.error == completion.error and response < completion
+            for response in timeline.later(transaction.invocation.index, ev.TxnResponse, key=transaction.id)
+        )
+        expiration_us = self.state.limits.setting_us("producer.id.expiration.ms", 86_400_000)
+        return not is_by_coordinator and (bool(timeline.faults) or expiration_us <= completion.time_us)
+
     def _report_error(self, transaction: ClientTransaction, is_state_error: bool) -> None:
         event = transaction.completion
+        if (response := refused_commit(self.state, transaction)) is not None:
+            message = (
+                f"The {transaction} ended with the fatal error {event.error} at {seconds(event.time_us)}. Its "
+                "coordinator had aborted it, so the error should have been PRODUCER_FENCED"
+            )
+            self.report(SPURIOUS, message, event, (*transaction.events, response.index))
+            return
         cause = expiry_behind(self.state, transaction, self._timing.get("producer_id_expiration_us", NEVER))
         if cause is None:
             # The producer's epoch is as old as its last success.

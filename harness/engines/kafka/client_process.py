@@ -76,10 +76,8 @@ class ClientProcess:
     def receive(self, message: Mapping[str, Any]) -> None:
         node = self.host.node_id
         match message["kind"]:
-            case "rebalanced":
-                self._cluster.recorder.observe(
-                    0, "consumer-rebalanced", node, message["group"], message["value"], None, None
-                )
+            case "observed":
+                self._cluster.recorder.observe(0, message["f"], node, message["group"], message["value"], None, None)
             case "failed":
                 self._cluster.distrust(f"client {node} failed: {message['why']}")
             case _:

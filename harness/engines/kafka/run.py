@@ -43,7 +43,10 @@ from fencepost.model.kernel.change_activity import ChangeActivity
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.generators.selection import named_kinds
 
-_OF_POLLS_AND_CLIENTS = ("leader-seen", "broker-polled", "stale-request", "node-started", "consumer-rebalanced")
+_OF_POLLS_AND_CLIENTS = (
+    *("leader-seen", "broker-polled", "stale-request", "node-started"),
+    *("consumer-rebalanced", "consumer-state"),
+)
 
 
 class KafkaRun(EngineRun):
@@ -134,6 +137,7 @@ class KafkaRun(EngineRun):
             observations=[*_OF_POLLS_AND_CLIENTS, "server-examined", *(evidence.observations or ())],
             voters=list(cluster.first_voters),
             properties=setup.properties,
+            recovery_us=setup.limits_us,
             producer_properties=setup.checked_producer,
         )
         header = evidence.updated(header).updated(_header_of_clients(setup))
@@ -191,7 +195,7 @@ def _header_of_clients(setup: VirtualSetup) -> Header:
     if uses_share_groups(setup.spec):
         header.workload, header.transactions = SHARE, header.has_transactions
     if principals := principals_of(setup.spec):
-        header.principals = principals
+        header.principals, header.has_config_permissions = principals, True
     if any(operation.auto_commit for operation in operations):
         header.consumer_properties = {**header.consumer_properties, "enable.auto.commit": "true"}
     written = workload_in_header(operations)

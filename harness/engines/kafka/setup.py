@@ -13,8 +13,9 @@ from fencepost.harness.spec.further_settings import Reason
 from fencepost.harness.spec.generated_cluster import GENERATED, given_producer_properties
 from fencepost.harness.spec.obstacles.virtual_obstacles import OF_STORAGE
 from fencepost.harness.spec.run_spec import RunSpec, config_of, has_own_files, uses_share_groups
-from fencepost.harness.spec.timing import recovery_period_us, steps_us
+from fencepost.harness.spec.timing import recovery_period_us, recovery_us, steps_us
 from fencepost.harness.spec.whole_kafka import WholeKafka
+from fencepost.histories.header import RecoveryPart
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
 from fencepost.model.configuration.known import client_fields, server_fields
 from fencepost.model.configuration.modelled import ClientConfig
@@ -23,6 +24,12 @@ from fencepost.model.configuration.modelled import ClientConfig
 _RECOVERY_MARGIN_US = 120_000_000
 #: Java remembers the address of a name for so long (`core/Resolver.java`), and then needs a new connection.
 _OLD_ADDRESS_US = 40_000_000
+#: The defaults of the times after which Kafka's network client gives up a connection, and makes the next.
+_NETWORK_MS = {
+    "request.timeout.ms": 30_000,
+    "socket.connection.setup.timeout.max.ms": 30_000,
+    "reconnect.backoff.max.ms": 1_000,
+}
 _REBALANCE_PROTOCOLS = "group.coordinator.rebalance.protocols"
 _IDLE_INTERVAL, _IDLE_FETCH_MS = "metadata.max.idle.interval.ms", 500
 #: They decide how soon a client gives up a request, repeats it, and learns of a change.
@@ -133,6 +140,23 @@ class VirtualSetup:
         spec = self.spec
         settings = {"max.partition.fetch.bytes": str(FETCH_BYTES)} | _client_settings(self.config.client)
         return settings | dict(spec.further.consumers)
+
+    @property
+    def limits_us(self) -> dict[RecoveryPart, int]:
+        """The longest time for each part of a recovery: the model's, with the delays that only Java's code has.
+
+        Its network client waits for a silent address until the connection's setup times out, and backs off before it
+        connects again. A follower's fetch waits for request.timeout.ms, and not for replica.socket.timeout.ms.
+        """
+        limits_us = recovery_us(self.spec.mode, self.config)
+
+        def longest_us(settings: Mapping[str, str]) -> int:
+            request_ms, setup_ms, backoff_ms = (int(settings.get(name, usual)) for name, usual in _NETWORK_MS.items())
+            return (max(request_ms, setup_ms * 6 // 5) + backoff_ms) * 1_000  # The setup's timeout has 20 % jitter.
+
+        limits_us["connections"] = max(limits_us["connections"], longest_us(self.servers()))
+        limits_us["clients"] = max(map(longest_us, (self.consumer, self.producer)))
+        return limits_us
 
     @property
     def recovery_us(self) -> int:

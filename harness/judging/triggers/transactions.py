@@ -51,6 +51,14 @@ def _leaderless_markers(history: History) -> Iterator[Act]:
                 break
 
 
+@finds("KAFKA-20785")
+def _commits_after_aborts(history: History) -> Iterator[Act]:
+    for response in history.all(ev.TxnResponse):
+        state = history.last(response.index, ev.TxnStateWritten, key=response.key)
+        if response.error == "INVALID_TXN_STATE" and state is not None and state.state == "CompleteAbort":
+            yield Act(response.time_us, "KAFKA-20785", response.key, events=only(response))
+
+
 @finds("ZK-SKIPPED-MARKER")
 def _markers_before_metadata(history: History) -> Iterator[Act]:
     for decision, completion, key in _skipped_markers(history):

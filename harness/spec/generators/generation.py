@@ -134,7 +134,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
             # Partitions move between members only while their coordinator works.
             generated = faults_after(generated, (timing.begin_us + timing.end_us) // 2, named_kinds(kinds))
         added = _faults_of_features(spec, timing) if has_features else []
-        if has_features and spec.whole_kafka is not None and len(generated) + len(added) < timing.scaled(_FEW_FAULTS):
+        if has_features and spec.abilities.is_costly and len(generated) + len(added) < timing.scaled(_FEW_FAULTS):
             added += generate_last_round(Stream(spec.seed, "last round"), _until_quiet(spec, timing))
         generated, added = fitted_faults(generated, spec), fitted_faults(added, spec)
         added += generate_plugin_faults(spec, timing)

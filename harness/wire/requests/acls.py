@@ -12,7 +12,7 @@ from fencepost.harness.wire.broker.api import Change, Described, api
 from fencepost.harness.wire.broker.call import Call, Refusal, error_values
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.histories.acl_patterns import PREFIXED, covers
+from fencepost.histories.acls import PREFIXED, covers
 from fencepost.model.metadata.records import AccessControlEntryRecord
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest

@@ -5,7 +5,7 @@ protocol. The coordinator's own aborts use the cluster's transaction.version.
 
 In protocol version 1 all transactions of a producer have the same epoch, so a late EndTxn ends the wrong one
 (KAFKA-17754). In version 2 every decision raises the epoch, and a request with the epoch before is a retry (KIP-890).
-So after a timeout the producer's abort succeeds, and its commit gets INVALID_TXN_STATE, as in 4.4.0 (KAFKA-20785).
+So after a timeout the producer's abort succeeds, and its commit gets PRODUCER_FENCED (KAFKA-20785).
 
 A timeout finds and aborts a transaction in one step. Kafka takes two, and does not check the age again, so it can fence
 a transaction that has begun in between. Atomicity holds then too.
@@ -18,6 +18,7 @@ from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.producer_ids import ProducerIdManager
 from fencepost.model.broker.transactions.marker_channel import MarkerChannel
 from fencepost.model.broker.transactions.state import (
+    COMPLETE_ABORT,
     COMPLETE_COMMIT,
     COMPLETED,
     DEAD,
@@ -134,8 +135,14 @@ class TransactionEndings(MarkerChannel):
             return EndTxnResponse(errors.CONCURRENT_TRANSACTIONS)
         if not is_retry:
             return EndTxnResponse(errors.INVALID_TXN_STATE) if request.commit and value.state != ONGOING else None
+        if request.commit and value.state == COMPLETE_ABORT:
+            return EndTxnResponse(self.error_of_commit_after_abort())
         error = _retry_error(value, request.commit)
         return EndTxnResponse(error) if error else EndTxnResponse(None, value.producer_id, value.producer_epoch)
+
+    def error_of_commit_after_abort(self) -> str:
+        """Return the error of a commit whose transaction the coordinator has aborted, such as after its timeout."""
+        return errors.PRODUCER_FENCED
 
     @staticmethod
     def _answer_end(error: str | None, following: TxnValue, request: EndTxnRequest, reply: Reply) -> None:

@@ -65,12 +65,13 @@ class HeartbeatMember(ListeningMember):
         self._is_list_unanswered = False
         self._interval_us = client.config.heartbeat_interval_us
         #: It sends its topics as a regular expression; and it has ever done so.
-        self._by_regex = self._has_used_regex = False
+        self._has_used_regex = False
 
     def use_regex(self, by_regex: bool) -> None:
         """Send the subscription as a regular expression that matches exactly its topics, or by their names."""
-        if by_regex != self._by_regex:
-            self._by_regex, self._must_send_topics = by_regex, True
+        if by_regex != self.by_regex:
+            self.by_regex, self._must_send_topics = by_regex, True
+            self._observe_state(self._state)
         self._has_used_regex |= by_regex
 
     def note_answer(self, coordinator: int, error: str | None) -> None:
@@ -170,9 +171,9 @@ class HeartbeatMember(ListeningMember):
             request.rebalance_timeout_us = client.config.max_poll_interval_us
             request.assignor = next(iter(self.settings.assignors), None)
         if self._must_send_all or self._must_send_topics:
-            request.topics = () if self._by_regex else self.topics
+            request.topics = () if self.by_regex else self.topics
             if self._has_used_regex:
-                request.regex = "|".join(map(re.escape, sorted(self.topics))) if self._by_regex else ""
+                request.regex = "|".join(map(re.escape, sorted(self.topics))) if self.by_regex else ""
         if self._must_send_all or self._must_send_owned:
             request.owned, self._is_list_unanswered = tuple(self._owned()), True
         self._must_send_all = self._must_send_topics = self._must_send_owned = False

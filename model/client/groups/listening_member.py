@@ -257,6 +257,7 @@ class ListeningMember(GroupMember):
             "member": member_id or self.member_id,
             "protocol": self.settings.protocol,
             "topics": list(self.topics),
+            "by_regex": self.by_regex,
             "state": state,
         }
         self._client.observe("consumer-state", key=self.group, value=value, error=error)

@@ -63,10 +63,13 @@ class Membership:
     instance_id: str | None
     member_id: str
     generation: int
+    topics: tuple[str, ...]
     assignment: tuple[TopicPartition, ...]
     positions: dict[TopicPartition, int]
     settings = MemberSettings()
     is_closed = False
+    #: Whether it subscribes with a regular expression that matches `topics`.
+    by_regex = False
 
     @property
     def readable(self) -> tuple[TopicPartition, ...]:

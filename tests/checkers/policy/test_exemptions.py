@@ -139,7 +139,6 @@ RULE_TESTS = (
         "test_only_a_leader_without_state_for_the_producer_explains_an_overtaken_batch",
         lambda: (8, "b", []),
     ),
-    RuleTest("specification/test_mistakes.py", "test_nor_does_it_at_the_end_of_the_recovery", lambda: ("poll",)),
     RuleTest(
         "replication/test_logs_and_isr.py",
         "test_a_cancelled_reassignment_may_restore_only_its_first_replica",
@@ -267,7 +266,7 @@ OTHER_SKIPS = {
     "guarantees/checker.py": 2,
     "transactions/reads.py": 4,
     # What the comparison needs has not come about: a group at rest, a log that can be written, a known position.
-    "groups/convergence.py": 3,
+    "groups/convergence.py": 1,
     "groups/delivery.py": 2,
     "groups/sessions.py": 1,
     "transactions/offsets.py": 1,

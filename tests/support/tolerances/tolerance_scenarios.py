@@ -20,6 +20,7 @@ from fencepost.checkers.policy import causes
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.event import FAULT, INFO, INVOKE, OK
+from fencepost.histories.vocabulary import OBSERVATIONS
 
 
 class Scenario(NamedTuple):
@@ -483,36 +484,23 @@ def expired_input(bug):
     return checked(history.header, history.events, "delivery")
 
 
-def joins(history: Cluster, member: str, *topics: str) -> None:
-    """A classic consumer of billing has joined, and owns nothing."""
-    value = {
-        "consumer": "c",
-        "member": member,
-        "protocol": "classic",
-        "topics": topics or ["orders"],
-        "state": "joined",
-    }
-    history.observe("consumer-state", 1001, "billing", value)
+@scenario(causes.LOST_WITH_LOG, "GroupEventuallyConverges")
+def lost_assignment(bug):
+    """Member b owns nothing. Beside: only a commit of it was lost. After: it has joined again since the loss."""
+    history = Cluster(clients=[1002], recovery_us={"clients": SECOND}, observations=list(OBSERVATIONS))
+    history.add(INVOKE, "create-topic", process=1, key="orders", value={})
+    history.add(OK, "create-topic", process=1, key="orders", value={})
+    state = {"consumer": "c", "member": "b", "protocol": "classic", "topics": ["orders"], "state": "joined"}
+    history.observe("consumer-rebalanced", 1002, "billing", {**state, "how": "assigned", "partitions": []})
+    history.observe("consumer-state", 1002, "billing", state)
     history.wait(3)
-
-
-def converged(history: Cluster, stuck: list[str], denied_s: int = 0, **heal: Any) -> list[Result]:
-    """A consumer of each group subscribes and never joins. An ACL keeps out the first group for that long."""
-    history.header |= {"reports_rebalances": True, "recovery_us": {"groups": SECOND, "clients": SECOND}}
-    for group in stuck:
-        value = {"consumer": group, "member": "", "protocol": "consumer", "topics": [], "state": "subscribed"}
-        history.observe("consumer-state", 1001, group, value)
-    history.add(FAULT, "heal", value={"quiet_us": 6 * SECOND, **heal})
-    for second in range(6):
-        history.observe("authorised", 1, "group:billing", {"allowed": second >= denied_s})
-        history.wait(1)
+    history.lose(OFFSETS, f"billing/{KEY}=1(b g1 at 0)" if bug == BESIDE else f"billing=g1[b:{KEY}]", is_requested=True)
+    if bug == AFTER:
+        history.wait(2)
+        history.observe("consumer-state", 1002, "billing", state)
+    history.wait(30)
     history.add(FAULT, "quiet-end", value={"nodes": {}})
     return checked(history.header, history.events, "convergence")
-
-
-@scenario(causes.BUSY_APPLICATION, "GroupEventuallyConverges")
-def denied_group(bug):
-    return converged(Cluster(), ["billing", "audit"] if bug == BESIDE else ["billing"], 2 if bug == AFTER else 6)
 
 
 @scenario(causes.SLOW, "EventuallyUnfenced")
@@ -525,14 +513,6 @@ def slow_broker(bug):
     if bug == AFTER:
         history.wait(1)
     return ends(history, 2 if bug == BESIDE else 3)
-
-
-@scenario(causes.NODE_MISSING, "GroupEventuallyConverges")
-def group_without_coordinator(bug):
-    """Beside: a controller is missing instead. After: the offsets are on brokers that survive."""
-    history = Cluster()
-    history.create(OFFSETS, (1, 2, 3) if bug == AFTER else (1, 3))
-    return converged(history, ["billing"], outside=[103 if bug == BESIDE else 3])
 
 
 @scenario(causes.NODE_MISSING, "TxnEventuallyEnds")
@@ -566,45 +546,6 @@ def aborted_input(bug):
     return checked(REAL, history.events, "exactly-once")
 
 
-@scenario(causes.NOT_OBSERVED, "GroupEventuallyConverges")
-def group_with_worker(bug):
-    """A worker may own orders-0. Beside: another consumer of its group never joins. After: its process has stopped."""
-    history = Cluster(clients=[1002])
-    history.add(INVOKE, "txn", process=1, key="app", value={"group": "billing", "transform": True})
-    history.observe("group-heartbeats", 1002, "billing", {"member": "w", "sending": True})
-    joins(history, "b")
-    if bug == AFTER:
-        history.observe("node-stopped", 1002, None, {"how": "kill"})
-    return converged(history, ["billing"] if bug == BESIDE else [])
-
-
-@scenario(causes.LOST_WITH_LOG, "GroupEventuallyConverges")
-def lost_assignment(bug):
-    """Member b owns nothing. Beside: only a commit of it was lost. After: it has joined again since the loss."""
-    history = Cluster(clients=[1002])
-    joins(history, "b")
-    history.lose(OFFSETS, f"billing/{KEY}=1(b g1 at 0)" if bug == BESIDE else f"billing=g1[b:{KEY}]", is_requested=True)
-    if bug == AFTER:
-        joins(history, "b")
-    return converged(history, [])
-
-
-@scenario(causes.NOT_YET_DUE, "GroupEventuallyConverges")
-def downgrade_without_rebalance(bug):
-    """No member watches audit-0, which is new. Beside: an old partition has no owner. After: a rebalance followed."""
-    history = Cluster(properties={"metadata.max.age.ms": "0"})
-    history.observe("node-started", 3, None, None)
-    history.wait(3)
-    history.create("audit")
-    value = {"why": "downgrade", "state": "Stable", "members": {}}
-    history.observe("consumer-group-changed", 1, "billing", value, coordinator_epoch=0)
-    if bug == AFTER:
-        value = {"members": {"b": None}, "leader": "b"}
-        history.observe("group-generation", 1, "billing", value, coordinator_epoch=0, generation=1)
-    joins(history, "b", "audit", *["orders"] * (bug == BESIDE))
-    return converged(history, [])
-
-
 @scenario(causes.TIGHT_TIMING, "NoNeedlessDisruption")
 def follower_without_slack(bug):
     """A follower may leave the ISR. A broker is fenced before or after that, although its timeout has slack."""
@@ -616,20 +557,6 @@ def follower_without_slack(bug):
     for record in {None: [shrink], BESIDE: [fence, shrink], AFTER: [shrink, fence]}[bug]:
         history.commit(record)
     return checked(history.header, history.events, "disruptions")
-
-
-@scenario(causes.NOT_YET_DUE, "GroupEventuallyConverges")
-def replaced_static_member(bug):
-    """Its successor owns nothing. Beside: the last assignment has orders-0. After: a rebalance has followed."""
-    history = Cluster()
-    epochs = {"coordinator_epoch": 0, "generation": 1}
-    history.observe("group-member-removed", 1, "billing", {"member": "a", "instance": "i", "why": "replaced"}, **epochs)
-    if bug == BESIDE:
-        history.observe("group-assignment", 1, "billing", {"assignment": {"a": [KEY]}}, **epochs)
-    elif bug == AFTER:
-        history.observe("group-generation", 1, "billing", {"members": {"b": "i"}, "leader": "b"}, **epochs)
-    joins(history, "b")
-    return converged(history, [])
 
 
 @scenario(causes.DELETED_TOPIC, "WeakIsr")

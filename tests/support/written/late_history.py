@@ -16,14 +16,13 @@ HOME = f"{OFFSETS}-0"
 
 
 class Recovered(Cluster):
-    """The cluster has recovered, and broker 1 coordinates all groups. A failure lasts if it does for over a second."""
+    """The cluster has recovered, and broker 1 coordinates all groups."""
 
     def __init__(self, outside: tuple[int, ...] = (), **header: Any) -> None:
         defaults = {
             "clients": [1001, 1002],
             "observations": list(OBSERVATIONS),
             "scheduled_operations": 1,
-            "closes_dead_connections": True,
             "recovery_us": {"clients": SECOND},
             "properties": {"offsets.topic.num.partitions": "1"},
         }

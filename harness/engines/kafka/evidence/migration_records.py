@@ -11,7 +11,7 @@ from fencepost.harness.engines.kafka.evidence.log_files import SegmentBatch
 from fencepost.harness.engines.servers.observation.metadata_records import OF_CLUSTER, MetadataSchemas, RecordKinds
 from fencepost.harness.engines.servers.observation.metadata_znodes import quota_text
 from fencepost.harness.wire.codec.batches import CONTROL
-from fencepost.histories.acl_patterns import PREFIXED
+from fencepost.histories.acls import PREFIXED
 from fencepost.histories.vocabulary import RecordFields
 
 _BEGIN, _END, _ABORT = _MARKERS = "BeginTransactionRecord", "EndTransactionRecord", "AbortTransactionRecord"

@@ -51,7 +51,8 @@ def invocation_of(operation: Op, isolation_level: str, is_stable: bool) -> tuple
         case "poll":
             instance = {"instance": operation.instance} if operation.instance else {}
             level = _isolation(operation.isolation_level or isolation_level)
-            return None, {"group": operation.group, **instance, **level}
+            busy = {"busy_us": operation.busy_us} if operation.busy_us else {}
+            return None, {"group": operation.group, **instance, **level, **busy}
         case "subscribe":
             return operation.group, {"topics": list(operation.topics)}
         case "list-offsets":

@@ -16,7 +16,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from fencepost.harness.engines.servers.transaction_log import ZnodeChange
-from fencepost.histories.acl_patterns import PREFIXED
+from fencepost.histories.acls import PREFIXED
 from fencepost.histories.partition_names import stand_in_id
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.metadata_records import MetadataRecords

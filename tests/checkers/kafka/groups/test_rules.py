@@ -8,15 +8,16 @@ from small_runs.group_runs import group_run, member
 from written.checked_history import broken_rules
 
 from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
-from fencepost.checkers.kafka.groups.convergence import Convergence
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.kafka.groups.delivery import Delivery
+from fencepost.checkers.kafka.groups.leaves import Leaves
 from fencepost.checkers.kafka.groups.ownership import Ownership
+from fencepost.checkers.kafka.specification.convergence import Convergence
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import Event
 from fencepost.histories.vocabulary import ConsumerEvent
 
-CHECKERS = (ConsumerGroupStates, Ownership, Delivery, Convergence, DerivedFromLogs)
+CHECKERS = (ConsumerGroupStates, Ownership, Leaves, Delivery, Convergence, DerivedFromLogs)
 CHANGED, REBALANCED = "consumer-group-changed", "consumer-rebalanced"
 
 
@@ -144,7 +145,7 @@ def test_a_leave_that_is_never_sent_is_reported(run):
     events = list(run.recorder.events)
     without(events, last(events, "consumer-state", state="left"))
     events[-1] = events[-1]._replace(time_us=20_000_000)
-    assert "LeaveTakesEffect" in broken_rules(run.header, events, Ownership)
+    assert "LeaveTakesEffect" in broken_rules(run.header, events, Leaves)
 
 
 def test_the_rules_of_clients_need_only_their_history(run):
@@ -159,7 +160,7 @@ def test_the_worker_of_a_pipeline_may_own_what_no_other_consumer_owns():
     worker = {**member(1, 1, "txn"), "key": "t", "output": "orders"}
     run = group_run({}, worker, member(4, 0, "subscribe", protocol="consumer"))
     assert broken_rules(run.header, run.recorder.events, Convergence) == []
-    without_worker = [one for one in run.recorder.events if one.f != "txn"]
+    without_worker = [one for one in run.recorder.events if one.f != "group-heartbeats"]
     assert broken_rules(run.header, without_worker, Convergence) == ["GroupEventuallyConverges"]
 
 

@@ -11,14 +11,14 @@ LIMITS = {"group.min.session.timeout.ms": "1000", "group.max.session.timeout.ms"
 OLD, OWN = {"member": "a", "instance": "i"}, {"member": "b", "instance": "i"}
 
 
-def refused_again_and_again(error: str, requests: list[dict[str, Any]]) -> bool:
-    """Whether polls may keep failing after these requests, of which the last one got the error."""
+def is_explained(error: str, requests: list[dict[str, Any]]) -> bool:
+    """Whether a poll may fail after these requests, of which the last one got the error."""
     history = Recovered(properties={"offsets.topic.num.partitions": "1", **LIMITS})
     for number, request in enumerate(requests):
         history.observe("group-request", 1, "g", {"request": number, "api": "join", **OWN, **request})
     history.observe("group-response", 1, "g", {"request": len(requests) - 1})
     history.events[-1] = history.events[-1]._replace(error=error)
-    history.fails(POLL, error, 3)
+    history.fails(POLL, error)
     return not history.broken()
 
 
@@ -30,13 +30,13 @@ def refused_again_and_again(error: str, requests: list[dict[str, Any]]) -> bool:
     ],
 )
 def test_only_the_refused_request_explains_its_error(error: str, wrong: dict[str, Any], right: dict[str, Any]) -> None:
-    assert refused_again_and_again(error, [right, wrong])
-    assert not refused_again_and_again(error, [wrong, right])
+    assert is_explained(error, [right, wrong])
+    assert not is_explained(error, [wrong, right])
 
 
 def test_only_a_successor_fences_a_static_member() -> None:
-    assert refused_again_and_again("FENCED_INSTANCE_ID", [OLD, OWN, OLD])
-    assert not refused_again_and_again("FENCED_INSTANCE_ID", [OLD, OWN, OWN])
+    assert is_explained("FENCED_INSTANCE_ID", [OLD, OWN, OLD])
+    assert not is_explained("FENCED_INSTANCE_ID", [OLD, OWN, OWN])
 
 
 def idle(history: Recovered, seconds: int) -> None:
@@ -63,15 +63,6 @@ def test_an_unanswered_request_explains_a_refusal_only_until_its_effect_would_sh
     assert history.broken() == ["NoFalseRefusal"] * waited_s
 
 
-@pytest.mark.parametrize(("zookeepers", "rules"), [([], ["NoLastingFailure"]), ([201], [])])
-def test_only_zookeeper_may_keep_an_unanswered_deletion(zookeepers: list[int], rules: list[str]) -> None:
-    history = Recovered(zookeepers=zookeepers)
-    history.asks("delete-topic", TOPIC, {}, INFO, {})
-    idle(history, 1)
-    history.fails(("create-partitions", TOPIC, {"count": 4}), "REQUEST_TIMED_OUT", 4)
-    assert history.broken() == rules
-
-
 @pytest.mark.parametrize("waited_s", [0, 1])
 def test_a_change_of_role_explains_a_misdirected_voter_change_only_until_it_has_spread(waited_s: int) -> None:
     history = Recovered()
@@ -79,3 +70,28 @@ def test_a_change_of_role_explains_a_misdirected_voter_change_only_until_it_has_
     idle(history, waited_s)
     history.fails(("remove-controller", "103", {}), "NOT_LEADER_OR_FOLLOWER")
     assert history.broken() == ["NoFalseRefusal"] * waited_s
+
+
+@pytest.mark.parametrize(("assignor", "is_wrong"), [("range", True), ("sticky", False), (None, False)])
+def test_only_an_assignor_that_is_not_configured_is_unsupported(assignor, is_wrong):
+    history = Recovered()
+    request = {"request": 1, "api": "consumer-heartbeat", "member": "m", "instance": None, "assignor": assignor}
+    history.observe("group-request", 1, "g", request)
+    history.fails(POLL, "UNSUPPORTED_ASSIGNOR")
+    assert history.broken() == ["NoFalseRefusal"] * is_wrong
+
+
+@pytest.mark.parametrize(("earlier", "is_wrong"), [(2, True), (4, False)])
+def test_only_a_request_for_as_many_partitions_explains_that_a_topic_has_them(earlier, is_wrong):
+    history = Recovered()
+    history.succeeds(("create-partitions", "orders", {"count": earlier}))
+    history.fails(("create-partitions", "orders", {"count": 4}), "INVALID_PARTITIONS")
+    assert history.broken() == ["NoFalseRefusal"] * is_wrong
+
+
+def test_an_excused_error_is_not_counted_as_checked():
+    history = Recovered()
+    history.fails(POLL, "REBALANCE_IN_PROGRESS")
+    (result,) = history.checked()
+    assert "NoFalseRefusal" not in result.compared
+    assert result.unchecked == {("NoFalseRefusal", "left-to-other-rule"): 1}

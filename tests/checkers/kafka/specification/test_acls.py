@@ -21,7 +21,8 @@ def with_denial(resource: str = "topic:clicks", operation: str = "WRITE", **prop
     history = ClientHistory(
         target=None,
         scheduled_operations=1,
-        recovery_us={"connections": 3_000_000, "quorum": 0, "brokers": 0},
+        has_config_permissions=True,
+        recovery_us={"connections": 0, "quorum": 3_000_000, "brokers": 0},
         observations=["group-member-expired"],
         clients=[1001, 1002],
         principals=["User:client0", "User:client1"],

@@ -1,4 +1,4 @@
-"""A valid request may keep failing only during a disturbance, or while the state explains it."""
+"""A valid request may fail only during a disturbance, or while the state explains it."""
 
 from typing import Any
 
@@ -11,10 +11,10 @@ LASTING = ["NoLastingFailure"]
 WRITE = {"records": ["a"], "acks": -1}
 
 
-def started(creation: dict[str, Any] | None = None, **header: Any) -> ClientHistory:
-    """Whole Kafka after its start. A request may fail for 5.8 s, and each takes 2 s."""
+def started(**header: Any) -> ClientHistory:
+    """Whole Kafka after its start. Each request takes 2 s."""
     history = ClientHistory(**{"virtual_time": True, "clients": [1001, 1002], **header})
-    history.ask("create-topic", "orders", {"partitions": 2, "replication_factor": 3, **(creation or {})}, {})
+    history.ask("create-topic", "orders", {"partitions": 2, "replication_factor": 3}, {})
     history.wait(12)
     return history
 
@@ -29,17 +29,6 @@ def rules(history: ClientHistory) -> list[str]:
     result = history.results()["failures"]
     assert not result.crashed, result.notes
     return [violation.rule for violation in result.violations]
-
-
-@pytest.mark.parametrize(("times", "expected"), [(3, []), (4, LASTING)])
-def test_writes_may_fail_for_a_short_time(times: int, expected: list[str]) -> None:
-    assert rules(fail(started(), times)) == expected
-
-
-def test_two_failures_far_apart_may_be_chance() -> None:
-    history = fail(started(), 1)
-    history.wait(20)
-    assert rules(fail(history, 1)) == []
 
 
 @pytest.mark.parametrize(("known", "taken", "expected"), [(8, "b", []), (7, "b", LASTING), (8, "a", LASTING)])
@@ -71,12 +60,7 @@ def test_in_real_time_a_lasting_failure_is_only_a_note() -> None:
 def test_an_election_disturbs_only_its_partition(partition: str, expected: list[str]) -> None:
     history = started()
     history.ask("elect-leader", partition, {"election_type": "preferred"}, {})
-    assert rules(fail(history)) == expected
-
-
-@pytest.mark.parametrize(("minimum", "expected"), [("4", []), ("3", LASTING)])
-def test_too_few_replicas_explain_a_refusal(minimum: str, expected: list[str]) -> None:
-    assert rules(fail(started({"configs": {"min.insync.replicas": minimum}}))) == expected
+    assert rules(fail(history, 1)) == expected
 
 
 @pytest.mark.parametrize(("key", "expected"), [("orders-2", []), ("other-0", []), ("orders-1", LASTING)])
@@ -115,7 +99,8 @@ def test_a_fatal_exception_needs_a_documented_cause_even_during_a_fault(error: s
 @pytest.mark.parametrize("is_of_poll", [False, True])
 def test_a_transactions_exception_is_the_consumers_only_if_its_poll_has_thrown_it(is_of_poll: bool) -> None:
     history, error = started(), "IllegalStateException"
-    history.ask("txn", "app", {"group": "g"}, {"poll_error": error} if is_of_poll else {}, type_=FAIL, error=error)
+    answer = {"sends": [], "offsets": {}} | ({"poll_error": error} if is_of_poll else {})
+    history.ask("txn", "app", {"group": "g"}, answer, type_=FAIL, error=error)
     assert rules(history) == ["NoSpuriousFatalError"] * is_of_poll
 
 
@@ -125,28 +110,6 @@ def test_a_topic_that_is_created_again_must_be_served() -> None:
     history.ask("create-topic", "orders", {"replication_factor": 3}, {})
     history.wait(2)
     assert rules(fail(history)) == LASTING
-
-
-@pytest.mark.parametrize(
-    ("faults", "minimum", "waited_s", "expected"),
-    [
-        ([("kill", 101)], "3", 12, LASTING),
-        ([("kill", 101)], "3", 6, []),
-        ([("kill", 101), ("kill", 102)], "2", 20, []),
-        ([("kill", 2)], "2", 13, LASTING),
-        ([("kill", 2)], "3", 20, []),
-        ([("pause", 2)], "2", 50, []),
-    ],
-)
-def test_a_cluster_settles_while_one_server_is_away(
-    faults: list[tuple[str, int]], minimum: str, waited_s: int, expected: list[str]
-) -> None:
-    properties = {"min.insync.replicas": minimum, "replica.lag.time.max.ms": "1000"}
-    history = started(voters=[101, 102, 103], properties=properties)
-    for kind, node in faults:
-        history.recorder.fault(history.now_us, kind, node, {"nodes": [node], "duration_us": 99_000_000})
-    history.wait(waited_s)
-    assert rules(fail(history)) == expected
 
 
 @pytest.mark.parametrize(("has_member", "expected"), [(True, []), (False, LASTING)])

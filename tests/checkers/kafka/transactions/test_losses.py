@@ -281,7 +281,8 @@ def test_a_loss_explains_a_stall_of_its_id_until_the_next_commit(steps: str, vio
             history.transaction("billing", epoch=1)
         else:
             history.lose(STATES, "billing" if step == "loss" else "audit")
-    events = [event._replace(time_us=event.index * 30_000_000) for event in history.events]
+    # A success takes no time.
+    events = [event._replace(time_us=(event.index - (event.type == "ok")) * 30_000_000) for event in history.events]
     header = {**history.header, "target": "kafka", "virtual_time": True}
     result = result_of(header, events, Failures)
     assert (len(result.violations), [one.reason for one in result.excused]) == (

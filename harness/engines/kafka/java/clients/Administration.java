@@ -70,7 +70,8 @@ final class Administration {
         boolean isDirect = operation.f().endsWith("-controller") && operation.fields().path("describe_first").asBoolean(true);
         Admin admin = isDirect ? client.newControllerAdmin() : switch (operation.f()) {
             case "describe-group" -> client.groupAdmin();
-            case "fetch-offsets" -> client.ownAdmin();
+            case "fetch-offsets", "describe-config" -> client.ownAdmin();
+            case "alter-config" -> operation.flag("as_client") ? client.ownAdmin() : client.admin();
             default -> client.admin();
         };
         try {

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.BooleanSupplier;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
@@ -36,8 +37,13 @@ final class Member implements ConsumerRebalanceListener {
     private Map<String, Object> identity;
     private List<String> topics;
     private String name;
+    /** Its member id in its last callback. */
+    private String member;
     private boolean hasRegex;
+    private String protocol;
     private boolean hasJoined;
+    /** Whether it has got an assignment since it last changed its subscription. */
+    private boolean isAssigned;
     private boolean wantsRecords;
     /** An exception without an error code that was thrown between two operations. The next one reports it. */
     private Failure unreported;
@@ -63,6 +69,7 @@ final class Member implements ConsumerRebalanceListener {
             consumer = client.newConsumer(wanted);
             identity = wanted;
             name = client.newName();
+            member = "";
         }
         if (!operation.topics().equals(topics)) {
             boolean wantsRegex = operation.flag("by_regex") && usesConsumerProtocol(operation);
@@ -70,7 +77,11 @@ final class Member implements ConsumerRebalanceListener {
             if (isSubscribed() && wantsRegex != hasRegex) leave();
             topics = operation.topics();
             hasRegex = wantsRegex;
-            hasJoined = false;
+            protocol = usesConsumerProtocol(operation) ? "consumer" : "classic";
+            isAssigned = false;
+            reportState("subscribed");
+            // A member stays in its group, and gets no callback unless its partitions change.
+            if (hasJoined) reportState("joined");
             if (hasRegex) {
                 subscribeByRegex(String.join("|", topics));
             } else {
@@ -81,8 +92,10 @@ final class Member implements ConsumerRebalanceListener {
 
     private void leave() throws Failure {
         try {
-            topics = null;
             consumer.unsubscribe();
+            reportState("left");
+            topics = null;
+            hasJoined = false;
         } catch (KafkaException failure) {
             close();
             throw new Failure(failure, Certainty.IN_DOUBT);
@@ -129,7 +142,9 @@ final class Member implements ConsumerRebalanceListener {
         } catch (KafkaException ignored) {
             // Its threads and connections end all the same.
         }
+        if (consumer != null) reportState("closed");
         consumer = null;
+        hasJoined = false;
         identity = null;
         topics = null;
         positions.clear();
@@ -140,8 +155,10 @@ final class Member implements ConsumerRebalanceListener {
     @Override
     public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
         if (!wantsRecords) setPaused(true);
-        hasJoined = true;
+        isAssigned = true;
         report("assigned", partitions);
+        if (!hasJoined) reportState("joined");
+        hasJoined = true;
     }
 
     @Override
@@ -151,15 +168,26 @@ final class Member implements ConsumerRebalanceListener {
 
     @Override
     public void onPartitionsLost(Collection<TopicPartition> partitions) {
-        hasJoined = false;
+        hasJoined = isAssigned = false;
         report("lost", partitions);
+        reportState("joining");
     }
 
     private void report(String how, Collection<TopicPartition> partitions) {
         List<String> names = namesOf(partitions);
         names.forEach(positions::remove);
-        Map<String, Object> value = Messages.fields("consumer", name, "member", membership().memberId(), "how", how, "partitions", names);
-        Messages.tell(client.host, Messages.fields("kind", "rebalanced", "group", identity.get("group.id"), "value", value));
+        member = membership().memberId();
+        observe("consumer-rebalanced", Messages.fields("consumer", name, "member", member, "how", how, "partitions", names));
+    }
+
+    private void reportState(String state) {
+        List<String> subscribed = isSubscribed() ? topics : List.of();
+        observe("consumer-state", Messages.fields(
+            "consumer", name, "member", member, "protocol", protocol, "topics", subscribed, "by_regex", hasRegex, "state", state));
+    }
+
+    private void observe(String f, Map<String, Object> value) {
+        Messages.tell(client.host, Messages.fields("kind", "observed", "f", f, "group", identity.get("group.id"), "value", value));
     }
 
     ConsumerGroupMetadata membership() {
@@ -216,9 +244,9 @@ final class Member implements ConsumerRebalanceListener {
         if (consumer.assignment().containsAll(partitions)) throw failure;
     }
 
-    private void awaitJoin() throws Failure {
+    private void await(BooleanSupplier isDone) throws Failure {
         long deadlineUs = Lane.nowUs() + client.patience.toMillis() * 1_000;
-        while (!hasJoined) {
+        while (!isDone.getAsBoolean()) {
             if (Lane.nowUs() > deadlineUs) throw new Failure(Failure.TIMED_OUT, Certainty.IN_DOUBT);
             fetch(JOIN_POLL);
         }
@@ -228,7 +256,7 @@ final class Member implements ConsumerRebalanceListener {
 
     Map<String, Object> subscribe(Operation operation) throws Failure {
         open(operation);
-        awaitJoin();
+        await(() -> isAssigned);
         return Messages.fields("assignment", namesOf(consumer.assignment()), "member", membership().memberId());
     }
 
@@ -246,10 +274,13 @@ final class Member implements ConsumerRebalanceListener {
         return Messages.fields("records", records, "consumer", name);
     }
 
-    /** Polls once, and returns [offset, id] of the records by partition. With `awaited`, it joins its group first. */
+    /**
+     * Polls once, and returns [offset, id] of the records by partition. With `awaited`, it joins its group first. After a new
+     * subscription, a member polls at once, as an application does.
+     */
     Map<String, List<List<Object>>> records(Operation operation) throws Failure {
         open(operation);
-        if (operation.has("awaited")) awaitJoin();
+        if (operation.has("awaited")) await(() -> hasJoined);
         ConsumerRecords<byte[], byte[]> polled;
         try {
             wantsRecords = true;

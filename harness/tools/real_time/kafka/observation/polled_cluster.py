@@ -83,7 +83,7 @@ class Operators:
             self._failure = failure
 
 
-class PolledCluster(ObservedCluster, SandboxCluster):
+class PolledCluster(SandboxCluster, ObservedCluster):
     """The subclass sets `observer` and `operators`."""
 
     observer: MetadataObserver

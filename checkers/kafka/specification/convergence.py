@@ -1,0 +1,262 @@
+"""GroupEventuallyConverges: a group may differ from a converged one only until the deadline of a rebalance.
+
+In a converged group, every subscribed consumer is a member, and each partition of the members' topics has exactly one
+owner. In the consumer protocol (KIP-848), the group is also Stable. The checker notes when each difference begins and
+ends. At the end of the history, it reports those that have lasted too long without a cause.
+
+*GroupEventuallyConverges.* Example: a topic gets another partition, and no member is ever assigned it (KAFKA-21458).
+Or a consumer never sends a heartbeat again after an error. It is removed, and goes on reading what another now owns.
+
+*GroupEventuallyConverges.* The deadline is a session, plus the time in which a request must succeed. In a run without
+faults, a group's only consumer gets the initial delay of a rebalance in place of the session. Kafka's own coordinator
+gets ten more seconds to resolve a regular expression.
+
+*GroupEventuallyConverges.* The deadline starts again after each cause: a disturbance of the coordinator or of a
+member's client, an ACL that denies the group, a consumer that comes, goes or changes its topics, and an application
+that does not poll. A classic consumer may then still wait for a lost JoinGroup response.
+
+*GroupEventuallyConverges.* A consumer owns what its rebalance callbacks say. One without a listener owns the partitions
+of its last SyncGroup response, while it sends heartbeats. A finding is a loss by design if the group's partition of
+__consumer_offsets has lost a membership record of a member that has heard nothing new since.
+
+*GroupEventuallyConverges.* In a classic group, the leader notices a new partition only when its metadata expires.
+After a static member was replaced, or the group was downgraded, Kafka starts no rebalance (KIP-345, KIP-848). A
+partition that the last assignment lacks then needs no owner until the next generation.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from types import MappingProxyType
+from typing import NamedTuple
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.details import Details
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.groups.consumers import consumers_of
+from fencepost.checkers.kafka.groups.memberships import Memberships
+from fencepost.checkers.kafka.groups.rules import CONVERGES
+from fencepost.checkers.kafka.specification.denials import denials
+from fencepost.checkers.kafka.specification.explanations import Explanations
+from fencepost.checkers.policy.causes import NOT_YET_DUE, Cause
+from fencepost.checkers.state.group_losses import loss_of_member
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.spans import Span, merged, outside
+from fencepost.checkers.state.survivors import first_expected
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+from fencepost.histories.header import Header
+from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.histories.text.durations import seconds
+
+
+class _Difference(NamedTuple):
+    """How a group differs from a converged one: a clause for the message, and the partition that it names."""
+
+    words: str
+    partition: str | None = None
+
+
+@dataclass(slots=True)
+class _Group:
+    """The timeline of one group.
+
+    sending: the client of each member that sends heartbeats. Only simulated consumers report that.
+    shares, topics: by member, the partitions in its last SyncGroup response, and the topics in its last JoinGroup.
+    reporting: the members whose consumers report their partitions themselves.
+    open: the event with which each present difference began.
+    ended: the earlier differences, each with its first and its last event.
+    """
+
+    sending: dict[str, int] = field(default_factory=dict)
+    shares: dict[str, Sequence[str]] = field(default_factory=dict)
+    topics: dict[str, Sequence[str]] = field(default_factory=dict)
+    reporting: set[str] = field(default_factory=set)
+    open: dict[_Difference, Event] = field(default_factory=dict)
+    ended: list[tuple[_Difference, Event, Event]] = field(default_factory=list)
+
+
+class Convergence(BaseChecker):
+    """Checks that each group converges in time, during the faults and after them."""
+
+    name = "convergence"
+    claim = ClaimKind.CONSUMER_GROUPS
+    rules = (CONVERGES,)
+    due = MappingProxyType({CONVERGES: ev.ConsumerState})
+    needs = frozenset({ev.ConsumerState.F})
+    consumes = Memberships.consumes
+
+    def __init__(self, header: Header, state: SharedState) -> None:
+        super().__init__(header, state)
+        self._memberships = Memberships()
+        self._groups: dict[str, _Group] = defaultdict(_Group)
+        #: By topic, its partitions.
+        self._partitions: dict[str, dict[str, None]] = defaultdict(dict)
+        #: By partition, when it was created.
+        self._creations_us: dict[str, list[int]] = defaultdict(list)
+
+    # --- the timeline -------------------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_event(self, event: Event) -> None:
+        self._memberships.feed(event)
+        if isinstance(event, ev.GroupEvent) and event.key in self._groups:
+            self._update(event.key, event)
+
+    @handles()
+    def _on_consumer(self, event: ev.ConsumerState | ev.ConsumerRebalanced | ev.GroupHeartbeats) -> None:
+        group = self._groups[event.key]
+        if not isinstance(event, ev.GroupHeartbeats):
+            group.reporting.add(event.member)
+        elif event.sending:
+            group.sending[event.member] = event.node
+        else:
+            group.sending.pop(event.member, None)
+        self._update(event.key, event)
+
+    @handles()
+    def _on_response(self, response: ev.GroupResponse) -> None:
+        request = self.state.exchanges.answered
+        if response.error is None and isinstance(request, ev.GroupRequest):
+            if request.api == "join":
+                self._groups[request.key].topics[response.member or request.member] = request.topics or ()
+            elif request.api == "sync":
+                self._groups[request.key].shares[request.member] = response.assignment or ()
+                self._update(request.key, response)
+
+    @handles()
+    def _on_stopped(self, event: ev.NodeStopped) -> None:
+        for name, group in self._groups.items() if event.node in self.header.clients else ():
+            group.sending = {member: node for member, node in group.sending.items() if node != event.node}
+            self._update(name, event)
+
+    @handles()
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
+        changes = self.state.metadata.changes
+        for change in changes.partitions if changes else ():
+            key = key_of(change.partition)
+            if change.after is None:
+                self._partitions[topic_of(key)].pop(key, None)
+            elif change.before is None:
+                self._partitions[topic_of(key)][key] = None
+                self._creations_us[key].append(event.time_us)
+            else:
+                continue
+            for name in self._groups:
+                self._update(name, event)
+
+    def _update(self, name: str, event: Event) -> None:
+        group, present = self._groups[name], dict.fromkeys(self._differences(name))
+        group.ended += ((gone, since, event) for gone, since in group.open.items() if gone not in present)
+        group.open = {difference: group.open.get(difference, event) for difference in present}
+
+    def _differences(self, name: str) -> Iterator[_Difference]:
+        group, membership = self._groups[name], self._memberships.groups[name]
+        owners: dict[str, int] = defaultdict(int)
+        topics: dict[str, None] = {}
+        for consumer in consumers_of(self.state, name):
+            if consumer.state is None or consumer.status in ("leaving", "left"):
+                continue
+            if consumer.status != "joined":
+                yield _Difference(f"consumer {consumer.name} had not joined")
+            elif membership.snapshot is not None and consumer.member not in membership.snapshot.members:
+                yield _Difference(f"consumer {consumer.name} believed that it had joined, but was not a member")
+            topics.update(dict.fromkeys(consumer.state.topics if consumer.rebalanced else ()))
+            for partition in consumer.owned:
+                owners[partition] += 1
+        for member in (member for member in group.sending if member not in group.reporting):
+            topics.update(dict.fromkeys(group.topics.get(member, ())))
+            for partition in group.shares.get(member, ()):
+                owners[partition] += 1
+        for partition in (partition for topic in topics for partition in self._partitions[topic]):
+            if owners[partition] != 1:
+                yield _Difference(f"{partition} had {'several owners' if owners[partition] else 'no owner'}", partition)
+        if topics and membership.snapshot is not None and membership.snapshot.state not in ("Stable", "Empty"):
+            yield _Difference("its coordinator had not made it Stable")
+
+    # --- the deadlines ------------------------------------------------------------------------------------------------
+
+    def finish(self) -> Result:
+        groups = {name: group for name, group in self._groups.items() if group.reporting or group.ended or group.open}
+        if not groups:
+            return self.not_applicable()
+        explanations, end = Explanations(self.header, self.state), self.state.faults.end
+        for name, group in groups.items():
+            self.compared(CONVERGES)
+            unended = ((difference, since, end) for difference, since in group.open.items() if end)
+            is_overdue = any(self._check(name, *period, explanations) for period in (*group.ended, *unended))
+            if group.open and not is_overdue:
+                self.withdraw(CONVERGES, NOT_YET_DUE)
+        return super().finish()
+
+    def _check(self, name: str, difference: _Difference, since: Event, until: Event, explained: Explanations) -> bool:
+        """Report a difference that has lasted too long without a cause. Return whether it is a violation."""
+        whole, limit_us = Span(since.time_us, until.time_us), explained.rebalances.limit_us(name)
+        if whole.length_us <= limit_us:
+            return False
+        causes = [*explained.rebalances.of(name), *self._of_partition(name, difference.partition, explained)]
+        if difference.partition is None:  # A simulated consumer joins only when it knows all its topics.
+            causes += explained.awaited_by(name)
+        calm = next((span for span in outside(whole, merged(causes)) if span.length_us > limit_us), None)
+        if calm is None:
+            return False
+        message = (
+            f"In group {name}, {difference.words} from {seconds(whole.from_us)} to {seconds(whole.until_us)}. Nothing "
+            f"explains that after {seconds(calm.from_us)}, and a rebalance may take {seconds(limit_us)}"
+        )
+        details = Details(keys=tuple(filter(None, [difference.partition])), since_us=calm.from_us)
+        cause = self._loss(name, until)
+        decisive = self.state.last_change(name, until.index + 1) if isinstance(until, ev.QuietEnd) else None
+        shown = (since.index,)
+        reason = self.report(
+            CONVERGES, message, until, shown, key=name, cause=cause, decisive=decisive, details=details
+        )
+        return reason is None
+
+    def _of_partition(self, name: str, partition: str | None, explanations: Explanations) -> Iterator[Span]:
+        """Yield when a group need not know of a partition."""
+        if partition is None:
+            return
+        timeline = self.state.timeline
+        yield from explanations.missing(partition)
+        unknown = list(denials(self.header, self.state, f"topic:{topic_of(partition)}"))
+        unknown += (Span(created_us, created_us) for created_us in self._creations_us[partition])
+        changes = timeline.all(ev.ConsumerGroupChanged, key=name)
+        for span in unknown:
+            before = [change for change in changes if change.time_us <= span.until_us]
+            is_watched = bool(before) and not before[-1].is_dropped and not any(map(_is_downgrade, changes))
+            has_leader = any(event.time_us < span.until_us for event in timeline.all(ev.GroupGeneration, key=name))
+            yield span.extended(self.state.limits.metadata_age_us if has_leader and not is_watched else 0)
+        removals = timeline.all(ev.GroupMemberRemoved, key=name)
+        for event in (*filter(_is_downgrade, changes), *(gone for gone in removals if gone.why == "replaced")):
+            if self._may_be_left_out(partition, event):
+                generation = next(timeline.later(event.index, ev.GroupGeneration, key=name), None)
+                yield Span(event.time_us, NEVER if generation is None else generation.time_us)
+
+    def _may_be_left_out(self, partition: str, event: ev.GroupEvent) -> bool:
+        """Whether the assignment that a downgrade or a static member's successor keeps may lack a partition."""
+        timeline = self.state.timeline
+        if isinstance(event, ev.ConsumerGroupChanged):
+            return self._creations_us[partition][-1] + self.state.limits.rebalance_us >= event.time_us
+        last = timeline.last(event.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=event.key)
+        if not isinstance(last, ev.GroupAssignment):
+            return False
+        is_assigned = any(partition in share for share in last.assignment.values())
+        joins = (request for request in timeline.later(last.index, ev.GroupRequest, key=event.key) if request.topics)
+        return not is_assigned or any(topic_of(partition) not in (request.topics or ()) for request in joins)
+
+    def _loss(self, name: str, until: Event) -> Cause:
+        """A coordinator that has lost a change of a joined member does not send that member its state again."""
+        consumers = self.state.timeline.consumers.at(until.index - 1).values()
+        return first_expected(
+            loss_of_member(self.header, self.state, name, max(state, consumer.rebalanced or state), consumer.member)
+            for consumer in consumers
+            if consumer.group == name and (state := consumer.state) is not None and consumer.status == "joined"
+        )
+
+
+def _is_downgrade(change: ev.ConsumerGroupChanged) -> bool:
+    return change.why == "downgrade" and change.state != "PreparingRebalance"
