@@ -11,12 +11,9 @@ from typing import Any
 
 from fencepost.checkers.kafka.black_box.returns import absences
 from fencepost.checkers.state.event_index import EventIndex
-from fencepost.harness.engines.servers.clock import RunClock
 from fencepost.harness.engines.servers.cluster import RealCluster
-from fencepost.harness.engines.servers.links import Links
 from fencepost.harness.engines.servers.observation.metadata import ObservedMetadata
 from fencepost.harness.engines.servers.observation.metadata_znodes import metadata_records
-from fencepost.harness.engines.servers.recorder import RunRecorder
 from fencepost.harness.engines.servers.transaction_log import committed_changes
 from fencepost.histories.event import OK, Event
 from fencepost.histories.vocabulary import Heal
@@ -48,8 +45,8 @@ class ObservedCluster(RealCluster):
     observer: ObservedMetadata
     prefix = ""
 
-    def __init__(self, links: Links | None, clock: RunClock, recorder: RunRecorder) -> None:
-        super().__init__(links, clock, recorder)
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)  # in real time, those of `SandboxCluster`
         #: The first so many events, for `has_recovered`. In real time, the threads of several clients call that.
         self._index, self._indexed, self._indexing = EventIndex(), 0, threading.Lock()
 
