@@ -66,6 +66,9 @@ _SIGNATURES = {
     COMMAND: rb'\{"signature": ',
     REPORT: REPORT_SIGNATURE,
 }
+#: The field with which the `spec.json` of a failed run says so, even in a copy.
+FAILURE = "failure"
+_MOST_STREAMED_BYTES = 64 * 2**20
 
 
 class RunWriter:
@@ -145,7 +148,16 @@ class RunWriter:
 
     def _has_same_spec(self, directory: Path) -> bool:
         spec = directory / SPEC
-        return spec.is_file() and spec.read_text(encoding="utf-8", errors="replace") == self._spec_text
+        try:
+            return spec.is_file() and _as_input(spec.read_text(encoding="utf-8")) == _as_input(self._spec_text)
+        except ValueError, RecursionError:
+            return False
+
+
+def _as_input(spec_text: str) -> object:
+    """Return a spec without its failure, which another version may not find, and without its format."""
+    data = json.loads(spec_text)
+    return data | {"version": None, FAILURE: None} if isinstance(data, dict) else data
 
 
 def add_to_results(run_directory: Path, fields: dict[str, Any]) -> None:
@@ -329,7 +341,12 @@ def history_file(path: Path) -> Path:
 def read_json(path: Path) -> Any:
     """Return the content of a JSON file. Raises InputError, which names the file and the position."""
     try:
-        return json.loads(decoded(path.read_bytes()), object_pairs_hook=lambda pairs: unique_fields(pairs, path))
+        with path.open("rb") as file:
+            # Only a device or a pipe can be endless. A run's own files may be larger.
+            content = file.read() if path.is_file() else file.read(_MOST_STREAMED_BYTES + 1)
+        if len(content) > _MOST_STREAMED_BYTES and not path.is_file():
+            raise InputError(f"{path}: has more than {_MOST_STREAMED_BYTES // 2**20} MiB; give a regular file")
+        return json.loads(decoded(content), object_pairs_hook=lambda pairs: unique_fields(pairs, path))
     except OSError as error:
         raise InputError(f"{path}: cannot be read: {error.strerror or error}") from None
     except UnicodeDecodeError:

@@ -167,6 +167,12 @@ def main() -> NoReturn:
         # The reader closed the pipe. click and rich turn that into exit code 1, which would mean `invalid` here.
         _drop_output()
         code = EXIT_CLOSED_PIPE
+    except OSError as error:
+        # Nothing can be printed, perhaps on a full disk. Python's own exit code would be 1 too.
+        with contextlib.suppress(OSError):
+            _say(f"the output cannot be written: {error.strerror or error}")
+        _drop_output()
+        code = EXIT_CRASH
     sys.exit(code)
 
 

@@ -23,6 +23,7 @@ from fencepost.harness.options.stored_schedule import with_generated_faults
 from fencepost.harness.spec.fault_times import long_enough
 from fencepost.harness.spec.generators.own_workload import with_own_operations
 from fencepost.harness.spec.generators.procedure_faults import kinds_around_steps
+from fencepost.harness.spec.given_settings import following_settings
 from fencepost.harness.spec.reading import spec_from_data
 from fencepost.harness.spec.run_spec import TESTED_PROGRAM, RunSpec, config_of
 from fencepost.harness.spec.schedules.schedule_file import (
@@ -269,10 +270,16 @@ def _has_users_workload(schedule: GivenSchedule) -> bool:
     return not schedule.is_example and "workload" in own_fields(schedule.data)
 
 
-def with_users_topics(spec: RunSpec, schedule: GivenSchedule | None) -> RunSpec:
-    """Give the topics of a `simulation` the user's replicas and settings, as a generated workload would."""
-    if schedule is None or spec.workload is None or _has_users_workload(schedule):
+def with_users_settings(spec: RunSpec, schedule: GivenSchedule | None) -> RunSpec:
+    """Give a schedule's operations the user's settings. Raises InputError for a contradiction.
+
+    The topics of a `simulation` also get the user's replicas, as in a generated workload.
+    """
+    if schedule is None or spec.workload is None or is_spec(schedule.data):
         return spec
+    if _has_users_workload(schedule):
+        operations = following_settings(list(spec.operations), spec, schedule.source)
+        return spec if tuple(operations) == spec.operations else spec.with_operations(operations)
     if own_simulation(schedule.data, schedule.source) is None:
         return spec
     replicas = config_of(spec).kafka.default_replication_factor

@@ -18,7 +18,7 @@ from fencepost.harness.options.configuration_files import (
 )
 from fencepost.harness.options.further_settings import further_settings, refuse_missing_classes
 from fencepost.harness.options.given import NO_BUG, SimulationOptions
-from fencepost.harness.options.given_spec import GivenSpec, given_cluster, with_schedule, with_users_topics
+from fencepost.harness.options.given_spec import GivenSpec, given_cluster, with_schedule, with_users_settings
 from fencepost.harness.options.option_effects import bug_notes, check_effects, shortened_client_times
 from fencepost.harness.options.plugin_option import read_schedule_option
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
@@ -265,7 +265,7 @@ def _with_topics(spec: RunSpec, topics: tuple[DescribedTopic, ...], schedule: Gi
         from fencepost.harness.options.cluster_files.described.topics import weakest, with_topic
 
         spec = with_topic(spec, weakest(spec, topics))
-    return with_workload_file(with_users_topics(spec, schedule))
+    return with_workload_file(with_users_settings(spec, schedule))
 
 
 def _with_untested_input(spec: RunSpec, topics: tuple[DescribedTopic, ...], given: GivenSpec) -> RunSpec:

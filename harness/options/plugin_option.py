@@ -14,12 +14,13 @@ from fencepost.harness.spec.run_spec import DEFAULT_DURATION_US, RunSpec
 from fencepost.harness.spec.schedules.bug_reproductions import scenario_named
 from fencepost.harness.spec.schedules.schedule_file import (
     GivenSchedule,
+    content_of,
     given_schedule,
     own_duration_us,
     schedule_of,
 )
 from fencepost.histories.errors import InputError
-from fencepost.histories.store import SPEC, read_json
+from fencepost.histories.store import SPEC
 from fencepost.histories.user_rule import require_code
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.schedule.line_fields import SLOW_START
@@ -62,7 +63,7 @@ def _other_spec(given: Path) -> tuple[dict[str, Any], str] | None:
     path = given / SPEC if given.is_dir() else given
     if (scenario := scenario_named(path)) is not None:
         return scenario.to_data(), str(given)
-    data = read_json(path) if path.is_file() else None
+    data = content_of(path) if path.is_file() else None
     if not isinstance(data, dict) or "target" not in data or data.get("workload") is None:
         return None
     # Until 0.10, real time followed written workloads too. Its clients had only version 1 of the protocol.

@@ -5,8 +5,9 @@ required if it has no default. `whole(1)` accepts an integer of at least 1.
 `reader.finish()` refuses the fields that were not taken. `where` names the file in error messages.
 """
 
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from fencepost.harness.java.kafka_code.choice import KafkaCode
 from fencepost.harness.spec.further_settings import FurtherSettings
@@ -20,6 +21,7 @@ from fencepost.harness.spec.whole_kafka import WholeKafka
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import ABSOLUTE, MASKED, CoordinatorHash
 from fencepost.histories.modes import MODES, Mode
+from fencepost.histories.store import FAILURE
 from fencepost.histories.user_rule import UserRule
 from fencepost.histories.values import (
     BOOLEAN,
@@ -27,6 +29,7 @@ from fencepost.histories.values import (
     LIST_OF_TEXTS,
     OBJECT,
     OBJECT_OF_TEXTS,
+    TEXT,
     WHOLE_NUMBERS,
     FieldReader,
     one_of,
@@ -94,6 +97,7 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         expects_failure=reader.take("expects_failure", BOOLEAN, False),
         has_program=reader.take("has_program", BOOLEAN, False),
     )
+    failure_in_data(reader.take(FAILURE, OBJECT, None), where)  # it is no input of the run
     reader.finish()
     if procedure is not None and "load_period_us" not in procedure and spec.workload == []:
         spec = replace(spec, workload=None)  # Release 0.5.0 did not store the operations of a procedure.
@@ -104,6 +108,23 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
     spec = in_stored_form(spec, where)
     check_spec(spec, where)
     return spec
+
+
+class StoredFailure(NamedTuple):
+    """The rules that a stored run has broken, and the fingerprint of the model that has stored it."""
+
+    rules: Sequence[str]
+    model: str
+
+
+def failure_in_data(data: object, where: str) -> StoredFailure | None:
+    """Read the field `failure` of a spec, which may be None. Raises InputError."""
+    if data is None:
+        return None
+    reader = FieldReader(data, where, FAILURE)
+    failure = StoredFailure(reader.take("rules", LIST_OF_TEXTS), reader.take("model", TEXT))
+    reader.finish()
+    return failure
 
 
 def _shape(data: dict[str, Any], mode: Mode, where: str) -> Shape:

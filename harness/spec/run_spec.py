@@ -63,7 +63,8 @@ from fencepost.nemesis.kinds.store import STORE_KINDS
 from fencepost.nemesis.schedule.reading import parse_fault
 
 #: Version 2 adds `whole_kafka`, `further_settings`, `expects_failure` and `has_program`. A spec without them has 1.
-VERSION = 2
+#: Version 3 adds `failure`, which only the file of a failed run has.
+VERSION = 3
 #: Why a command cannot take a spec that `has_program`.
 TESTED_PROGRAM = (
     "this run tested a program, which this command does not start; give it to `fencepost exec --schedule`, or its "
@@ -297,7 +298,7 @@ class RunSpec:
         }
         own |= {name: value for name, value in added.items() if value}
         return {
-            "version": VERSION if any(added.values()) else 1,
+            "version": 2 if any(added.values()) else 1,
             "mode": self.mode,
             "seed": self.seed,
             "profile": self.profile,

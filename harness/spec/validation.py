@@ -10,6 +10,7 @@ from typing import Any
 from fencepost.harness.spec.fault_times import ready_at
 from fencepost.harness.spec.generators.generation import groups_of
 from fencepost.harness.spec.generators.own_workload import with_own_operations
+from fencepost.harness.spec.given_settings import with_producer_fields
 from fencepost.harness.spec.operations.reading import read_operations
 from fencepost.harness.spec.procedures.validation import check_procedure
 from fencepost.harness.spec.run_spec import (
@@ -139,7 +140,9 @@ def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
     """
     workload, faults = spec.workload, spec.faults
     if workload is not None:
-        workload = read_operations(workload, where, spec.shape.clients, spec.abilities.has_java_clients)
+        workload = read_operations(
+            with_producer_fields(workload, spec), where, spec.shape.clients, spec.abilities.has_java_clients
+        )
         workload = StoredList(workload, map(Op.from_data, workload))
     if isinstance(faults, list | tuple):
         faults = [written.stored for written in read_written_faults(faults, where, ready_at(spec.profile), spec)]

@@ -39,6 +39,8 @@ from fencepost.model.configuration.values import (
 )
 
 _AUTHORIZER = "authorizer.class.name"
+#: The form of a plug-in's setting. Base64 has no dots, and a token has capitals in its first part.
+_LIKE_NAME = re.compile(r"[a-z][a-z0-9_-]*(\.[\w/-]+)+", re.ASCII)
 _AUTHORIZER_PROPERTIES = ("super.users", "allow.everyone.if.no.acl.found")
 #: Modelled although Kafka's ConfigDef lacks them: the authorizers' properties, and ELR, a feature flag since 4.0.
 _ALWAYS_MODELLED = (*_AUTHORIZER_PROPERTIES, "eligible.leader.replicas.enable", "transaction.version")
@@ -201,7 +203,7 @@ def _classify(properties: Iterable[Property], take: Callable[[GivenProperties, P
     for item in properties:
         given.items.pop(item.name, None)
         given.items[item.name] = item
-    for item in given.items.values():
+    for item in list(given.items.values()):
         try:
             take(given, item)
         except PropertyError as error:
@@ -266,8 +268,14 @@ def _take_from_file(given: GivenProperties, item: Property, scope: str, release:
     elif is_known_to_brokers(item.name) if scope == "broker" else item.name in known_names(scope):
         given.not_modelled.append(item.name)
     else:
-        given.plugins.append(item.name)
         meant = likely_intended_name(item.name, scope)
+        # A key that was pasted without backslashes is read as names.
+        is_of_kafka = any(item.name in known_names(other) for other in ("producer", "consumer", "topic"))
+        if meant is None and not is_of_kafka and not (item.value and _LIKE_NAME.fullmatch(item.name)):
+            given.items.pop(item.name, None)
+            given.plugins.append(f"the text at {item.origin}")
+        else:
+            given.plugins.append(item.name)
         if meant is not None:
             line = f"{item.origin}: {item.name}: Kafka ignores this name; did you mean {meant}?"
             given.remarks.append(NoEffect(line) if meant in modelled_fields() else line)

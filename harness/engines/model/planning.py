@@ -76,11 +76,17 @@ def adopt(stored: RunSpec, schedule: GivenSchedule) -> Plan:
     """Implements `Engine.adopt`. A run of whole Kafka becomes one as released."""
     has_failed, source = failure_in(schedule) is not None, schedule.source
     if (kafka := stored.whole_kafka) is None:
-        from fencepost.harness.results.runs.on_real_brokers import is_failure_lost, run_directory_of
+        from fencepost.harness.results.runs.on_real_brokers import (
+            is_copied_failure_lost,
+            is_failure_lost,
+            run_directory_of,
+        )
 
         # Only if this model shows the failure can a change that repairs it pass.
         if has_failed and (directory := run_directory_of(schedule)) is not None:
             stored = replace(stored, expects_failure=is_failure_lost(directory))
+        elif has_failed and is_copied_failure_lost(stored, schedule):
+            stored = replace(stored, expects_failure=True)
         return Plan(stored)
     if kafka.upgrade_to is not None:
         raise InputError(f"{source}: it is an upgrade of whole Kafka; add --real-kafka")

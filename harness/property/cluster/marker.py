@@ -1,6 +1,7 @@
 """Converts the arguments of `@pytest.mark.fencepost` into specs, one for each seed."""
 
 import os
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -65,12 +66,25 @@ class _Arguments:
     kafka_parts: str | Sequence[str] | None = None
     real_kafka: str | None = None
     refactoring: bool = False
+    producer_properties: str | Path | Mapping[str, Any] | None = None
+    consumer_properties: str | Path | Mapping[str, Any] | None = None
+    upgrade_to: str | None = None
 
 
 #: The marker's arguments and their defaults. `ClusterMachine` has them as attributes.
 OPTIONS: Mapping[str, Any] = vars(_Arguments())
 #: With one of these, the run is built as the command line builds it, and has the defaults of that.
-FROM_FILES = ("cluster_file", "schedule")
+FROM_FILES = ("cluster_file", "schedule", "producer_properties", "consumer_properties", "upgrade_to")
+#: What the marker calls the options that a message may name.
+_ARGUMENTS = {
+    "--producer-properties": "producer_properties",
+    "--producer-property": "producer_properties",
+    "--consumer-properties": "consumer_properties",
+    "--consumer-property": "consumer_properties",
+    "--upgrade-to": "upgrade_to",
+    "--real-kafka": "real_kafka",
+}
+_FLAGS = re.compile("|".join(_ARGUMENTS))
 _OF_MODEL = ("bug", "as_released", "kafka_version", "kafka_parts")
 #: The marker's arguments that `fencepost run` takes under the same name and with the same value.
 _SAME_OPTIONS = ("mode", "brokers", "controllers", "zookeepers", "clients", "profile", "kafka_version", "as_released")
@@ -148,11 +162,23 @@ def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None,
             kafka_parts=_parts(given),
             refactoring=given.refactoring,
             real_kafka=given.real_kafka is not None,
+            upgrade_to=None if given.upgrade_to is None else str(given.upgrade_to),
+            **_of_client("producer", given.producer_properties, where),
+            **_of_client("consumer", given.consumer_properties, where),
         )
         built = plan_run(DEFAULT_SEED if seed is None else seed, options, Purpose.TEST, has_seed=seed is not None)
     for line in (*built.notes, *built.caveats):
         warn(f"{where}: {line}")
     return built.spec.with_user_rules(user_rules)
+
+
+def _of_client(client: str, given: object, where: str) -> dict[str, Any]:
+    """Return the option for a client's file, or for its settings."""
+    if isinstance(given, Mapping):
+        return {f"{client}_property": tuple(f"{item.name}={item.value}" for item in _named(given, where))}
+    if given is not None and not isinstance(given, str | Path):
+        raise InputError(f"{client}_properties={given!r:.60}: must be a path, or a dict of Kafka's names and values")
+    return {} if given is None else {f"{client}_properties": Path(context.found(given))}
 
 
 def _schedule_path(schedule: str | Path) -> Path:
@@ -171,7 +197,8 @@ def _located(where: str) -> Iterator[None]:
     try:
         yield
     except FencepostError as error:
-        raise InputError(f"{where}: {error}") from None
+        message = _FLAGS.sub(lambda flag: _ARGUMENTS[flag[0]], str(error))
+        raise InputError(f"{where}: {message}") from None
 
 
 def read_properties(properties: Mapping[str, Any], where: str, earlier: Mapping[str, str]) -> dict[str, str]:

@@ -14,9 +14,10 @@ from fencepost.harness.property.defaults import QUORUM, SIZES, TOPICS, ClusterSe
 from fencepost.harness.property.examples import defer, note_tested, warn
 from fencepost.harness.property.strategies.campaign_runs import CampaignRun, campaign_run
 from fencepost.harness.property.strategies.clusters import GeneratedFaults, spec_for
-from fencepost.harness.property.strategies.operations import framed
+from fencepost.harness.property.strategies.operations import ClientOperation, framed
 from fencepost.harness.simulation.plugin_use import is_unused, unused_parts
 from fencepost.harness.spec.fault_times import long_enough, ready_at, ready_with_files
+from fencepost.harness.spec.given_settings import OF_PRODUCER, following_settings, with_producer_fields
 from fencepost.harness.spec.operations.reading import read_written
 from fencepost.harness.spec.run_spec import (
     DEFAULT_DURATION_US,
@@ -124,7 +125,7 @@ def _with_workload(spec: RunSpec, workload: Workload | None, topics: Sequence[st
     if isinstance(workload, str):
         spec = replace(spec, workload_kind=workload)
     elif workload is not None:
-        spec = replace(spec, workload=read_written(workload, where, spec.shape.clients))
+        spec = _with_written(spec, workload, where)
     # `framed` adds the creation of the topics, and the final writes and reads.
     whole = spec if spec.workload is None else replace(spec, workload=framed(spec.workload, spec, topics))
     check_written(whole, where)
@@ -133,6 +134,20 @@ def _with_workload(spec: RunSpec, workload: Workload | None, topics: Sequence[st
         if is_unused(spec, plugin):
             warn(f"{where}: {unused_parts(spec, plugin)[0]}")
     return whole
+
+
+def _with_written(spec: RunSpec, workload: Iterable[dict[str, Any]], where: str) -> RunSpec:
+    """A strategy's writes follow the marker's producers, as those of a seed do."""
+    if spec.producer_properties and isinstance(workload, list):
+        workload = [
+            {name: value for name, value in operation.items() if name not in OF_PRODUCER}
+            if isinstance(operation, ClientOperation) and operation["f"] == "produce"
+            else operation
+            for operation in workload
+        ]
+    spec = replace(spec, workload=read_written(with_producer_fields(workload, spec), where, spec.shape.clients))
+    operations = following_settings(list(spec.operations), spec, where)
+    return spec if tuple(operations) == spec.operations else spec.with_operations(operations)
 
 
 def _is_generated(schedule: Sequence[Fault]) -> bool:

@@ -11,6 +11,7 @@ from typing import IO, Any
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.on_real_brokers import is_failure_lost
 from fencepost.harness.results.runs.replay import stored_spec
+from fencepost.harness.spec.given_settings import without_producer_fields
 from fencepost.harness.spec.run_spec import TESTED_PROGRAM, RunSpec, is_local_build
 from fencepost.histories.errors import InputError
 
@@ -74,6 +75,7 @@ def write_regression_test(spec: RunSpec, file: IO[str]) -> None:
     """Write a test that repeats the run, and passes only if that is VALID."""
     spec = replace(spec, expects_failure=False)
     data = {name: value for name, value in spec.to_data().items() if name not in _ELSEWHERE}
+    data["workload"] = without_producer_fields(spec)
     plugins = tuple(plugin.file for plugin in spec.plugins)
     flaws = None if spec.flaws is None else tuple(spec.flaws)
     of_code = {"kafka_code": "", "with_code": ""}

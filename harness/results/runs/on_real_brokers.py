@@ -12,6 +12,7 @@ from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.registry import WHOLE_KAFKA_RULES
 from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.java.kafka_code.choice import is_version
+from fencepost.harness.results.runs.fingerprint import written_by
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import SAME, model_of, stored_spec
 from fencepost.harness.results.violations.reported import ReportedViolation
@@ -20,6 +21,7 @@ from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.as_released import as_released, exact_release
 from fencepost.harness.spec.obstacles.virtual_obstacles import virtual_obstacles, without_obstacles
 from fencepost.harness.spec.plugins.plugin import plugin_options
+from fencepost.harness.spec.reading import failure_in_data
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.bug_reproductions import without_bugs
 from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
@@ -28,7 +30,7 @@ from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import ABSOLUTE
 from fencepost.histories.history import read_history
-from fencepost.histories.store import HISTORY, RESULTS, SPEC, run_file
+from fencepost.histories.store import FAILURE, HISTORY, RESULTS, SPEC, run_file
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.configuration.known import RELEASES
 
@@ -106,6 +108,8 @@ def failure_of(schedule: GivenSchedule) -> Failure:
     bugs = [bug for bug in schedule.data.get("bugs") or () if isinstance(bug, str)]
     if (directory := run_directory_of(schedule)) is not None:
         return Failure(rules, bugs) if (rules := stored_rules(directory)) else Failure()
+    if (stored := failure_in_data(schedule.data.get(FAILURE), schedule.source)) is not None:
+        return Failure(stored.rules, bugs)
     return Failure([rule for bug in bugs if bug in all_bugs() for rule in all_bugs()[bug].rules], bugs)
 
 
@@ -118,10 +122,19 @@ def is_failure_lost(run_directory: Path) -> bool:
     report, spec = stored_report(run_directory), stored_spec(run_directory)
     if not report.violations or spec.abilities.has_real_servers or model_of(report) == SAME:
         return False
+    return _is_not_shown(spec, [violation.rule for violation in report.violations])
+
+
+def is_copied_failure_lost(spec: RunSpec, schedule: GivenSchedule) -> bool:
+    """Like `is_failure_lost`, for the model's spec in a file that has no run beside it."""
+    stored = failure_in_data(schedule.data.get(FAILURE), schedule.source)
+    return stored is not None and stored.model != written_by().model and _is_not_shown(spec, stored.rules)
+
+
+def _is_not_shown(spec: RunSpec, rules: Iterable[str]) -> bool:
     if spec.plugins or spec.kafka_code:
         return True
-    broken = {str(violation.rule) for violation in _simulation_of(spec)[1]}
-    return broken.isdisjoint(violation.rule for violation in report.violations)
+    return {str(violation.rule) for violation in _simulation_of(spec)[1]}.isdisjoint(rules)
 
 
 class Simulated(NamedTuple):

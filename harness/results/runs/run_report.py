@@ -4,11 +4,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import Layer
+from fencepost.checkers.core.verdict import INVALID
 from fencepost.checkers.suite.layers import layer_of
 from fencepost.harness.java.kafka_code.choice import kafka_code_in
 from fencepost.harness.java.kafka_code.findings import CodeFindings
@@ -34,10 +35,12 @@ from fencepost.harness.results.violations.reported import (
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.as_released import exact_release
 from fencepost.harness.spec.plugins.plugin import plugins_in
+from fencepost.harness.spec.reading import StoredFailure
+from fencepost.harness.spec.run_spec import VERSION
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import Header
 from fencepost.histories.modes import Mode
-from fencepost.histories.store import THREADS, RunWriter, store_logs
+from fencepost.histories.store import FAILURE, THREADS, RunWriter, store_logs
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.released import Flaw
 
@@ -79,12 +82,22 @@ def store_with_report(result: RunResult, report: RunReport, store: Path, name: s
     is_earlier = None if test is None else is_of_test
     # In virtual time, a local build of Kafka may have changed. A test names a release.
     can_replay = result.header.target is None or (result.header.virtual_time and test is not None)
-    with RunWriter(store, name or result.spec.name, result.spec.to_data(), is_earlier, can_replay=can_replay) as writer:
+    with RunWriter(store, name or result.spec.name, _spec_data(result), is_earlier, can_replay=can_replay) as writer:
         result.digest = writer.history(result.header, result.events)
         result.run_directory = writer.finish(report_to_data(report), result.spec.replay_command)
     logs = {name: text for name, text in result.logs.items() if not (result and name.endswith(THREADS))}
     store_logs(result.run_directory, logs)
     return result.run_directory
+
+
+def _spec_data(result: RunResult) -> dict[str, Any]:
+    """Return the content of `spec.json`. That of a failure of either engine says so, because it may be copied alone."""
+    data, header = result.spec.to_data(), result.header
+    if result.verdict != INVALID or header.application is not None or "target" in data:
+        return data
+    rules = list(dict.fromkeys(str(violation.rule) for violation in violations_of(result.results)))
+    del data["version"]
+    return {"version": VERSION, FAILURE: StoredFailure(rules, written_by().model)._asdict(), **data}
 
 
 def bare_report(result: RunResult) -> RunReport:

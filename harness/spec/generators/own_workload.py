@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.spec.generators.framing import creation_us, framed_from, needed_topics
+from fencepost.harness.spec.given_settings import following_settings, with_producer_fields
 from fencepost.harness.spec.operations.reading import read_workload
 from fencepost.harness.spec.plugins.faults import generate, python_name
 from fencepost.harness.spec.plugins.plugin import functions_in
@@ -51,7 +52,8 @@ def with_workload_file(spec: RunSpec) -> RunSpec:
 
 
 def _with_written(spec: RunSpec, written: Any, where: str) -> RunSpec:
-    operations = list(map(Op.from_data, read_workload(written, where, spec.shape.clients)))
+    read = read_workload(with_producer_fields(written, spec), where, spec.shape.clients)
+    operations = following_settings(list(map(Op.from_data, read)), spec, where)
     if not operations:
         raise InputError(f"{where}: it has no operation; add one, such as a produce")
     created = {operation.key for operation in operations if operation.f == "create-topic"}

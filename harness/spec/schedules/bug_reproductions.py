@@ -17,7 +17,7 @@ from typing import Any
 from fencepost.harness.spec.operations.reading import read_workload
 from fencepost.harness.spec.reading import spec_from_data
 from fencepost.harness.spec.run_spec import RunSpec
-from fencepost.harness.spec.schedules.schedule_file import asked, examples, own_duration_us, read_schedule
+from fencepost.harness.spec.schedules.schedule_file import asked, content_of, examples, own_duration_us, read_schedule
 from fencepost.histories.store import read_json
 from fencepost.model.bugs.catalogue import all_bugs, find_bug
 
@@ -63,7 +63,7 @@ def scenario_named(given: Path) -> RunSpec | None:
         given.exists() or (str(given).upper() in all_bugs() and str(given) not in examples())
     ):
         return None
-    data = read_json(path)
+    data = content_of(path)
     if not isinstance(data, dict) or not {"fix", "duration", "workload"} <= data.keys() or "simulation" in data:
         return None
     return scenario_from_data(data, [path.stem] if path.stem in all_bugs() else [], str(given))

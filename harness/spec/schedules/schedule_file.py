@@ -22,6 +22,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
+from fencepost.harness.spec.given_settings import with_producer_fields
 from fencepost.harness.spec.operations.reading import read_workload
 from fencepost.harness.spec.procedures.reading import is_procedure
 from fencepost.harness.spec.run_spec import MIN_DURATION_US, RunSpec, with_required_quorum
@@ -35,7 +36,7 @@ from fencepost.histories.text.suggestions import nearest
 from fencepost.histories.values import OBJECT_OF_TEXTS, FieldReader, whole
 from fencepost.model.configuration.checked import read_server_properties
 from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
-from fencepost.model.configuration.properties_file import Property
+from fencepost.model.configuration.properties_file import Property, read_text
 from fencepost.nemesis.core.faults import Fault, as_requested
 from fencepost.nemesis.core.spellings import stored_times
 from fencepost.nemesis.schedule.lines import showing_example
@@ -51,6 +52,10 @@ _OPTIONS = {
     "controllers": "--controllers",
     "zookeepers": "--zookeepers",
     "properties": "--broker-property",
+    "broker_properties": "--broker-property",
+    "server_properties": "--server-properties",
+    "shape": "--brokers and --controllers",
+    "real_kafka": "--real-kafka",
     "topic_config": "--topic-config",
     "consumer_properties": "--consumer-property",
     "producer_properties": "--producer-property",
@@ -66,10 +71,12 @@ _OPTIONS = {
     "as_released": "--as-released",
     "fault": "it in `faults`",
 }
-#: The fields that are meant as comments. Any other unknown one gets a note.
+#: The fields that are meant as comments. Any other unknown one is refused.
 _COMMENTS = ("about", "comment", "description", "name", "note", "title", "_", "#", "$", "//")
 #: Earlier releases stored a line without `for` like this. Copied out of such a run, it still lasts until the heal.
 _OPEN_ENDED = {"asked": True, "duration_us": 86_400_000_000}
+#: A stored run with the most operations that a workload can have is smaller.
+_MOST_BYTES = 512 * 2**20
 _EXAMPLES = Path(__file__).with_name("examples")
 
 
@@ -112,17 +119,11 @@ class GivenSchedule(NamedTuple):
 
     @property
     def notes(self) -> list[str]:
-        """A sentence for each field that is accepted, and has no effect."""
-        is_own = isinstance(self.data, dict) and not is_spec(self.data) and "target" not in self.data
-        known = (*_FIELDS, "faults", "mode", "simulation", *(("steps", "cluster") if is_procedure(self.data) else ()))
-        unknown = [name for name in self.data if name not in known and not name.startswith(_COMMENTS)] if is_own else []
+        """A sentence for each field of a fault that is accepted, and has no effect."""
         return [
-            *(f'{self.source}: {name!r:.60} has no effect; put a comment into "about"' for name in unknown),
-            *(
-                f"{self.source}: fault {position}: {useless}"
-                for position in self.written
-                for useless in without_effect(self.faults[position])
-            ),
+            f"{self.source}: fault {position}: {useless}"
+            for position in self.written
+            for useless in without_effect(self.faults[position])
         ]
 
     def refuse_own(self, names: tuple[str, ...], why: str) -> None:
@@ -149,7 +150,7 @@ def given_schedule(
     path = given if given.exists() else known[str(given)]
     if path.is_dir():
         path = run_file(path, SPEC)
-    data, source = in_current_format(read_json(path), str(path)), str(path)
+    data, source = in_current_format(content_of(path), str(path)), str(path)
     check_field_names(data, source, takes_steps)
     if is_procedure(data):
         data.setdefault("faults", [])
@@ -166,6 +167,18 @@ def given_schedule(
     own = len(written_faults(data)) - len(lines)
     written = {position: line for position, line in schedule.written.items() if position >= own}
     return schedule._replace(is_example=True, written=written)
+
+
+def content_of(path: Path) -> Any:
+    """Return the JSON of a file, or the faults of a text file that has one on each line. Raises InputError."""
+    if path.is_file() and path.stat().st_size > _MOST_BYTES:
+        raise InputError(f"{path}: a schedule has at most {_MOST_BYTES // 2**20} MiB; repeat operations with `times`")
+    if path.suffix != ".json" and path.is_file():
+        lines = [line.strip() for line in read_text(path).splitlines()]
+        lines = [line for line in lines if line and not line.startswith("#")]
+        if lines and not lines[0].startswith(("{", "[")):
+            return lines
+    return read_json(path)
 
 
 def schedule_of(data: Any, source: str, spec: RunSpec | None = None, ready: str = "0s") -> GivenSchedule:
@@ -214,7 +227,7 @@ def written_faults(data: Any) -> Any:
 
 
 def check_field_names(data: Any, where: str, takes_steps: bool = False) -> None:
-    """Raise InputError for a misspelt field, or a setting that would have no effect. Other fields are comments."""
+    """Raise InputError for a misspelt field, or any other that would have no effect, except a comment."""
     is_hand_written = isinstance(data, dict) and not is_spec(data) and "target" not in data
     if not isinstance(data, dict):
         return
@@ -229,6 +242,10 @@ def check_field_names(data: Any, where: str, takes_steps: bool = False) -> None:
         for meant in nearest(name, _FIELDS):
             if meant not in data and name not in _FIELDS and abs(len(meant) - len(name)) <= 1:
                 raise InputError(f"{where}: unknown field {name!r:.60}; did you mean {meant}?")
+    known = (*_FIELDS, "faults", "mode", "simulation", *(("steps", "cluster") if is_procedure(data) else ()))
+    for name in data if is_hand_written else ():
+        if name not in known and not name.startswith(_COMMENTS):
+            raise InputError(f'{where}: unknown field {name!r:.60}; take it out, or put a comment into "about"')
 
 
 def _check_comment(name: str, value: Any, where: str) -> None:
@@ -266,7 +283,7 @@ def with_own_workload(spec: RunSpec, data: Any, where: str, duration_us: int | N
     duration_us = duration_us or own_duration_us(data, where) or spec.duration_us
     if "workload" not in own_fields(data):
         return replace(spec, duration_us=duration_us)
-    workload = read_workload(data["workload"], where, spec.shape.clients)
+    workload = read_workload(with_producer_fields(data["workload"], spec), where, spec.shape.clients)
     workload.sort(key=lambda operation: operation["at_us"])
     # Some faults need a dynamic quorum (KIP-853). `with_required_quorum` switches it on for them.
     return replace(with_required_quorum(spec), workload=workload, duration_us=duration_us)

@@ -130,10 +130,10 @@ def test_the_result_says_that_the_heal_has_cut_an_object_short(fencepost: Comman
 
 def test_a_key_without_an_effect_gets_a_note_or_is_refused(tmp_path: Path) -> None:
     halves = {"kind": "halves", "at": "2s", "duration": "1s", "target": "broker 1"}
-    _, notes = spec_with({"about": "", "repeat": 3, "faults": [halves]}, tmp_path)
-    assert ["'repeat' has no effect" in notes[0], "fault 0: halves chooses its nodes" in notes[1]] == [True] * len(
-        notes
-    )
+    _, (note,) = spec_with({"about": "", "faults": [halves]}, tmp_path)
+    assert "fault 0: halves chooses its nodes" in note
+    with pytest.raises(InputError, match="unknown field 'repeat'"):
+        spec_with({"repeat": 3, "faults": [halves]}, tmp_path)
     with pytest.raises(InputError, match="give --seed"):
         spec_with({"seed": 3, "faults": []}, tmp_path)
 

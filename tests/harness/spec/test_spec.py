@@ -58,7 +58,7 @@ def test_names_in_the_store():
         ({"mode": "paxos"}, "mode is 'paxos'; it must be kraft"),
         ({"mode": []}, "mode is []; it must be kraft"),
         ({"profile": "x"}, "profile is 'x'; it must be campaign, kafka-defaults"),
-        ({"version": 3}, "version 3 cannot be read; this Fencepost reads up to 2"),
+        ({"version": 4}, "version 4 cannot be read; this Fencepost reads up to 3"),
         ({"duration_us": 0}, "duration_us is 0; it must be a whole number from 1"),
         ({"shape": 3}, "shape is 3; it must be an object"),
         ({"shape": {"controllers": 8}}, "controllers=8: must be a whole number from 1 to 7"),

@@ -149,7 +149,7 @@ def _seeds(options: CampaignOptions) -> tuple[RunOptions, SystemUnderTest, int |
 
     # The spec of the first seed, with notes and caveats for the user about the settings that were given.
     run_options = plan_run(options.first, options, Purpose.CAMPAIGN).printed()
-    if run_options.spec.faults is not None and run_options.spec.procedure is None:
+    if (options.schedule or options.fault) and run_options.spec.procedure is None:
         shared.refuse(["faults"], BESIDE_SCHEDULE)
     branches = options.branches or 0
     if branches and run_options.spec.faults is not None:

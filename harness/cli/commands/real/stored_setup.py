@@ -59,11 +59,12 @@ def _inherited(run: Path, target: str, typed: dict[str, list[Any]]) -> list[str]
 
 def _stored_options(run: Path, target: str) -> dict[str, list[Any]]:
     """Return the values of each option of a stored run on this target. Anything else has none."""
+    from fencepost.harness.spec.schedules.schedule_file import content_of
     from fencepost.harness.tools.real_time.run.spec import setup_flag
-    from fencepost.histories.store import SPEC, read_json
+    from fencepost.histories.store import SPEC
 
     file = run / SPEC if run.is_dir() else run
-    data = read_json(file) if file.is_file() else None
+    data = content_of(file) if file.is_file() else None
     if target == "kafka" and isinstance(data, dict) and not data.keys().isdisjoint(("whole_kafka", "virtual_time")):
         return {"--virtual-time": [True]}  # its spec has all else
     setup = data.get("setup") if isinstance(data, dict) and data.get("target") == target else None

@@ -22,9 +22,9 @@ from fencepost.harness.spec.obstacles.virtual_obstacles import CannotFollowError
 from fencepost.harness.spec.reading import spec_from_data
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.bug_reproductions import scenario_named
-from fencepost.harness.spec.schedules.schedule_file import examples, is_spec, own_simulation
+from fencepost.harness.spec.schedules.schedule_file import content_of, examples, is_spec, own_simulation
 from fencepost.histories.errors import InputError
-from fencepost.histories.store import SPEC, read_json, run_file
+from fencepost.histories.store import SPEC, run_file
 from fencepost.model.configuration.effective import KAFKA_TIMEOUTS
 
 #: With these, segments roll and fetches fill within a run.
@@ -68,7 +68,7 @@ def _may_have_workload(schedule: Path) -> bool:
     """Return whether a schedule has operations, perhaps in its `simulation`, or is a stored run with its own rate."""
     if not schedule.exists() and str(schedule) not in examples():
         return True  # the id of a known bug, or a mistake that `run` reports
-    data = read_json(_file_of(schedule) if schedule.exists() else examples()[str(schedule)])
+    data = content_of(_file_of(schedule) if schedule.exists() else examples()[str(schedule)])
     if is_spec(data) and "target" not in data:
         return True
     simulation = own_simulation(data, str(schedule))
@@ -91,7 +91,7 @@ def run_written_workload(options: RealKafkaOptions) -> int | list[str]:
     """
     if (schedule := options.schedule) is None:
         return []
-    data = read_json(_file_of(schedule)) if schedule.exists() else None
+    data = content_of(_file_of(schedule)) if schedule.exists() else None
     if not _has_workload(data) and scenario_named(schedule) is None:
         return []
     is_simulated_run = is_spec(data) and "target" not in (data or ())

@@ -122,12 +122,24 @@ def _identity(resource: Any) -> tuple[str | None, ...]:
 
 
 def _may_change(resource: Any) -> bool:
-    text = flat_text({key: part for key, part in resource.items() if key not in ("metadata", "status")})
+    parts = {key: part for key, part in resource.items() if key not in ("metadata", "status")}
+    text = flat_text(_without_selectors(parts))
     if kind_of(resource) == "secret":
         for encoded in filter(text_at, mapping_at(resource, "data").values()):
             with suppress(ValueError):
                 text += "\n" + b64decode(encoded).decode()
     return _sets_more(text, is_companion=kind_of(resource) in _COMPANIONS)
+
+
+def _without_selectors(value: Any) -> Any:
+    """A selector only finds pods or resources by their labels, such as `strimzi.io/kind: Kafka`. It declares none."""
+    if isinstance(value, dict):
+        return {key: _without_selectors(part) for key, part in value.items() if not _is_selector(key, part)}
+    return list(map(_without_selectors, value)) if isinstance(value, list) else value
+
+
+def _is_selector(key: str, part: Any) -> bool:
+    return key in ("selector", "matchLabels", "matchExpressions", "labels") and isinstance(part, dict | list)
 
 
 def _sets_more(text: str, is_companion: bool = False) -> bool:

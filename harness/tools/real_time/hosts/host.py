@@ -23,6 +23,8 @@ from fencepost.harness.tools.real_time.network.switch import SwitchPort
 
 #: How long a server may take to start.
 START_S = 180
+#: A server that runs reacts to a new connection within this time.
+_REACTION_S = 0.5
 
 
 class Host(ServerHost):
@@ -42,6 +44,8 @@ class Host(ServerHost):
         self.folder = self.disk.folder
         self.preload = PreloadFaults(work / f"{self.node_id}.preload")
         self.log = work / f"{self.node_id}.log"
+        #: How often its server was started, continued or ended. Each of those may make it react again.
+        self.wakings = 0
         self._endpoint = endpoint
         self._process: subprocess.Popen[bytes] | None = None
         #: A signal is ending the process group. Such a script ends before its JVM has closed its files.
@@ -55,6 +59,7 @@ class Host(ServerHost):
         """Start the server in its folder, unless it is running."""
         if self.is_running:
             return
+        self.wakings += 1
         self.disk.save_initial_files()
         self.disk.mark_synced()
         self.preload.forget_synced()
@@ -109,6 +114,7 @@ class Host(ServerHost):
         self.is_paused = True
 
     def resume(self) -> bool:
+        self.wakings += 1
         was_paused, self.is_paused = self.is_paused, False
         self._signal(signal.SIGCONT)
         return was_paused
@@ -119,6 +125,7 @@ class Host(ServerHost):
                 os.killpg(self._process.pid, number)
 
     def _end(self, number: signal.Signals) -> None:
+        self.wakings += 1
         self._is_ending = self.is_running
         self._signal(number)
 
@@ -129,6 +136,18 @@ class Host(ServerHost):
         except OSError:
             return False
         return True
+
+    def reacts(self, port: int) -> bool:
+        """Return whether a server answers or refuses four bytes. The kernel connects to a stopped one too."""
+        try:
+            connection = socket.create_connection((self.address, port), timeout=_REACTION_S)
+        except OSError:
+            return False
+        with connection, suppress(OSError):  # a reset shows only that the process has ended
+            connection.sendall(b"ruok")  # ZooKeeper answers, and Kafka closes the connection
+            connection.recv(1)
+            return True
+        return False
 
     def log_text(self) -> str:
         return self.log.read_text(encoding="utf-8", errors="replace") if self.log.exists() else ""

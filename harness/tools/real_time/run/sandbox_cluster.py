@@ -8,8 +8,10 @@ from contextlib import contextmanager
 from typing import Any
 
 from fencepost.harness.engines.servers.cluster import RealCluster
+from fencepost.harness.engines.servers.kafka_servers import BROKER_PORT, CONTROLLER_PORT
 from fencepost.harness.engines.servers.links import Links
 from fencepost.harness.engines.servers.recorder import RunRecorder
+from fencepost.harness.engines.servers.zookeeper_servers import CLIENT_PORT
 from fencepost.harness.runtime.deadlines import still_running
 from fencepost.harness.tools.real_time.hosts.host import Host
 from fencepost.harness.tools.real_time.hosts.preload import library
@@ -22,6 +24,8 @@ from fencepost.histories.fault_traits import Trait, has_trait
 _LINKS = Trait.CUTS_LINKS | Trait.LOSES_PACKETS
 _SLOW = Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES
 _NETWORK = _LINKS | _SLOW | Trait.RESETS_CONNECTIONS
+#: All threads of a process have got a signal after this time.
+_SIGNAL_S = 0.2
 _POLL_INTERVAL_S = 0.25
 _OBSERVER_STOP_S = 10.0
 _NO_COMPILER = "for network faults, install a C compiler and reinstall Fencepost"
@@ -95,6 +99,29 @@ class SandboxCluster(RealCluster):
     def is_running(self, node_id: int) -> bool:
         """Return whether the node's process is alive. Clients are threads, and always are."""
         return node_id in self.client_ids or super().is_running(node_id)
+
+    def pause(self, node_id: int) -> None:
+        super().pause(node_id)
+        self._expect_silence(node_id, "paused")
+
+    def kill(self, node_id: int) -> None:
+        super().kill(node_id)
+        self._expect_silence(node_id, "killed")
+
+    def _expect_silence(self, node_id: int, how: str) -> None:
+        """A signal can miss the server, as when `java` is a script that starts it elsewhere."""
+        host = self.host(node_id)
+        port = (
+            CLIENT_PORT if node_id in self.zookeepers else BROKER_PORT if node_id in self.brokers else CONTROLLER_PORT
+        )
+        wakings = host.wakings
+
+        def probe() -> None:
+            time.sleep(_SIGNAL_S)
+            if host.reacts(port) and host.wakings == wakings:
+                self.gaps.append(f"server {node_id} still answered after it was {how}; give a `java` that is the JVM")
+
+        threading.Thread(target=probe, name=f"probe {node_id}", daemon=True).start()
 
     def resume(self, node_id: int) -> None:
         if node_id not in self.client_ids:

@@ -1,0 +1,124 @@
+"""Lets written operations inherit the user's settings of producers, consumers and topics, and refuses contradictions.
+
+An operation's own field would otherwise win silently, and the result would name a setting that the run never had.
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import Any
+
+from fencepost.harness.spec.generated_cluster import GENERATED
+from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.histories.errors import InputError
+from fencepost.histories.workload import Op
+from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN
+from fencepost.model.configuration.modelled import assignor_names
+
+type _Fields = dict[str, Any]
+
+#: The fields of a produce that follow from the producers' settings.
+OF_PRODUCER = ("acks", "idempotent", "retries")
+_NAMES = {"acks": "acks", "idempotent": "enable.idempotence"}
+#: A consumer's setting -> the field that replaces it.
+_OF_CONSUMER = {
+    "group.protocol": "protocol",
+    "enable.auto.commit": "auto_commit",
+    "isolation.level": "isolation_level",
+    "partition.assignment.strategy": "assignor",
+    "group.remote.assignor": "assignor",
+}
+
+
+def _configured(spec: RunSpec) -> _Fields:
+    """Return the fields of a produce that the spec's producers send."""
+    producer = config_of(replace(spec, workload=[])).producer
+    has_retries = producer.retries and producer.required_acks and not producer.enable_idempotence
+    fields = {"acks": producer.required_acks, "idempotent": producer.enable_idempotence}
+    return fields | ({"retries": True} if has_retries else {})
+
+
+def _is_produce(operation: object) -> bool:
+    return isinstance(operation, Mapping) and operation.get("f") == "produce"
+
+
+def with_producer_fields(written: Any, spec: RunSpec) -> Any:
+    """Give each produce the fields that it leaves to the spec's producer settings. All else is left for the reader."""
+    if not spec.producer_properties or not isinstance(written, list | tuple):
+        return written
+    if not any(_is_produce(operation) and not _NAMES.keys() <= operation.keys() for operation in written):
+        return written
+    configured = _configured(spec)
+    beside_own_acks = {"idempotent": configured["idempotent"]}
+    return [
+        {**(beside_own_acks if "acks" in operation else configured), **operation}
+        if _is_produce(operation)
+        else operation
+        for operation in written
+    ]
+
+
+def without_producer_fields(spec: RunSpec) -> list[_Fields] | None:
+    """Return the spec's workload without what `with_producer_fields` gives back, so that it follows edited settings."""
+    if spec.workload is None or not spec.producer_properties:
+        return spec.workload
+    configured = _configured(spec)
+    return [
+        {name: value for name, value in operation.items() if name not in OF_PRODUCER}
+        if _is_produce(operation) and {name: operation[name] for name in OF_PRODUCER if name in operation} == configured
+        else operation
+        for operation in spec.workload
+    ]
+
+
+def following_settings(operations: list[Op], spec: RunSpec, where: str) -> list[Op]:
+    """Return written operations whose new topics have the spec's topic settings too.
+
+    Raises InputError if a produce contradicts a given setting, or if no consumer or topic would have one.
+    """
+    for conflicts in (_of_producers, _of_consumers, _of_topics):
+        for setting, own in conflicts(operations, spec):
+            raise InputError(f"{where}: {own} contradicts {setting}; take one of them out")
+    return [
+        operation | Op(configs={**spec.topic_config, **operation.configs})
+        if operation.f == "create-topic" and spec.topic_config
+        else operation
+        for operation in operations
+    ]
+
+
+def _of_producers(operations: list[Op], spec: RunSpec) -> Iterator[tuple[str, str]]:
+    for field, name in _NAMES.items():
+        origin = spec.sources.get(name, "the producers' settings")
+        if name in spec.producer_properties and origin not in (GENERATED, KAFKA_DEFAULT_ORIGIN):
+            configured = _configured(spec)[field]
+            values = {getattr(operation, field) for operation in operations if operation.f == "produce"}
+            for value in sorted(values - {configured}):
+                yield f"{name}={spec.producer_properties[name]} of {origin}", f"a produce with {field}={_text(value)}"
+
+
+def _of_consumers(operations: list[Op], spec: RunSpec) -> Iterator[tuple[str, str]]:
+    """One consumer may differ from the others on purpose, as in a group with both protocols."""
+    reading = [
+        operation for operation in operations if operation.topics and operation.f in ("poll", "subscribe", "txn")
+    ]
+    for name, field in _OF_CONSUMER.items():
+        if name not in spec.consumer_properties or spec.sources.get(name) == GENERATED:
+            continue
+        text, values = spec.consumer_properties[name], [getattr(operation, field) for operation in reading]
+        if values and not any(value is None or _is_same(field, _text(value), text) for value in values):
+            yield f"the consumers' {name}={text}", f"{field}={_text(values[0])} in each {reading[0].f}"
+
+
+def _of_topics(operations: list[Op], spec: RunSpec) -> Iterator[tuple[str, str]]:
+    creations = [operation for operation in operations if operation.f == "create-topic"]
+    for name, text in spec.topic_config.items():
+        if creations and all(str(creation.configs.get(name, text)) != text for creation in creations):
+            yield f"the topics' {name}={text}", f"{name}={creations[0].configs[name]} in each create-topic"
+
+
+def _is_same(field: str, own: str, given: str) -> bool:
+    return assignor_names(own) == assignor_names(given) if field == "assignor" else own.lower() == given.lower()
+
+
+def _text(value: object) -> str:
+    return str(value).lower() if isinstance(value, bool) else "all" if value == -1 else str(value)
