@@ -15,7 +15,7 @@ from suite.prerequisites import providing
 
 from docs.transcripts import follow
 from fencepost.harness.engines.engine import Repetition
-from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.engines.kafka import generated_settings, jvms
 from fencepost.harness.engines.kafka.classes import class_path_for
 from fencepost.harness.engines.kafka.engine import KafkaEngine
 from fencepost.harness.engines.kafka.training import make_aot_cache
@@ -475,8 +475,12 @@ def test_a_seed_has_one_history_with_and_without_the_aot_cache(monkeypatch: pyte
 
 
 @pytest.mark.conformance
-def test_a_broker_that_misses_the_first_voter_set_is_a_violation_and_no_error(fencepost: Command) -> None:
-    """In this seed, broker 1 has fetched from a first leader that is replaced at once."""
+def test_a_broker_that_misses_the_first_voter_set_is_a_violation_and_no_error(
+    fencepost: Command, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """In this seed, broker 1 has fetched from a first leader that is replaced at once. That needs short timeouts."""
+    monkeypatch.setattr(generated_settings, "with_slow_polls", lambda chosen, _: chosen)
+    monkeypatch.setattr(generated_settings, "_ROUNDS", 1)
     _, out, err = fencepost("run", "--real-kafka", "--json", *release("4.4.0"), "--seed", "25000175")
     assert out, err
     first = json.loads(out)["violations"][0]
