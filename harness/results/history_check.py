@@ -17,7 +17,7 @@ from fencepost.checkers.linearizability.check import Engine
 from fencepost.checkers.linearizability.operation import Model
 from fencepost.harness.results.checking.check import run_check
 from fencepost.harness.results.checking.models import level_option, model_name
-from fencepost.harness.results.checking.outcome import NO_ENGINE, CheckSummary
+from fencepost.harness.results.checking.outcome import NO_ENGINE, CheckOutcome, CheckSummary
 from fencepost.harness.results.checking.outcome_json import outcome_to_data
 from fencepost.harness.results.checking.own_models import own_model
 from fencepost.harness.results.checking.request import CheckRequest
@@ -118,6 +118,28 @@ def check_history(
         explain=explain,
         names=NameMapping(fields, functions),
     )
+    outcome = _checked(request, timeout_s, memory_bytes, watch, report)
+    verdict = verdict_word(outcome.verdict)
+    data: dict[str, Any] = outcome_to_data(outcome) | {"verdict": verdict}
+    analysis = None if outcome.searched is None or not outcome.is_recording else outcome.searched.analysis
+    result = HistoryResult(verdict, outcome.evidence, data["violations"], data, analysis, outcome.summary)
+    if isinstance(path, RecordedHistory):
+        concluded: HistoryResult = path.concluded(result)
+        return concluded
+    for file in [path] if isinstance(path, str | Path) else path:
+        if (recording := SAVED_RECORDINGS.pop(Path(file).resolve(), None)) is not None:
+            result = recording.concluded(result)
+    return result
+
+
+def _checked(
+    request: CheckRequest,
+    timeout_s: float | str | None,
+    memory_bytes: int | None,
+    watch: ProgressListener,
+    report: Path | str | None,
+) -> CheckOutcome:
+    """Check the history, and write its page if the user has asked for one. Raises InputError."""
     if report is not None:
         from fencepost.harness.results.report import history_report
 
@@ -138,17 +160,7 @@ def check_history(
     finally:
         if not was_frozen:
             gc.unfreeze()  # reading freezes all objects, and the caller's garbage must be collected again
-    verdict = verdict_word(outcome.verdict)
-    data: dict[str, Any] = outcome_to_data(outcome) | {"verdict": verdict}
-    analysis = None if outcome.searched is None or not outcome.is_recording else outcome.searched.analysis
-    result = HistoryResult(verdict, outcome.evidence, data["violations"], data, analysis, summary)
-    if isinstance(path, RecordedHistory):
-        concluded: HistoryResult = path.concluded(result)
-        return concluded
-    for file in [path] if isinstance(path, str | Path) else path:
-        if (recording := SAVED_RECORDINGS.pop(Path(file).resolve(), None)) is not None:
-            result = recording.concluded(result)
-    return result
+    return outcome
 
 
 def with_claims(result: HistoryResult, claims: Sequence[Claim]) -> HistoryResult:

@@ -25,12 +25,12 @@ from fencepost.harness.cli.options import (
 from fencepost.harness.cli.values import FLAG, PATH, Choice, IntRange, Name, Text
 from fencepost.harness.options.cluster_files.described.facts import FactName
 from fencepost.harness.options.given import SimulationOptions, reads
-from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.tools.advice.results.rows import EXPIRED_RECORDS, ROWS
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.text.suggestions import did_you_mean
 
 if TYPE_CHECKING:
+    from fencepost.harness.cli.commands.advise.output import Answer
     from fencepost.harness.options.cluster_files.described.description import Description
     from fencepost.harness.options.planning import RunOptions
     from fencepost.harness.tools.advice.assessing.assessment import AssessmentOptions
@@ -279,8 +279,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.options.planning import Purpose, plan_run
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.runs.store import check_store
-    from fencepost.harness.results.terminal import output
-    from fencepost.harness.results.terminal.junit import remove_junit, write_junit
+    from fencepost.harness.results.terminal.junit import remove_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.spec import release_defaults
     from fencepost.harness.spec.as_released import model_of
@@ -291,9 +290,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     from fencepost.harness.tools.advice.planned import migration_progress
     from fencepost.model.configuration.effective import SHORTENED_BY
 
-    plan = _plan(options, form)
-    is_short = form == "text" and not options.verbose
-
+    plan, is_short = _plan(options, form), form == "text" and not options.verbose
     # Read the cluster. The spec is the input of its simulation, here without any random settings.
     description = describe_cluster(options)
     progress = migration_progress.progress_of(description) if migration_progress.is_migrating(description) else None
@@ -307,8 +304,7 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     if progress:
         description.release = description.release or migration_progress.MIGRATING_RELEASE
     asked = plan_run(options.first, options, Purpose.TOPICS, description=description)
-    remark(*() if is_short else asked.notes)
-    asked = _without_retention(asked)
+    asked = _without_retention(asked if is_short else asked.printed())
     given = asked.configuration
     assert given is not None
     release = release_defaults.release_of(asked.spec.mode, options.kafka_version, asked.release)
@@ -349,19 +345,29 @@ def _advise_failures(options: AdviseOptions, form: str) -> int:
     answer = advise_output.Answer(
         advice, asked, cluster, times=times, remedies=remedies, stalls=stalls, migration=progress
     )
+    _print_answer(answer, options, form)
+    return EXIT_CODES[advice.verdict if advice.gate_verdict is None else advice.gate_verdict]
+
+
+def _print_answer(answer: Answer, options: AdviseOptions, form: str) -> None:
+    from fencepost.harness.cli.commands.advise import output as advise_output
+    from fencepost.harness.cli.commands.advise import patch as advise_patch
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.junit import write_junit
+
+    advice = answer.advice
     if options.patch:
         advise_patch.print_patch(answer)
     elif options.reassignment:
         advise_patch.print_reassignment(answer)
     elif form == "json":
         output.print_json(advise_output.to_data(answer))
-    elif is_short:
+    elif form == "text" and not options.verbose:
         advise_output.print_screen(answer)
     else:
         (advise_output.print_markdown if form == "markdown" else advise_output.print_text)(answer)
     output.warn_unstored([advice.lost, advice.shrunk.unstored if advice.shrunk else None])
     write_junit(options.junit, "advise", lambda: advise_output.junit_cases(answer))
-    return EXIT_CODES[advice.verdict if advice.gate_verdict is None else advice.gate_verdict]
 
 
 def _plan(options: AdviseOptions, form: str) -> AssessmentOptions:

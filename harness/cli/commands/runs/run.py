@@ -29,6 +29,8 @@ from fencepost.histories.errors import EXIT_CODES, EXIT_CRASH, StoreError
 if TYPE_CHECKING:
     from fencepost.harness.engines.engine import EngineRun
     from fencepost.harness.options.planning import RunOptions
+    from fencepost.harness.results.runs.result import RunResult
+    from fencepost.harness.spec.run_spec import RunSpec
 
 
 @click.command(
@@ -84,8 +86,6 @@ def run_and_print(
     """
     from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
     from fencepost.harness.engines.choice import engine_of
-    from fencepost.harness.judging import run as runs
-    from fencepost.harness.judging.explanation import explain
     from fencepost.harness.results.analysis.fault_effects import fault_effects
     from fencepost.harness.results.report.writing import report_failure
     from fencepost.harness.results.runs import run_report
@@ -96,26 +96,14 @@ def run_and_print(
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import case_of, remove_junit, write_junit
     from fencepost.harness.results.terminal.own_failure import is_all_generated
-    from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.results.terminal.summary import summary_of
-    from fencepost.harness.search.shrinking.attribution import name_flaws
     from fencepost.harness.spec.generated_cluster import with_generated_cluster
-    from fencepost.harness.spec.plugins.interrupts import ignoring_breakpoints
 
     spec, not_modelled = run_options.spec, run_options.not_modelled
     check_store(options.store)
     remove_junit(options.junit)
     started = time.monotonic()
-    with interruptible() if spec.abilities.is_costly else nullcontext():
-        with ProgressDisplay() as watch:
-            result = runs.run(spec, watch=watch) if made is None else runs.judge(made, watch=watch)
-            click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
-            name_flaws(result, watch=watch)
-        # No experiment changes the verdict.
-        if is_announced := result.verdict == "invalid" and not options.as_json:
-            output.print_headline(run_report.bare_report(result))
-        with ProgressDisplay() as watch:
-            explain(result, watch=watch)
+    result, is_announced = _explained_run(spec, made, announces=not options.as_json)
     report = run_report.report_of(result, not_modelled)
     effects = fault_effects(result.header, result.events, result.spec.duration_us)
     try:
@@ -157,3 +145,26 @@ def run_and_print(
     write_junit(options.junit, "run", lambda: [case], summary_of(report))
     has_crashed = result.crash is not None and not result.crash.is_of_plugin
     return EXIT_CRASH if has_crashed and report.verdict != "invalid" else EXIT_CODES[report.verdict]
+
+
+def _explained_run(spec: RunSpec, made: EngineRun | None, announces: bool) -> tuple[RunResult, bool]:
+    """Judge the spec's run, and explain a failure. Return the result, and whether its headline was printed first."""
+    from fencepost.harness.judging import run as runs
+    from fencepost.harness.judging.explanation import explain
+    from fencepost.harness.results.runs.run_report import bare_report
+    from fencepost.harness.results.terminal import output
+    from fencepost.harness.results.terminal.progress import ProgressDisplay
+    from fencepost.harness.search.shrinking.attribution import name_flaws
+    from fencepost.harness.spec.plugins.interrupts import ignoring_breakpoints
+
+    with interruptible() if spec.abilities.is_costly else nullcontext():
+        with ProgressDisplay() as watch:
+            result = runs.run(spec, watch=watch) if made is None else runs.judge(made, watch=watch)
+            click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
+            name_flaws(result, watch=watch)
+        # No experiment changes the verdict.
+        if is_announced := announces and result.verdict == "invalid":
+            output.print_headline(bare_report(result))
+        with ProgressDisplay() as watch:
+            explain(result, watch=watch)
+    return result, is_announced

@@ -105,6 +105,33 @@ def assert_replays(fencepost: Command) -> None:
     assert (code, out.split()[0]) == (0, "identical")
 
 
+#: Strimzi numbers its nodes from 0.
+STRIMZI = """
+apiVersion: kafka.strimzi.io/v1
+kind: KafkaNodePool
+metadata: {name: nodes, labels: {strimzi.io/cluster: shop}}
+spec: {replicas: 3, roles: [controller, broker], storage: {type: persistent-claim, size: 10Gi}}
+---
+apiVersion: kafka.strimzi.io/v1
+kind: Kafka
+metadata: {name: shop}
+spec:
+  kafka:
+    listeners: [{name: plain, port: 9092, type: internal, tls: false}]
+    config: {default.replication.factor: 3, min.insync.replicas: 2}
+"""
+
+
+def test_a_cluster_whose_nodes_begin_at_0_boots(fencepost: Command) -> None:
+    Path("kafka.yaml").write_text(STRIMZI)
+    cluster = "--cluster-file=kafka.yaml", "--profile=campaign", *release("4.4.0")
+    _, out, err = fencepost("run", "--real-kafka", "--json", *cluster, "--faults=none", "--duration=3s", "--clients=2")
+    assert out, err
+    report = json.loads(out)
+    assert report["verdict"] == "valid", (report["violations"], report["gaps"])
+    assert read_history(Path(report["run_directory"], "history.jsonl")).header.brokers == [0, 1, 2]
+
+
 def test_a_paused_controller_on_zookeeper_is_replaced_and_the_run_replays(fencepost: Command) -> None:
     fault = ("--fault", "pause active-controller for 30s")
     report, events = run(fencepost, *release("3.9.1"), "--mode", "zk", "--rate", "10", *fault)
