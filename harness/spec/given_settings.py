@@ -76,7 +76,8 @@ def following_settings(operations: list[Op], spec: RunSpec, where: str) -> list[
     Raises InputError if a produce contradicts a given setting, or if no consumer or topic would have one.
     """
     for conflicts in (_of_producers, _of_consumers, _of_topics):
-        for setting, own in conflicts(operations, spec):
+        if conflict := next(conflicts(operations, spec), None):
+            setting, own = conflict
             raise InputError(f"{where}: {own} contradicts {setting}; take one of them out")
     return [
         operation | Op(configs={**spec.topic_config, **operation.configs})

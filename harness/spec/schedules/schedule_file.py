@@ -243,9 +243,9 @@ def check_field_names(data: Any, where: str, takes_steps: bool = False) -> None:
             if meant not in data and name not in _FIELDS and abs(len(meant) - len(name)) <= 1:
                 raise InputError(f"{where}: unknown field {name!r:.60}; did you mean {meant}?")
     known = (*_FIELDS, "faults", "mode", "simulation", *(("steps", "cluster") if is_procedure(data) else ()))
-    for name in data if is_hand_written else ():
-        if name not in known and not name.startswith(_COMMENTS):
-            raise InputError(f'{where}: unknown field {name!r:.60}; take it out, or put a comment into "about"')
+    unknown = [name for name in data if name not in known and not name.startswith(_COMMENTS)]
+    if is_hand_written and unknown:
+        raise InputError(f'{where}: unknown field {unknown[0]!r:.60}; take it out, or put a comment into "about"')
 
 
 def _check_comment(name: str, value: Any, where: str) -> None:
