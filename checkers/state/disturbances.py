@@ -134,6 +134,13 @@ class Disturbances:
         is_hit = any(call.has(fault.time_us) and not _closes_connections(fault) for fault in self._faults)
         return [Span(call.from_us, min(call.until_us, call.from_us + _ADMIN_CALL_US + BUSY_US))] if is_hit else []
 
+    def last_hit_us(self, time_us: int) -> int:
+        """Return until when the faults that began by this time can have swallowed a message to a running node."""
+        faults = (fault for fault in self._faults if fault.time_us <= time_us)
+        return max(
+            (one.time_us if has_trait(one.f, _STOPS) else self._time_of(one).until_us for one in faults), default=0
+        )
+
     def of_migration(self) -> list[Span]:
         """Return when no controller may make a change, because a migration is between its two sides (KIP-866)."""
         steps = self._events.all(ev.MigrationStep)
@@ -162,7 +169,9 @@ class Disturbances:
     def _of_object(self, name: str) -> list[Span]:
         """Return the shortages of a partition or a topic, its elections and its reassignments."""
         if name not in self._of_objects:
-            spans = [*map(self._settled, self._shortages.of(name)), *self._moves(name)]
+            spans = list(map(self._settled, self._shortages.of(name)))
+            # If the metadata shows the moves, a request for one is no cause. It would explain its own failure.
+            spans += () if self._events.all(ev.MetadataApplied) else self._moves(name)
             spread_us = self._limits.spread_us
             spans += (Span(time_us, time_us + spread_us) for time_us in self._shortages.moves(name))
             if name in INTERNAL_TOPICS or topic_of(name) in INTERNAL_TOPICS:

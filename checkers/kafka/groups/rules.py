@@ -34,7 +34,7 @@ LOST = Rule(
     "LostIsNotRevoked",
     "A consumer that knows of its removal reports its partitions as lost, and not as revoked.",
     "KIP-429",
-    assumes=(),
+    assumes=INTACT_RECORDS,
     layer=Layer.CLIENTS,
     evidence=MESSAGES_AND_FILES,
 )

@@ -85,7 +85,7 @@ class Convergence(BaseChecker):
     name = "convergence"
     claim = ClaimKind.CONSUMER_GROUPS
     rules = (CONVERGES,)
-    due = MappingProxyType({CONVERGES: ev.ConsumerState})
+    due = MappingProxyType({CONVERGES: ev.ConsumerState | ev.GroupHeartbeats})
     needs = frozenset({ev.ConsumerState.F})
     consumes = Memberships.consumes
 
@@ -180,7 +180,8 @@ class Convergence(BaseChecker):
     # --- the deadlines ------------------------------------------------------------------------------------------------
 
     def finish(self) -> Result:
-        groups = {name: group for name, group in self._groups.items() if group.reporting or group.ended or group.open}
+        reports = self.state.timeline.all(ev.ConsumerState, ev.ConsumerRebalanced, ev.GroupHeartbeats)
+        groups = {report.key: self._groups[report.key] for report in reports}
         if not groups:
             return self.not_applicable()
         explanations, end = Explanations(self.header, self.state), self.state.faults.end

@@ -105,22 +105,29 @@ class Rebalances:
     def _lost_joins(self, group: str, disturbed: list[Span]) -> Iterator[Span]:
         """Yield when a classic consumer may wait for a JoinGroup whose response a disturbance has lost.
 
-        It is silent meanwhile, so its next report or request ends that.
+        It is silent meanwhile, so its next report or request ends that. So does a request that has reached a
+        coordinator after the faults.
         """
         timeline, join_us = self._state.timeline, self._state.limits.join_us
         reports = timeline.all(ev.ConsumerState, ev.ConsumerRebalanced, key=group)
         requests = timeline.all(ev.GroupRequest, key=group)
         for span in disturbed:
+            safe_us = min(span.until_us, self._state.disturbances.last_hit_us(span.until_us))
             before = [report for report in reports if report.time_us <= span.until_us]
-            for consumer in timeline.consumers.at(before[-1].index).values() if before else ():
+            consumers = timeline.consumers.at(before[-1].index).values() if before else ()
+            # A first join has no member id. It tells its sender only if no other consumer has lacked one.
+            unnamed = {one.consumer for one in reports if not one.member and one.time_us >= span.from_us}
+            unnamed.update(consumer.name for consumer in consumers if consumer.group == group and not consumer.member)
+            arrived = [one for one in requests if one.time_us > safe_us and (one.member or len(unnamed) == 1)]
+            for consumer in consumers:
                 is_classic = consumer.state is None or consumer.state.protocol == "classic"
                 # Only a simulated consumer reports that it joins again.
                 has_joined = consumer.status == "joined" and self._header.offers(ev.GroupHeartbeats.F)
                 if consumer.group != group or not is_classic or has_joined:
                     continue
                 signs = (
-                    *(report for report in reports if report.consumer == consumer.name),
-                    *(request for request in requests if request.member == consumer.member != ""),
+                    *(one for one in reports if one.consumer == consumer.name and one.time_us > span.until_us),
+                    *(one for one in arrived if one.member == consumer.member and (one.member or one.api == "join")),
                 )
-                next_us = min((sign.time_us for sign in signs if sign.time_us > span.until_us), default=NEVER)
-                yield Span(span.until_us, min(next_us, span.until_us + join_us))
+                if (next_us := min((sign.time_us for sign in signs), default=NEVER)) > span.until_us:
+                    yield Span(span.until_us, min(next_us, span.until_us + join_us))

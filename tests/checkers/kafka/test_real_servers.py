@@ -328,7 +328,7 @@ def test_brokers_that_nobody_polled_are_not_blamed():
     assert history.checked_by(Returns).verdict == "unknown"
 
 
-@pytest.mark.parametrize(("length_s", "has_fault", "stalls"), [(14, False, 3), (6, False, 0), (14, True, 0)])
+@pytest.mark.parametrize(("length_s", "has_fault", "stalls"), [(14, False, 3), (6, False, 1), (14, True, 0)])
 def test_a_stall_without_a_fault_is_noted(length_s, has_fault, stalls):
     history, write = Servers(clients=[1001]), {"records": ["a"], "acks": -1}
 
@@ -341,7 +341,7 @@ def test_a_stall_without_a_fault_is_noted(length_s, has_fault, stalls):
     ask("poll", None, {"group": "g"}, {"records": {KEY: [[0, "b"]]}})
     if has_fault:
         history.hits("pause", 13)
-    for at_s in (20, 20 + length_s // 2, 20 + length_s):
+    for at_s in (40, 40 + length_s // 2, 40 + length_s):
         history.polls(at_s, silent=[13])
         ask("poll", None, {"group": "g"}, {"records": {}})
         ask("produce", KEY, write, {}, "info", "TIMED_OUT")

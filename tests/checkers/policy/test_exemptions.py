@@ -266,7 +266,7 @@ OTHER_SKIPS = {
     "guarantees/checker.py": 2,
     "transactions/reads.py": 4,
     # What the comparison needs has not come about: a group at rest, a log that can be written, a known position.
-    "groups/convergence.py": 1,
+    "specification/convergence.py": 1,
     "groups/delivery.py": 2,
     "groups/sessions.py": 1,
     "transactions/offsets.py": 1,

@@ -243,7 +243,17 @@ def test_a_batch_that_replaces_a_committed_one_is_compared_again():
     history.observe("raft-truncate", 1, {"end_offset": 1, "old_end_offset": 2, "high_watermark": None}, leader_epoch=2)
     history.append(1, 2, (1, 2, "c"))
     history.high_watermark(1, 2, 2, "follower")
-    assert history.rules() == ["ConsistentCommittedData"]
+    assert history.rules() == ["ConsistentCommittedData", "NoTruncationBelowHighWatermark"]
+
+
+@pytest.mark.parametrize(("committed", "expected"), [(1, []), (2, ["NoTruncationBelowHighWatermark"])])
+def test_a_voter_keeps_what_it_knew_as_committed_before_its_restart(committed, expected):
+    history = WrittenHistory()
+    history.append(1, 1, (0, 1, "a"), (1, 1, "b"))
+    history.high_watermark(1, committed, 1, "follower")
+    history.start(1)
+    history.observe("raft-truncate", 1, {"end_offset": 1, "old_end_offset": 2, "high_watermark": None}, leader_epoch=2)
+    assert history.rules() == expected
 
 
 def test_a_high_watermark_that_falls():

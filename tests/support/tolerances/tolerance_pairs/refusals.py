@@ -101,5 +101,5 @@ def first_request_to_a_former_leader(is_wrong):
     """A client learns of the move long after the fault. Outside: it has been served since."""
     history = ServedHistory().at(10).suffers("kill", 11, 1).at(20)
     if is_wrong:
-        history.asks("produce", KEY, WRITE)
+        history.asks("produce", KEY, {"records": ["p0-0"], "acks": -1})
     return history.fails("NOT_LEADER_OR_FOLLOWER").checked(Failures)
