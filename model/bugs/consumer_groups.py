@@ -254,6 +254,7 @@ class CountsReturningStaticMember(ConsumerGroups):
 
 
 _NEW = (("group.protocol", "consumer"),)
+_WITHOUT_COMMAND = "only in virtual time; no command repeats it"
 _AUTO_COMMIT = ("enable.auto.commit", "true")
 _STRATEGY = "partition.assignment.strategy"
 _CONVERGES, _FENCING, _DOUBLE = "GroupEventuallyConverges", "NoSpuriousMemberFencing", "NoDoubleClientAssignment"
@@ -396,6 +397,61 @@ BUGS: tuple[KnownBug, ...] = (
         (RevokesBetweenPolls,),
         consumer_properties=_NEW,
         releases=Affected(first="4.0", fixed=("4.2.1", "4.3.0"), product=Product.CLIENT),
+    ),
+    KnownBug(
+        "KAFKA-21834",
+        "kraft",
+        "A Java consumer that is closed after its removal reports its partitions as revoked, and not as lost. An "
+        "application commits in that callback, although another consumer may own them.",
+        "PR apache/kafka#24733; AsyncKafkaConsumer.close",
+        (),
+        (),
+        also=("LostIsNotRevoked",),
+        releases=Affected(
+            first="4.0", seen=("4.4.0",), caveat=_WITHOUT_COMMAND, is_reported=True, product=Product.CLIENT
+        ),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="an application acts for partitions that it no longer owns",
+        stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A consumer of the consumer protocol is closed. It concerns the revocation that this close reports."
+        ),
+    ),
+    KnownBug(
+        "KAFKA-21645",
+        "kraft",
+        "A group's upgrade during a rebalance gives a partition to a second member. The rebalance has emptied the "
+        "classic members' assignments in memory, although cooperative members keep their partitions.",
+        "PR apache/kafka#24388; ConsumerGroup.fromClassicGroup",
+        (),
+        (),
+        also=("NoDoubleClientAssignment",),
+        releases=Affected(first="4.0", seen=("4.4.0",), caveat=_WITHOUT_COMMAND, is_reported=True),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="two consumers process the same records",
+        stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A classic group is upgraded while its last generation has no assignment. It concerns the partitions of "
+            "the assignment before, until the group's next epoch."
+        ),
+    ),
+    KnownBug(
+        "KAFKA-21458",
+        "kraft",
+        "A consumer group with only classic members gives a new partition no owner. Their heartbeats do not refresh "
+        "the group's metadata, and they have no leader that would notice.",
+        "PR apache/kafka#24108; GroupMetadataManager.classicGroupHeartbeatToConsumerGroup",
+        (),
+        (),
+        also=("GroupEventuallyConverges",),
+        releases=Affected(first="4.0", seen=("4.4.0",), caveat=_WITHOUT_COMMAND, is_reported=True),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a new partition is not consumed until a member joins again",
+        stake=Stake.SERVICE,
+        trigger=Trigger(
+            "A partition is created while all members of a consumer group use the classic protocol. It concerns that "
+            "partition until the group's next epoch."
+        ),
     ),
     KnownBug(
         "KAFKA-20321",

@@ -188,7 +188,7 @@ BUGS: tuple[KnownBug, ...] = (
         "searched",
         (),
         (),
-        also=("EventuallyLeaderElected", "NoUnexplainedExit"),
+        also=("EventuallyLeaderElected", "ControllerBoundedTime", "NoUnexplainedExit"),
         releases=Affected(first="4.0", seen=("4.4.0",), caveat="only in virtual time", note="3.9 was not tried."),
         condition=Condition.DYNAMIC_QUORUM,
         harm="after a controller has moved, a quorum that needs it can be down for half a minute or more",

@@ -24,6 +24,15 @@ def _losses_inside_polls(history: History) -> Iterator[Act]:
                     yield Act(poll.time_us, "KAFKA-20321", key, poll.time_us, events=only(poll))
 
 
+@finds("KAFKA-21834")
+def _revocations_at_close(history: History) -> Iterator[Act]:
+    for revocation in (one for one in history.all(ev.ConsumerRebalanced) if one.how == "revoked"):
+        states = history.later(revocation.index, ev.ConsumerState, key=revocation.key)
+        state = next((one for one in states if one.consumer == revocation.consumer), None)
+        if state is not None and (state.state, state.protocol) == ("closed", "consumer"):
+            yield Act(revocation.time_us, "KAFKA-21834", revocation.key, revocation.time_us, events=only(revocation))
+
+
 def _has_consumer_protocol(history: History, event: ev.ConsumerEvent) -> bool:
     requests = history.earlier(event.index, ev.GroupRequest, key=event.key)
     return any(one.api == "consumer-heartbeat" and one.member == event.member for one in requests)

@@ -10,7 +10,7 @@ from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.exchanges import Exchanges
 from fencepost.harness.java.kafka_code.part import WHOLE_CLUSTER, Act
-from fencepost.harness.judging.triggers.history import HANDLING_US, History, finds, index_of, only
+from fencepost.harness.judging.triggers.history import HANDLING_US, History, finds, index_of, only, time_of
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.model.protocol import errors
@@ -18,6 +18,8 @@ from fencepost.model.protocol import errors
 _JOIN = "consumer-heartbeat", ev.JOIN_EPOCH
 #: The logs of a test are short enough to be loaded within this time.
 _LOAD_US = 2_000_000
+#: With Kafka's default heartbeat interval, a classic member has joined again after this time.
+_REJOIN_US = 4_000_000
 
 
 def _consumer_group(history: History, event: Event) -> ev.ConsumerGroupChanged | None:
@@ -156,6 +158,35 @@ def _conversions(history: History) -> Iterator[Act]:
             yield _until_new_assignment(history, change, "KAFKA-19546", group, epoch)
         elif change.why == "downgrade":
             yield from _loads_after_downgrade(history, change)
+
+
+@finds("KAFKA-21645")
+def _upgrades_without_assignment(history: History) -> Iterator[Act]:
+    for upgrade in (change for change in history.all(ev.ConsumerGroupChanged) if change.why == "upgrade"):
+        generation = history.last(upgrade.index, ev.GroupGeneration, key=upgrade.key)
+        kept = history.last(upgrade.index, ev.GroupAssignment, key=upgrade.key)
+        if generation is not None and kept is not None and kept < generation:
+            end_us = time_of(_next_epoch(history, upgrade))
+            for share in kept.assignment.values():
+                yield from (Act(upgrade.time_us, "KAFKA-21645", key, end_us) for key in share)
+
+
+@finds("KAFKA-21458")
+def _partitions_of_classic_members(history: History) -> Iterator[Act]:
+    groups = dict.fromkeys(change.key for change in history.all(ev.ConsumerGroupChanged))
+    for creation, *_ in history.metadata.updates.values():
+        for state in (history.last(creation.event.index, ev.ConsumerGroupChanged, key=group) for group in groups):
+            members = state.members.values() if state is not None and not state.is_dropped else ()
+            if state is not None and {member["protocol"] for member in members} == {"classic"}:
+                end = _next_epoch(history, state)
+                # The violation is reported when the partition has got its owner, which is after that epoch.
+                end_us = None if end is None else end.time_us + _REJOIN_US
+                yield Act(creation.event.time_us, "KAFKA-21458", creation.key, end_us)
+
+
+def _next_epoch(history: History, state: ev.ConsumerGroupChanged) -> Event | None:
+    later = history.later(state.index, ev.ConsumerGroupChanged, key=state.key)
+    return next((change for change in later if change.group_epoch > state.group_epoch), None)
 
 
 def _loads_after_downgrade(history: History, downgrade: ev.ConsumerGroupChanged) -> Iterator[Act]:

@@ -150,6 +150,36 @@ def _records_after_loss(has_trigger: bool) -> Failure:
     return cluster, at(poll, "NoRecordAfterRevocation", "t-0")
 
 
+@written("KAFKA-21834")
+def _revoked_at_close(has_trigger: bool) -> Failure:
+    cluster, consumer = Cluster(), {"consumer": "c", "member": "m", "protocol": "consumer"}
+    revoked = cluster.observe("consumer-rebalanced", 1001, {**consumer, "how": "revoked", "partitions": ["t-0"]}, "g")
+    cluster.observe("consumer-state", 1001, {**consumer, "state": "closed" if has_trigger else "joining"}, "g")
+    return cluster, at(revoked, "LostIsNotRevoked", "g")
+
+
+@written("KAFKA-21645")
+def _upgrade_in_rebalance(has_trigger: bool) -> Failure:
+    cluster, assignment = Cluster(), {"assignment": {"a": ["t-0"]}}
+    cluster.observe("group-assignment", 1, assignment, "g")
+    cluster.observe("group-generation", 1, {"members": {"a": None}}, "g")
+    if not has_trigger:
+        cluster.observe("group-assignment", 1, assignment, "g")
+    upgrade = cluster.observe("consumer-group-changed", 1, {"why": "upgrade"}, "g", group_epoch=2)
+    return cluster, at(upgrade, "NoDoubleClientAssignment", "t-0")
+
+
+@written("KAFKA-21458")
+def _partition_for_classic_members(has_trigger: bool) -> Failure:
+    cluster, members = Cluster(), {"a": {"protocol": "classic" if has_trigger else "consumer"}}
+    cluster.observe(
+        "consumer-group-changed", 1, {"why": "write", "member": "a", "members": members}, "g", group_epoch=2
+    )
+    state = {"replicas": [1], "isr": [1], "leader": 1, "leader_epoch": 0, "partition_epoch": 0}
+    created = cluster.commit(("PartitionRecord", {"topic_id": "id", "partition": 1, **state}))
+    return cluster, at(created, "GroupEventuallyConverges", "t-1")
+
+
 @written("KAFKA-14397")
 def _resent_after_timeout(has_trigger: bool) -> Failure:
     cluster, batch = Cluster(), {"role": "leader", "records": ["b"]}
