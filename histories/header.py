@@ -119,6 +119,8 @@ class Header(_TypedObject):
     history_changed_by: Sequence[str] = ()
     #: [kind, message] of each reason against VALID that extra runs with the plugins have found.
     plugin_gaps: Sequence[Sequence[str]] = ()
+    #: By rule, such as NoMoreDowntime, how the change serves clients much worse than its baseline in every timing.
+    much_worse: Mapping[str, str] = MappingProxyType({})
     #: The rules that those changes break on purpose.
     waived_rules: Sequence[str] = ()
     #: For each of their faults, the positions in the schedule of the parts of each occurrence.
@@ -215,6 +217,8 @@ class Header(_TypedObject):
     closes_dead_connections: bool = False
     #: Whether clients need DESCRIBE_CONFIGS and ALTER_CONFIGS for a topic's settings. Not so in earlier releases.
     has_config_permissions: bool = False
+    #: On whole Kafka, the fields of each `Storm`.
+    storms: Sequence[Sequence[Any]] = ()
     #: What hand-written operations must test, and their `acks` other than -1.
     asked_operations: Sequence[str] = ()
     asked_acks: Sequence[int] = ()

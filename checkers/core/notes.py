@@ -34,6 +34,8 @@ class NoteKind(StrEnum):
     NEVER_SUCCEEDED = "never-succeeded"
     #: A real cluster did not serve although there was no fault.
     STALL = "stall"
+    #: A node repeated a request without a backoff.
+    STORM = "storm"
     #: Records without an acknowledgement are not in their topic.
     UNACKNOWLEDGED = "unacknowledged"
     #: Retention deleted records that no consumer had fetched.

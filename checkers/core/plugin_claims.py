@@ -10,7 +10,7 @@ from its baseline or, as a refactoring, has not. A run that was stored without t
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 
-from fencepost.checkers.core.claims import Claim, ClaimKind, Count, checks_by_rule
+from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Count, checks_by_rule
 from fencepost.checkers.core.conclusion import NOT_INJECTED
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.rule import MECHANISM, Rule
@@ -57,10 +57,18 @@ def plugin_claims(header: Header, injected: Collection[int]) -> list[Claim]:
             claim.waive(NOT_INJECTED if claim.kind == ClaimKind.PLUGIN_FAULT else of_change)
     if not header.is_one_of_many:
         leave_untested_open(claims)
+        claims += (_compared(rule, rule in header.waived_rules) for rule in header.much_worse)
     gaps = [Gap(GapKind(kind), message) for kind, message in header.plugin_gaps]
     if header.calls_of_changes and header.different_answers is None:
         gaps.append(Gap(GapKind.NOT_CHECKED, "the run was stored without a comparison with Kafka; run it again"))
     return [*claims, Claim(ClaimKind.COMPLETE_RUN, gaps=gaps)] if gaps else claims
+
+
+def _compared(rule: str, is_waived: bool) -> Claim:
+    """Return the claim that a change refutes by serving clients much worse than its baseline."""
+    if is_waived:
+        return Claim(ClaimKind.RECOVERY, rules={rule: Checks(compared=1, tolerated=Counter([WAIVED]))})
+    return Claim(ClaimKind.RECOVERY, refuted_by=Counter([rule]))
 
 
 def _change_claims(header: Header) -> list[Claim]:

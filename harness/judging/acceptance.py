@@ -12,6 +12,7 @@ from fencepost.checkers.suite.settlement import DOUBTED
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.questions.known_flaws import recognised_in
 from fencepost.harness.judging.variants import with_flaws, without_any_change, without_flaws, without_patch
+from fencepost.harness.results.analysis.baseline.measures import COMPARISON_RULES
 from fencepost.harness.results.runs.extra_run import Answer
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import Subject, subjects_of
@@ -28,9 +29,19 @@ KNOWN = "known"
 _AFTER_FAILURE = (GapKind.NOT_CHECKED, GapKind.UNFINISHED, GapKind.UNSETTLED, GapKind.IDLE_WORKLOAD)
 
 
+def accepted_comparisons(names: Sequence[str]) -> tuple[str, ...]:
+    """Return the rules of the comparison with the baseline that the values of `--accept` name."""
+    ids = _ids_in(names)
+    return tuple(rule for rule in COMPARISON_RULES if rule.upper() in ids)
+
+
+def _ids_in(names: Sequence[str]) -> list[str]:
+    return [name.strip().upper() for value in names for name in value.split(",")]
+
+
 def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:
     """Return the ids that the values of `--accept` stand for, and with a patch `KNOWN` itself. Raises InputError."""
-    if not names:
+    if not (ids := [name for name in _ids_in(names) if name not in map(str.upper, COMPARISON_RULES)]):
         return ()
     is_whole = spec.abilities.has_real_servers
     if is_own_build(spec) and not spec.has_patch:
@@ -40,7 +51,6 @@ def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:
     release = exact_release(spec)
     simulated = [flaw.bug.bug_id for flaw in flaws_of(release, spec.mode) if flaw.is_simulated or is_whole]
     simulated += [flaw.bug.bug_id for flaw in client_flaws_of(release, spec.mode) if is_whole]
-    ids = [name.strip().upper() for value in names for name in value.split(",")]
     for name in ids:
         if name not in (*simulated, KNOWN.upper()):
             hint = did_you_mean(name, [*simulated, KNOWN], listed_by=f"fencepost bugs --kafka-version {release}")

@@ -45,10 +45,11 @@ class ExtraRuns:
         """Leave these runs with the result of the examined run, which can answer questions too."""
         extra_runs_of(result).extend([_summary(run, result), *self._made])
 
-    def of(self, spec: RunSpec, baseline_of: Examination | None = None) -> ExtraRun:
+    def of(self, spec: RunSpec, baseline_of: Examination | None = None, is_measured: bool = False) -> ExtraRun:
         """Run and check a spec to its end, unless that was done.
 
         baseline_of: the run that is compared with it. That applies only to its first use.
+        is_measured: it needs the measures of a baseline too. The same applies.
         """
 
         def perform(run: EngineRun) -> RunResult:
@@ -63,9 +64,8 @@ class ExtraRuns:
                 self._watch.begin(f"running the baseline with seed {spec.seed}")
             extra_run, result = attempt(spec, perform)
             if result is not None:
-                measures = (
-                    measured(result.header, result.events, result.claims) if baseline_of and not extra_run.crash else {}
-                )
+                has_measures = (baseline_of or is_measured) and not extra_run.crash
+                measures = measured(result.header, result.events, result.claims) if has_measures else {}
                 extra_run = replace(
                     extra_run, differs=self._first_missing(result.events) is not None, measures=measures
                 )

@@ -17,6 +17,7 @@ from fencepost.harness.judging.questions.baseline import add_baseline, ask_for_b
 from fencepost.harness.judging.questions.determinism import ask_about_determinism, check_shared_state
 from fencepost.harness.judging.questions.kafka_code import ask_about_kafka_code
 from fencepost.harness.judging.questions.known_flaws import ask_about_doubted_flaws, ask_about_late_end
+from fencepost.harness.judging.questions.much_worse import ask_whether_much_worse
 from fencepost.harness.judging.questions.repairs import ask_about_repairs
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -60,17 +61,21 @@ def judge(
     position: int = 0,
     watch: ProgressListener = NO_PROGRESS,
     confirmed_rules: Container[str] = (),
+    has_few_seeds: bool = False,
 ) -> RunResult:
     """Run to the end, ask each question that applies, and return the result. Call it once.
 
     position: the run's number in its campaign, from 0. A campaign checks determinism only in a sample.
     confirmed_rules: earlier runs of the campaign have broken these without a known flaw, so that needs no repetition.
+    has_few_seeds: its campaign is too short for the sign test, so the run is compared in several timings, as one alone.
     """
     performed.advance()
     run, extra_runs = Examination(performed), ExtraRuns(performed.events, watch=watch)
     check_shared_state(run)
     again = ask_about_determinism(run, extra_runs, position, confirmed_rules)
     baseline = ask_for_baseline(run, extra_runs)
+    if has_few_seeds or not (run.header.is_one_of_many or run.has_failed):
+        ask_whether_much_worse(run, baseline, extra_runs)
     controller_flaws = ask_about_kafka_code(run, extra_runs, again.acts)
     if run.spec.abilities.has_repairs:
         ask_about_repairs(run, extra_runs)

@@ -59,6 +59,7 @@ class SeedOutcome:
     private: the run's whole report, for storing `result` or for the campaign's subject.
         It is not written to the journal, because it may hold the user's records.
     figures: with a plugin's change, the measures of its baseline and of its own run.
+    much_worse: as in the header of its history.
     kafka_probes: with --kafka-coverage, JaCoCo's probes of its own run, by class.
     wall_seconds: how long a run in real time took.
     text: the result of `to_json`, if a remote worker has spared the parent that work.
@@ -92,6 +93,7 @@ class SeedOutcome:
     case: str | None = None
     private: RunReport | None = None
     figures: Figures = field(default_factory=dict)
+    much_worse: Mapping[str, str] = field(default_factory=dict)
     kafka_findings: CodeFindings | None = None
     kafka_probes: Mapping[str, str] = field(default_factory=dict)
     text: bytes | None = field(default=None, init=False, compare=False, repr=False)
@@ -161,10 +163,9 @@ class SeedOutcome:
         del data["text"], data["private"]
         if findings := data.pop("kafka_findings"):
             data["kafka_findings"] = findings.to_data()
-        if not self.figures:
-            del data["figures"]
-        if not self.kafka_probes:
-            del data["kafka_probes"]
+        for name in ("figures", "much_worse", "kafka_probes"):
+            if not data[name]:
+                del data[name]
         return {
             **data,
             "violations": [violation.to_data() for violation in self.violations],

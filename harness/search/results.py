@@ -21,9 +21,10 @@ from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.java.kafka_code.choice import KafkaCode
-from fencepost.harness.results.analysis.baseline.comparison import NO_MORE_LOSS, BaselineComparison
-from fencepost.harness.results.analysis.baseline.measures import CLAIM_OF_LOSS
+from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
+from fencepost.harness.results.analysis.baseline.measures import CLAIM_OF_LOSS, NO_MORE_LOSS
 from fencepost.harness.results.analysis.baseline.patch import PatchTotals
+from fencepost.harness.results.analysis.baseline.words import worse_by_rule
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, clusters_that_ran
@@ -129,6 +130,7 @@ class CampaignConfig:
     is_remote: the workers cannot reach the store. `run_campaign` sets it.
     most_failures: the campaign ends at so many failing seeds; None for no limit.
     accepted: as released, the ids of the flaws that do not fail the campaign.
+    waived: the rules of the comparison with the baseline that `--accept` names.
     """
 
     subject: SystemUnderTest
@@ -146,6 +148,7 @@ class CampaignConfig:
     is_remote: bool = False
     most_failures: int | None = None
     accepted: tuple[str, ...] = ()
+    waived: tuple[str, ...] = ()
 
     @property
     def is_simulation(self) -> bool:
@@ -291,6 +294,8 @@ class Campaign:
         self.downtime.add(outcome.away)
         self.patch.add(outcome.kafka_findings, outcome.name)
         self.comparison.add(outcome.seed, outcome.figures, outcome.case)
+        for name, words in outcome.much_worse.items():
+            self.comparison.much_worse.setdefault(name, f"{words} of {outcome.name}")
         self.branches.add(outcome.branches)
         self.refusals.update(outcome.refusals)
         self.cpu_seconds += outcome.cpu_seconds
@@ -360,15 +365,18 @@ class Campaign:
             whole.leave_open(Gap(GapKind.UNFINISHED, f"interrupted after {self.runs_words()}"))
         for gap in config.subject.gaps(self):
             whole.leave_open(gap)
-        return self.series.conclude([whole, *self._claims_about_faults(), *self.refuted_by_comparison()])
+        return self.series.conclude([whole, *self._claims_about_faults(), *self._refuted_by_comparison()])
 
-    def refuted_by_comparison(self) -> list[Claim]:
-        """Return the claims that a change refutes by losing more than its baseline, unless it declares that."""
-        return [
-            Claim(CLAIM_OF_LOSS[measure], refuted_by=Counter([NO_MORE_LOSS]))
-            for measure in self.comparison.greater_losses()
-            if NO_MORE_LOSS not in waived_rules(self.config.plugins)
-        ]
+    def broken_comparisons(self) -> list[str]:
+        """Return the rules that the comparison with the baseline breaks, and that nobody has waived."""
+        declared = (*waived_rules(self.config.plugins), *self.config.waived)
+        return [name for name in worse_by_rule(self.comparison) if name not in declared]
+
+    def _refuted_by_comparison(self) -> Iterator[Claim]:
+        for name in self.broken_comparisons():
+            of_losses = map(CLAIM_OF_LOSS.__getitem__, self.comparison.greater_losses())
+            kinds = of_losses if name == NO_MORE_LOSS else [ClaimKind.RECOVERY]
+            yield from (Claim(kind, refuted_by=Counter([name])) for kind in kinds)
 
     def _claims_about_faults(self) -> list[Claim]:
         """Return the claims that some run has injected a fault, and each kind that `--faults` names."""

@@ -22,6 +22,7 @@ from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.judging.acceptance import acceptance_of
 from fencepost.harness.judging.run import judge
+from fencepost.harness.results.analysis.baseline.comparison import FEWEST_SEEDS
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_with_report
@@ -55,7 +56,12 @@ def simulate_seed(
     sought = config.sought if config.search_only else None
     with infrequent_gc():
         run = engine_of(config.spec).begin(replace(config.spec, seed=seed), sought, is_search=True)
-        result = judge(run, position=seed - config.first, confirmed_rules=confirmed_rules)
+        result = judge(
+            run,
+            position=seed - config.first,
+            confirmed_rules=confirmed_rules,
+            has_few_seeds=config.seeds < FEWEST_SEEDS and not config.search_only,
+        )
         name_flaws(result, earlier=earlier_flaws)
         outcome = outcome_of(config, result)
         outcome.refusals = run.refusals
@@ -81,7 +87,7 @@ def cpu_seconds() -> float:
 def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     """Return what the campaign needs of a run. The outcome carries the run itself if that is to be stored."""
     outcome = SeedOutcome(result.spec.seed, result.verdict, gaps=list(result.gaps), claims=list(result.claims))
-    outcome.figures = result.figures
+    outcome.figures, outcome.much_worse = result.figures, dict(result.header.much_worse)
     outcome.kafka_findings = CodeFindings.from_data(result.header.kafka_findings)
     outcome.kafka_probes = dict(result.header.kafka_probes)
     outcome = _unless_accepted(config, result, outcome)

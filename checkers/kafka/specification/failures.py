@@ -21,7 +21,7 @@ before they began, and the id has not committed in a new epoch since.
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
-from itertools import groupby
+from itertools import groupby, starmap
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -48,6 +48,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.fault_traits import TRAITS_BY_PLANE
 from fencepost.histories.header import Header
+from fencepost.histories.storms import Storm
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 
@@ -65,8 +66,8 @@ _FAILURES = frozenset(
 _OF_STALE_CLIENTS = frozenset({*MOVED, "DISCONNECTED", "NOT_CONTROLLER", "UNKNOWN_TOPIC_OR_PARTITION"})
 #: The exceptions without an error code that the documentation of KafkaConsumer.poll gives a cause.
 _DOCUMENTED = ("NoOffsetForPartitionException", "OffsetOutOfRangeException", "LogTruncationException")
-#: Only the longest stalls get a note. A busy machine causes many, which would bury the other notes.
-_SHOWN_STALLS = 3
+#: Only the longest stalls and the largest storms get a note. Many would bury the other notes.
+_SHOWN_NOTES = 3
 
 
 class _Attempt(NamedTuple):
@@ -110,6 +111,8 @@ class Failures(BaseChecker):
 
     def finish(self) -> Result:
         self._check_exceptions()
+        storms = sorted(starmap(Storm, self.header.storms), key=lambda storm: -storm.requests)
+        self.notes += (Note.of(NoteKind.STORM, storm.api, storm.words) for storm in storms[:_SHOWN_NOTES])
         stalls = [*self._of_requests(), *self._of_polls()]
         if not self.header.has_virtual_clock:
             self._note([*stalls, *self._of_brokers()])
@@ -141,10 +144,10 @@ class Failures(BaseChecker):
         for stall in sorted(found, key=lambda stall: -stall.span.length_us):
             longest.setdefault(stall.what, stall)
         stalls = list(longest.values())
-        for what, span, _, _ in stalls[:_SHOWN_STALLS]:
+        for what, span, _, _ in stalls[:_SHOWN_NOTES]:
             words = f"a stall without a fault: {what} from {seconds(span.from_us)} to {seconds(span.until_us)}"
             self.notes.append(Note.of(NoteKind.STALL, what, words))
-        if shorter := len(stalls[_SHOWN_STALLS:]):
+        if shorter := len(stalls[_SHOWN_NOTES:]):
             self.notes.append(Note.of(NoteKind.STALL, "", f"{count(shorter, 'shorter stall')} without a fault"))
 
     def _check_exceptions(self) -> None:
@@ -172,11 +175,12 @@ class Failures(BaseChecker):
         series: dict[tuple[str, str | None, int | None, object], list[Call]] = defaultdict(list)
         for call in self.state.calls.of(ev.KafkaOperation):
             asked = call.asked
-            # A client has one producer for each of these settings, and each producer has its own metadata.
-            acks, is_idempotent = (asked.acks, asked.idempotent) if isinstance(asked, ev.Produce) else (None, None)
+            # A client has several producers, and each has its own metadata.
+            producer = (asked.acks, asked.idempotent, asked.sender) if isinstance(asked, ev.Produce) else None
+            expects_answer = call.answer.type != INVOKE and not (isinstance(asked, ev.Produce) and asked.acks == 0)
             # An empty name is invalid.
-            if call.answer.type != INVOKE and acks != 0 and key_of(asked) != "" and not self._was_overtaken(call):
-                series[asked.f, key_of(asked), call.client, (acks, is_idempotent)].append(call)
+            if expects_answer and key_of(asked) != "" and not self._was_overtaken(call):
+                series[asked.f, key_of(asked), call.client, producer].append(call)
         for (f, key, client, _), calls in series.items():
             what = f"no {f'{f} {key}' if key else f} succeeded" + (f" for client {client}" if client else "")
             yield from (_Stall(what, span, attempts, key) for span, attempts in self._of_series(calls))

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from fencepost.checkers.core.plugin_claims import can_be_waived
 from fencepost.checkers.suite.registry import CHECKERS, RULES
-from fencepost.harness.results.analysis.baseline.comparison import NO_MORE_LOSS
+from fencepost.harness.results.analysis.baseline.measures import COMPARISON_RULES
 from fencepost.harness.spec.plugins.plugin import Plugin, waived_rules
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.suggestions import nearest
@@ -35,7 +35,7 @@ def _check_waivers(plugins: Sequence[Plugin], where: str) -> None:
             for rule in checker.rules
             if can_be_waived(rule, checker.other_claims.get(rule, checker.claim))
         ]
-        waivable.append(NO_MORE_LOSS)
+        waivable += COMPARISON_RULES
         if name not in waivable:
             advice = "".join(f"; did you mean {similar}?" for similar in nearest(name, waivable)[:1])
             limit = "only a mechanism, or a rule of timing or recovery, can be waived"

@@ -136,7 +136,7 @@ def report_of(result: RunResult, not_modelled: Sequence[str] = ()) -> RunReport:
         seed=result.spec.seed,
         run=facts,
         written_by=written_by()._replace(model=result.fingerprint or written_by().model),
-        baseline=BaselineComparison.of(result.spec.seed, result.figures),
+        baseline=BaselineComparison.of(result.spec.seed, result.figures, result.header.much_worse),
         stopped_at=result.stopped_at,
         crash=result.crash,
     )
@@ -184,6 +184,7 @@ def verdict_report(
             for result in results
             for (rule, reason), number in result.unchecked.items()
         ],
+        baseline=BaselineComparison(much_worse=dict(header.much_worse)),
         checkers=[CheckerSummary(one.checker, one.verdict, dict(one.counts), list(one.notes)) for one in results],
         plugins=plugins_in(header),
         kafka_code=kafka_code_in(header),

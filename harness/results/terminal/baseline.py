@@ -7,6 +7,9 @@ from fencepost.harness.results.analysis.baseline.measures import LOSSES, Measure
 from fencepost.harness.results.analysis.baseline.words import figure_words, more_loss_lines, p_words
 from fencepost.harness.results.terminal.screen import Screen, Shown
 
+#: These have a row only if a run has any.
+_USUALLY_ZERO = (Measure.UNREAD_RECORDS, Measure.REPEATED_DELIVERIES, Measure.STORM_REQUESTS)
+
 
 def add_comparison(
     screen: Screen, comparison: BaselineComparison, has_failed: bool, rerun: Callable[[int], str] | None = None
@@ -26,7 +29,7 @@ def add_comparison(
         f"{'compared with baseline':<22}{'Kafka':>9}{'changed':>9}" + ("  better  worse      p" if is_series else "")
     ]
     for measure, totals in comparison.in_order():
-        if measure is not Measure.UNREAD_RECORDS or totals.baseline or totals.changed:
+        if measure not in _USUALLY_ZERO or totals.baseline or totals.changed:
             both = "".join(
                 f"{figure_words(measure, one, totals.seeds):>9}" for one in (totals.baseline, totals.changed)
             )

@@ -4,6 +4,7 @@ The `add_` functions put rows on a screen. The `print_` functions print at once.
 """
 
 import shlex
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -15,7 +16,9 @@ from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.recovery.liveness import LEADER_ELECTED
 from fencepost.checkers.policy.causes import MAJORITY_LOST
 from fencepost.harness.java.kafka_code.choice import KafkaCode
+from fencepost.harness.results.analysis.baseline.measures import COMPARISON_RULES
 from fencepost.harness.results.analysis.baseline.patch import finding_rows
+from fencepost.harness.results.analysis.baseline.words import waiver_advice
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.fault_effects import FaultEffect, target_hints
 from fencepost.harness.results.analysis.outages.totals import (
@@ -218,9 +221,8 @@ def _add_run(screen: Screen, result: RunResult, with_nodes: bool) -> None:
     operations = count(sum(coverage.operations.values()), "operation")
     with screen.verbose_if(result.verdict == "valid" and result.header.mode != ENSEMBLE):
         screen.listed("checked", [operations if result.header.mode == ENSEMBLE else checked_words(coverage.checked)])
-    reads, strict = (sum(claim.counts[what] for claim in result.claims) for what in (Count.READS, Count.STRICT_READS))
-    if reads:
-        screen.listed("strict", [f"{strict:,} of {count(reads, 'read')} could not be stale"], Shown.VERBOSE)
+    if shares := _strict_shares(sum((claim.counts for claim in result.claims), Counter[Count]())):
+        screen.listed("strict", shares, Shown.VERBOSE)
     faults = f"{count(sum(coverage.faults.values()), 'fault')} in {duration(spec.duration_us)}"
     if result.header.steps:
         faults = f"{count(len(result.header.steps), 'step')}, {duration(result.end_us)}"
@@ -366,8 +368,9 @@ def add_verdict(
 
 def _add_headline(screen: Screen, report: RunReport, label: str = "") -> None:
     violations, verdict = lowest_first(report.violations), report.verdict
-    broken = f"  {rules_words(violations)}" if violations else ""
     claims, summary = report.claims or (), summary_of(report)
+    names = rules_words(violations) if violations else ", ".join(_comparisons(claims))
+    broken = f"  {names}" if names else ""
     shown = ""
     if verdict == "valid" and claims:
         shown = f": {summary.size}{summary.losses}{guarantees.unchecked_words(claims)}"
@@ -375,6 +378,11 @@ def _add_headline(screen: Screen, report: RunReport, label: str = "") -> None:
         shown += "; the run ended without a controller"
     changed = changed_words(report.plugins, report.kafka_code) + waived_words(claims)
     screen.heading(label, (verdict.upper(), COLOURS[verdict]), broken, shown, changed, hang=9)
+
+
+def _comparisons(claims: Sequence[Claim]) -> list[str]:
+    """Return the rules that the comparison with the baseline has found broken."""
+    return [rule for rule in COMPARISON_RULES if any(claim.refuted_by[rule] for claim in claims)]
 
 
 def _add_findings(screen: Screen, report: RunReport, asked: Collection[ClaimKind], shown_by: str = _IN_RESULTS) -> None:
@@ -387,6 +395,9 @@ def _add_findings(screen: Screen, report: RunReport, asked: Collection[ClaimKind
         if screen.verbose or position == 0:
             add_explanation(screen, violation)
     add_flaws(screen, violations)
+    screen.listed("worse", list(report.baseline.much_worse.values()), style="yellow")
+    if worse := _comparisons(claims):
+        screen.listed("waive", [waiver_advice(worse, bool(report.plugins))])
     code, first = report.kafka_code, report.kafka_findings and report.kafka_findings.first_difference
     if code and code.is_refactoring and first and not violations:
         screen.listed("decision", first.lines(), hang=2)
@@ -474,3 +485,17 @@ def print_report_line(
     path = report_file(run_directory)
     if path is not None:
         page.listed("report", [str(path if shown is None else shown / REPORT)], indent)
+
+
+def _strict_shares(counts: Counter[Count]) -> list[str]:
+    """Return how many reads and attempts were judged without the allowance of a disturbance."""
+    shares = (
+        (Count.STRICT_READS, Count.READS, "read", "could not be stale"),
+        (Count.STRICT_ATTEMPTS, Count.ATTEMPTS, "attempt", "had to succeed"),
+        (Count.STRICT_FAILED_ATTEMPTS, Count.FAILED_ATTEMPTS, "failed attempt", "had no disturbance as an excuse"),
+    )
+    return [
+        f"{counts[part]:,} of {count(counts[whole], noun)} {verb}"
+        for part, whole, noun, verb in shares
+        if counts[whole]
+    ]

@@ -58,7 +58,7 @@ class CampaignOptions(SearchOptions, SimulationOptions):
     "--accept",
     Text("ID"),
     "With --as-released, --real-kafka or --kafka-code, do not count the runs that fail only because of this flaw. "
-    "`known` accepts all.",
+    "`known` accepts all. A rule such as NoMoreDowntime waives that comparison with the baseline.",
     multiple=True,
 )
 @shared.BRANCHES.here(unset="0")
@@ -85,7 +85,7 @@ def run_seeds(options: CampaignOptions) -> int:
     from fencepost.harness.cli.commands.campaign import page as campaign_page
     from fencepost.harness.cli.commands.common import shrink_output
     from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
-    from fencepost.harness.judging.acceptance import accepted_flaws
+    from fencepost.harness.judging.acceptance import accepted_comparisons, accepted_flaws
     from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import write_junit
@@ -109,6 +109,7 @@ def run_seeds(options: CampaignOptions) -> int:
         not_modelled=tuple(run_options.not_modelled),
         may_decide=run_options.may_decide,
         accepted=accepted_flaws(options.accept, run_options.spec),
+        waived=accepted_comparisons(options.accept),
     )
     # A description of the simulated cluster, for the notes of the JUnit report.
     cluster = cluster_under_test(run_options.spec)

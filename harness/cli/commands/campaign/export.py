@@ -11,7 +11,7 @@ from fencepost.harness.cli.commands.common.flaw_output import flaw_rows
 from fencepost.harness.cli.options import (
     typed_command,
 )
-from fencepost.harness.results.analysis.baseline.words import greater_loss_words
+from fencepost.harness.results.analysis.baseline.words import worse_by_rule
 from fencepost.harness.results.analysis.coverage import never_reached
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.runs.report import RunReport
@@ -162,9 +162,9 @@ def junit_cases(
         yield case._replace(details=(*case.details, *map(str, outcome.details), *minimal))
     if valid > _MOST_VALID_CASES:
         yield junit.JunitCase(count(valid - _MOST_VALID_CASES, f"more valid {noun}"), "valid")
-    if campaign.refuted_by_comparison():
-        loss = greater_loss_words(campaign.comparison)
-        yield junit.JunitCase("the comparison with the baseline", "invalid", loss, (loss, f"replay: {typed_command()}"))
+    if worse := [worse_by_rule(campaign.comparison)[name] for name in campaign.broken_comparisons()]:
+        details = (*worse, f"replay: {typed_command()}")
+        yield junit.JunitCase("the comparison with the baseline", "invalid", worse[0], details)
     if campaign.verdict == "unknown" or campaign.interrupted:
         reasons = (*campaign.conclusion().evidence.reasons, *([campaign.stopped] if campaign.stopped else []))
         yield junit.JunitCase("the whole campaign", "unknown", reasons[0], (*reasons, f"replay: {typed_command()}"))

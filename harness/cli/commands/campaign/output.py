@@ -27,8 +27,7 @@ from fencepost.harness.cli.options import (
     typed_options,
 )
 from fencepost.harness.options.option_effects import missing_faults, with_missing_faults
-from fencepost.harness.results.analysis.baseline.comparison import NO_MORE_LOSS
-from fencepost.harness.results.analysis.baseline.words import greater_loss_words
+from fencepost.harness.results.analysis.baseline.words import waiver_advice, worse_by_rule
 from fencepost.harness.results.analysis.coverage import checked_words, coverage_words
 from fencepost.harness.results.analysis.flaw_lines import change_lines
 from fencepost.harness.results.analysis.sentences import plain_message
@@ -253,8 +252,9 @@ def add_verdict(
         screen.listed("accepted", [f"{count(accepted, 'run')} with a known bug of a client, which --accept tolerates"])
     add_table()
     add_comparison(screen, campaign.comparison, bool(campaign.count("invalid")), partial(_rerun, campaign))
-    if campaign.refuted_by_comparison() and campaign.config.plugins:
-        screen.listed("plugin", [f'if this loss is intended, declare it with waives = ["{NO_MORE_LOSS}"]'])
+    if broken := campaign.broken_comparisons():
+        has_plugin = bool(campaign.config.plugins)
+        screen.listed("plugin" if has_plugin else "patch", [waiver_advice(broken, has_plugin)])
     output.add_caveats(screen, verdict, "warning", warnings, "yellow")
     output.add_caveats(screen, verdict, "note", notes)
     summary = summary_of(campaign)
@@ -413,13 +413,14 @@ def headline(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> str:
         _verdict_words(campaign, smallest),
         changed_words(campaign.config.plugins, campaign.config.kafka_code),
     )
-    if loss := greater_loss_words(campaign.comparison):
-        if not campaign.refuted_by_comparison():
-            changed += f"; {loss}, as it declares"
-        elif campaign.count("invalid"):
-            changed += f"; {loss}"
+    broken = campaign.broken_comparisons()
+    for name, clause in worse_by_rule(campaign.comparison).items():
+        if name not in broken:
+            changed += f"; {clause}, as it declares"
+        elif campaign.count("invalid") or name != broken[0]:
+            changed += f"; {clause}"
         else:
-            sentence = loss
+            sentence = clause
     changed += waived_words(campaign.conclusion().claims)
     return (sentence.removesuffix(".") if changed else sentence) + changed + unchecked
 

@@ -29,8 +29,9 @@ from fencepost.harness.engines.kafka.evidence.migration import MigrationEvidence
 from fencepost.harness.engines.kafka.evidence.quorum import Quorum, Voter
 from fencepost.harness.engines.kafka.evidence.replica_logs import Coordinator
 from fencepost.harness.engines.kafka.evidence.replica_roles import ReplicaRoles
-from fencepost.harness.engines.kafka.evidence.served_metadata import METADATA, MetadataResponses
+from fencepost.harness.engines.kafka.evidence.served_metadata import MetadataResponses
 from fencepost.harness.engines.kafka.evidence.share_fetches import ShareFetches
+from fencepost.harness.engines.kafka.evidence.storms import LOOKUPS, RequestRates
 from fencepost.harness.engines.kafka.evidence.transactions import TransactionCoordinators
 from fencepost.harness.engines.kafka.evidence.wire_trace import MOST_MOMENTS, Seen, WireTrace
 from fencepost.harness.engines.kafka.evidence.zookeeper import Ensemble
@@ -105,6 +106,7 @@ class EvidenceCollector:
         self._transactions = TransactionCoordinators(journal, of_coordinators, replicas, numbers)
         coordinators: dict[str, Coordinator] = {one.TOPIC: one for one in (self._groups, self._transactions)}
         self._folders = LogFolders(journal, self._quorum, replicas, coordinators, self._controllers.follow)
+        self._rates = RequestRates(lambda: recorder.now_us)
         self._exchanges: dict[int, Exchange] = {}
         self._handlers: dict[tuple[str, Moment], list[Callable[[Exchange], Any]]] = {}
         for apis, moment, handler in self._subscriptions():
@@ -120,6 +122,7 @@ class EvidenceCollector:
             *(self._of_zookeeper() if self._zookeepers else ()),
             *(self._of_kraft() if self._voters else ()),
             *of_partitions,
+            *self._rates.subscriptions(),
         ]
 
     def _of_zookeeper(self) -> Iterator[Subscription]:
@@ -171,7 +174,12 @@ class EvidenceCollector:
         )
         kinds = (*_OF_BOTH_MODES, *of_mode, *([ev.RaftVoters] if self._quorum.is_dynamic else []))
         refused = dict(sorted(self._journal.refused.items()))
-        return Header(observations=[kind.F for kind in kinds], refused_requests=refused, only_voter_commits_early=True)
+        return Header(
+            observations=[kind.F for kind in kinds],
+            refused_requests=refused,
+            only_voter_commits_early=True,
+            storms=list(map(list, self._rates.storms())),
+        )
 
     def trace(self, until_us: int, keys: Collection[str]) -> WireTrace:
         """Return the messages up to a time, for a violation that is about these partitions."""
@@ -199,7 +207,7 @@ class EvidenceCollector:
         first = self._journal.next_index
         for handler in self._handlers.get((exchange.api, moment), ()):
             handler(exchange)
-        if len(self._seen) < MOST_MOMENTS and exchange.api != METADATA:
+        if len(self._seen) < MOST_MOMENTS and exchange.api not in LOOKUPS:
             self._seen.append(
                 Seen(exchange, Moment(moment), self._recorder.now_us, range(first, self._journal.next_index))
             )

@@ -9,12 +9,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Self
 
-from fencepost.harness.results.analysis.baseline.measures import LOSSES, Measure
+from fencepost.harness.results.analysis.baseline.measures import LOSSES, Measure, is_much_worse
 
-#: A difference is more than chance below this p-value. It is low because ten measures are tested at once.
+#: A difference is more than chance below this p-value. It is low because many measures are tested at once.
 SIGNIFICANCE = 0.01
-#: A change names this in `waives` to declare that it loses more data than Kafka.
-NO_MORE_LOSS = "NoMoreLoss"
+#: With fewer seeds, no difference can reach that.
+FEWEST_SEEDS = 8
 #: The plot has the first seeds only.
 MOST_POINTS = 500
 
@@ -115,19 +115,21 @@ class BaselineComparison:
     """The changed runs of a command beside their baselines. It is false until it has a pair.
 
     cases: in a sweep, the names of the cases by the numbers that stand for their seeds.
+    much_worse: by rule, how a single run was much worse than its baseline in every timing.
     """
 
     pairs: int = 0
     measures: dict[Measure, MeasureTotals] = field(default_factory=dict)
     cases: dict[int, str] = field(default_factory=dict)
+    much_worse: dict[str, str] = field(default_factory=dict)
 
     def __bool__(self) -> bool:
         return self.pairs > 0
 
     @classmethod
-    def of(cls, seed: int, figures: Figures) -> Self:
+    def of(cls, seed: int, figures: Figures, much_worse: Mapping[str, str] | None = None) -> Self:
         """Return the comparison of a single run."""
-        comparison = cls()
+        comparison = cls(much_worse=dict(much_worse or {}))
         comparison.add(seed, figures)
         return comparison
 
@@ -156,6 +158,14 @@ class BaselineComparison:
             measure: totals for measure, totals in self.in_order() if measure in LOSSES and totals.result == "worse"
         }
 
+    def greater_harms(self) -> dict[Measure, MeasureTotals]:
+        """Return the measures in which the change serves clients much worse than its baseline, beyond chance."""
+        return {
+            measure: totals
+            for measure, totals in self.in_order()
+            if totals.result == "worse" and is_much_worse(measure, totals.baseline, totals.changed, totals.seeds)
+        }
+
     def in_order(self) -> list[tuple[Measure, MeasureTotals]]:
         """Return the measures in the order of the tables."""
         return [(measure, self.measures[measure]) for measure in Measure if measure in self.measures]
@@ -164,7 +174,8 @@ class BaselineComparison:
         """Return the field `baseline` of `--json`."""
         measures = {name.value: totals.to_data() for name, totals in self.in_order()}
         cases = {"cases": {str(number): name for number, name in self.cases.items()}} if self.cases else {}
-        return {"pairs": self.pairs, "measures": measures, **cases}
+        much_worse = {"much_worse": self.much_worse} if self.much_worse else {}
+        return {"pairs": self.pairs, "measures": measures, **cases, **much_worse}
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any] | None) -> Self:
@@ -175,4 +186,5 @@ class BaselineComparison:
         measures = {name: MeasureTotals.from_data(stored[name]) for name in Measure if name in stored}
         for totals in measures.values():
             totals.is_of_one_seed = bool(data.get("cases"))
-        return cls(data["pairs"], measures, {int(number): str(name) for number, name in data.get("cases", {}).items()})
+        cases = {int(number): str(name) for number, name in data.get("cases", {}).items()}
+        return cls(data["pairs"], measures, cases, dict(data.get("much_worse", {})))

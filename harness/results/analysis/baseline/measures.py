@@ -2,7 +2,9 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 from enum import StrEnum
+from itertools import starmap
 from statistics import median_low
+from typing import NamedTuple
 
 from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Count
 from fencepost.checkers.policy.causes import DELETED_TOPIC
@@ -10,6 +12,7 @@ from fencepost.harness.results.analysis.outages.measurement import CONTROLLER, L
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.header import Header
+from fencepost.histories.storms import Storm
 
 
 class Measure(StrEnum):
@@ -20,6 +23,9 @@ class Measure(StrEnum):
     UNREAD_RECORDS = "unread_records"
     WRITE_DOWNTIME = "write_downtime_us"
     WRITE_LATENCY = "write_latency_us"
+    FAILED_CALLS = "failed_calls"
+    REPEATED_DELIVERIES = "repeated_deliveries"
+    STORM_REQUESTS = "storm_requests"
     LEADER_FAILOVER = "leader_failover_us"
     CONTROLLER_FAILOVER = "controller_failover_us"
     LEADER_ELECTIONS = "leader_elections"
@@ -33,7 +39,11 @@ class Measure(StrEnum):
     @property
     def words(self) -> str:
         """The name in tables: "lost records"."""
-        own = {Measure.WRITE_DOWNTIME: "downtime of writes", Measure.ISR_CHANGES: "ISR changes"}
+        own = {
+            Measure.WRITE_DOWNTIME: "downtime of writes",
+            Measure.ISR_CHANGES: "ISR changes",
+            Measure.STORM_REQUESTS: "requests in storms",
+        }
         return own.get(self, self.removesuffix("_us").replace("_", " "))
 
 
@@ -49,6 +59,34 @@ CLAIM_OF_LOSS = {
 }
 
 
+class Harm(NamedTuple):
+    """A measure in which a change may not be much worse than its baseline.
+
+    rule: the name under which that fails, or is waived. least: a smaller increase in a run is never blamed.
+    """
+
+    rule: str
+    least: int
+
+
+_DOWNTIME = Harm("NoMoreDowntime", 1_000_000)
+HARMS = {
+    **dict.fromkeys((Measure.WRITE_DOWNTIME, Measure.LEADER_FAILOVER, Measure.CONTROLLER_FAILOVER), _DOWNTIME),
+    Measure.FAILED_CALLS: Harm("NoMoreFailedCalls", 10),
+    Measure.REPEATED_DELIVERIES: Harm("NoMoreRedeliveries", 20),
+    Measure.STORM_REQUESTS: Harm("NoMoreStorms", 100),
+}
+#: A change names this in `waives` to declare that it loses more data than Kafka.
+NO_MORE_LOSS = "NoMoreLoss"
+#: The names under which a comparison with the baseline can fail.
+COMPARISON_RULES = (NO_MORE_LOSS, *dict.fromkeys(harm.rule for harm in HARMS.values()))
+
+
+def is_much_worse(measure: Measure, baseline: int, changed: int, runs: int = 1) -> bool:
+    """Whether a harm has at least doubled, and has grown by its least increase. The figures are sums over the runs."""
+    return measure in HARMS and changed >= max(2 * baseline, baseline + runs * HARMS[measure].least)
+
+
 def measured(header: Header, events: Sequence[Event], claims: Sequence[Claim]) -> dict[Measure, int]:
     """Return the figures of a finished run. Those of writes are left out if no client has written."""
     counts = {claim.id: claim.counts for claim in claims}
@@ -62,6 +100,11 @@ def measured(header: Header, events: Sequence[Event], claims: Sequence[Claim]) -
         Measure.UNREAD_RECORDS: records[Count.NOT_READ] - deleted if records else 0,
         Measure.WRITE_LATENCY: write_latency_us(events),
         Measure.WRITE_DOWNTIME: write_downtime_us(events),
+        Measure.FAILED_CALLS: sum(isinstance(event, ev.KafkaOperation) and bool(event.error) for event in events),
+        Measure.REPEATED_DELIVERIES: repeated_deliveries(events),
+        Measure.STORM_REQUESTS: sum(one.requests for one in starmap(Storm, header.storms))
+        if header.virtual_time
+        else None,
         Measure.LEADER_FAILOVER: _total_us(all_outages, LEADER),
         Measure.CONTROLLER_FAILOVER: _total_us(all_outages, CONTROLLER),
         Measure.LEADER_ELECTIONS: _leader_elections(events),
@@ -80,6 +123,18 @@ def write_latency_us(events: Sequence[Event]) -> int | None:
         elif isinstance(event, ev.Produce) and event.type == OK and event.acks == ev.ACKS_ALL:
             times_us.append(event.time_us - invoked_us[event.process])
     return median_low(times_us) if times_us else None
+
+
+def repeated_deliveries(events: Sequence[Event]) -> int:
+    """Count how often a poll has returned a record that its group had got before."""
+    polls = (event for event in events if isinstance(event, ev.Poll | ev.SharePoll) and event.type == OK)
+    delivered = [
+        (poll.group if isinstance(poll, ev.Poll) else poll.key, key, offset, record)
+        for poll in polls
+        for key, records in poll.records.items()
+        for offset, record, *_ in records
+    ]
+    return len(delivered) - len(set(delivered))
 
 
 def write_downtime_us(events: Sequence[Event]) -> int | None:

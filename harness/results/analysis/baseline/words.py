@@ -1,7 +1,9 @@
 """Puts a comparison with the baseline into words, for the terminal and for the campaign's page."""
 
-from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
-from fencepost.harness.results.analysis.baseline.measures import LOSSES, Measure
+from collections.abc import Sequence
+
+from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison, MeasureTotals
+from fencepost.harness.results.analysis.baseline.measures import HARMS, LOSSES, NO_MORE_LOSS, Measure
 from fencepost.histories.text.plurals import count
 
 
@@ -20,13 +22,30 @@ def p_words(p_value: float) -> str:
     return "<0.001" if p_value < 0.001 else f"{p_value:.3f}"
 
 
-def greater_loss_words(comparison: BaselineComparison) -> str:
-    """Return the clause for a first line if the change loses more than its baseline beyond chance, or else nothing."""
+def much_worse_words(measure: Measure, baseline: int, changed: int, evidence: str, seeds: int = 1) -> str:
+    """Return a clause with both figures. evidence: why timing does not explain them, such as "in 9 of 9 seeds"."""
+    own, usual = (figure_words(measure, figure, seeds) for figure in (changed, baseline))
+    harm = f"{measure.words} of {own}" if measure.is_time else f"{own} {measure.words}"
+    return f"the change has {harm} against Kafka's {usual}, and is worse {evidence}"
+
+
+def worse_by_rule(comparison: BaselineComparison) -> dict[str, str]:
+    """Return a clause for each rule of the comparison that the change breaks beyond chance."""
+    clauses: dict[str, str] = {}
     losses = [
-        f"more {LOSSES[measure]}s than Kafka in {totals.worse:,} of {count(totals.seeds, 'seed')}"
+        f"more {LOSSES[measure]}s than Kafka in {_seeds_words(totals)}"
         for measure, totals in comparison.greater_losses().items()
     ]
-    return f"the change loses {', and '.join(losses)}" if losses else ""
+    if losses:
+        clauses[NO_MORE_LOSS] = f"the change loses {', and '.join(losses)}"
+    for measure, totals in comparison.greater_harms().items():
+        words = much_worse_words(measure, totals.baseline, totals.changed, f"in {_seeds_words(totals)}", totals.seeds)
+        clauses.setdefault(HARMS[measure].rule, words)
+    return comparison.much_worse | clauses
+
+
+def _seeds_words(totals: MeasureTotals) -> str:
+    return f"{totals.worse:,} of {count(totals.seeds, 'seed')}"
 
 
 def more_loss_lines(comparison: BaselineComparison) -> list[str]:
@@ -40,3 +59,10 @@ def more_loss_lines(comparison: BaselineComparison) -> list[str]:
                 f"{lost} with the change, and {worst.baseline:,} without it{others if totals.seeds > 1 else ''}"
             )
     return lines
+
+
+def waiver_advice(rules: Sequence[str], has_plugin: bool) -> str:
+    """Say how to declare that a change is worse than its baseline on purpose."""
+    names = ", ".join(f'"{rule}"' for rule in rules)
+    how = f"declare it with waives = [{names}]" if has_plugin else f"give a campaign --accept {','.join(rules)}"
+    return f"if this is intended, {how}"

@@ -9,10 +9,9 @@ from typing import NamedTuple
 
 from fencepost.harness.tools.applications.client.transcript import Exchange
 from fencepost.harness.tools.applications.processes.instances import CpuUse
+from fencepost.histories.storms import STORM_PER_S
 from fencepost.histories.text.durations import SECOND_US
 
-#: The shortest usual backoff is 20 ms, after CONCURRENT_TRANSACTIONS. This is well above its rate.
-_STORM_PER_S = 80
 #: A driver's work needs a few percent of a CPU, except while its program is loaded and compiled.
 _BUSY_SHARE, _LEAST_BUSY_US, _WARM_UP_S = 0.5, 2_000_000, 4
 #: The driver's own pauses interrupt a loop that runs inside its calls.
@@ -49,7 +48,7 @@ def storms_in(exchanges: Iterable[Exchange], roles: Sequence[str]) -> Iterator[W
             )
     for (instance, _, request), times_us in sent_us.items():
         rates = [len(list(same)) for _, same in groupby(times_us, lambda time_us: time_us // SECOND_US)]
-        if stormy := [rate for rate in rates if rate >= _STORM_PER_S]:
+        if stormy := [rate for rate in rates if rate >= STORM_PER_S]:
             yield Waste(roles[instance], request, max(stormy), len(stormy) * SECOND_US)
 
 

@@ -165,5 +165,14 @@ def test_the_result_counts_the_attempts_that_no_disturbance_excused():
     assert [claim.counts[kind] for kind in kinds] == [4, 2, 2, 1]
 
 
+@pytest.mark.parametrize("storms", [[], [[1001, "FindCoordinator", 3, 600, 900]]])
+def test_a_storm_of_requests_is_a_note_and_no_violation(storms):
+    (result,) = ServedHistory(storms=storms).checked(Failures)
+    assert result.violations == []
+    assert ["node 1001 sent up to 600 FindCoordinator requests" in note for note in result.notes] == [True] * len(
+        storms
+    )
+
+
 def test_every_operation_has_a_service_and_so_a_rule_on_its_failures():
     assert sorted(kind.F for kind in SERVICE_OF) == sorted(ev.OPERATIONS)

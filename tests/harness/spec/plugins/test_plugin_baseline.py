@@ -10,6 +10,7 @@ from small_runs.plugin_runs import (
     LAST,
     MINE,
     ONE_RUN,
+    SMALL,
     in_directory,
     run_with,
     write,
@@ -149,6 +150,53 @@ def test_a_repair_is_named_only_if_neither_chance_nor_a_crash_explains_the_viola
     write(LAST)
     why = _reliance(RunSpec(1, plugins=["mine.py"]), Scripted([]))
     assert words in why if words else why is None
+
+
+#: Writes wait for the return of a killed broker.
+PATIENT = """class Patient(Partition):
+ waives = []
+ def has_enough_replicas(self): return len(self.isr) == 3"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", [("run",), ("campaign", "--runs", 1)])
+@pytest.mark.parametrize(("waives", "code"), [([], 1), (["NoMoreDowntime"], 0)])
+def test_much_more_downtime_in_every_timing_fails_one_run(
+    fencepost: Command, command: tuple[str, ...], waives: list[str], code: int
+) -> None:
+    write(PATIENT.replace("[]", repr(waives)))
+    Path("kill.json").write_text(json.dumps([{**KILL[0], "duration": "4s"}]))
+    Path("writes.json").write_text(Path("writes.json").read_text().replace('"times": 9', '"times": 24'))
+    exit_code, out, err = fencepost(*command, *SMALL[:-1], "7s", *ONE_RUN[-4:], *MINE)
+    text = " ".join(out.split())
+    assert exit_code == code, out + err
+    assert "and is worse in each of 4 timings" in text
+    assert ('waives = ["NoMoreDowntime"]' in text) == (not waives)
+
+
+@pytest.mark.parametrize(
+    ("figures", "seeds", "waived", "verdict"),
+    [
+        ((1_000_000, 2_000_000), 8, (), "invalid"),
+        ((1_000_000, 2_000_000), 7, (), "valid"),
+        ((1_000_000, 2_000_000), 8, ("NoMoreDowntime",), "valid"),
+        ((1_000_000, 2_000_000), 8, ("NoMoreLoss",), "invalid"),
+        ((2_000_000, 3_999_999), 8, (), "valid"),
+        ((100_000, 1_099_999), 8, (), "valid"),
+    ],
+)
+def test_much_more_downtime_beyond_chance_fails_a_campaign(
+    figures: tuple[int, int], seeds: int, waived: tuple[str, ...], verdict: str
+) -> None:
+    config = CampaignConfig(SimulatedSeeds(RunSpec(1, faults=[])), 0, seeds, 1, Path("store"), waived=waived)
+    campaign = Campaign(config)
+    for seed in range(seeds):
+        held = Claim(ClaimKind.ACKNOWLEDGED_RECORDS, confirmed=1)
+        campaign.add(SeedOutcome(seed, "valid", claims=[held], figures={Measure.LEADER_FAILOVER: figures}))
+    assert campaign.verdict == verdict
+    assert ("leader failover of 2.00 s against Kafka's 1.00 s" in headline(campaign, {})) == (
+        verdict == "invalid" or bool(waived)
+    )
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,38 @@
+"""Does a change serve the clients much worse than its baseline, whatever the timing?"""
+
+from collections.abc import Mapping
+
+from fencepost.harness.judging.examination import Examination
+from fencepost.harness.judging.extra_runs import ExtraRuns
+from fencepost.harness.judging.variants import timings_of
+from fencepost.harness.results.analysis.baseline.measures import HARMS, Measure, is_much_worse, measured
+from fencepost.harness.results.analysis.baseline.words import much_worse_words
+from fencepost.harness.results.runs.extra_run import ExtraRun
+
+type _Figures = Mapping[Measure, int]
+
+
+def ask_whether_much_worse(run: Examination, baseline: ExtraRun | None, extra_runs: ExtraRuns) -> None:
+    """Note each harm in which the change's best timing is much worse than the baseline's worst.
+
+    Further timings are run only while a harm is still suspect, so a harmless change costs no run.
+    """
+    if baseline is None or not baseline.differs or not (run.is_finished and baseline.is_whole):
+        return
+    own: list[_Figures] = [measured(run.header, run.events, ())]
+    usual = [baseline.measures]
+    for changed, unchanged in list(zip(timings_of(run.spec), timings_of(baseline.spec), strict=True))[1:]:
+        if not _suspects(usual, own):
+            return
+        own.append(extra_runs.of(changed, is_measured=True).measures)
+        usual.append(extra_runs.of(unchanged, is_measured=True).measures)
+    for measure, (worst, best) in _suspects(usual, own).items():
+        words = much_worse_words(measure, worst, best, f"in each of {len(own)} timings")
+        run.header.much_worse = {HARMS[measure].rule: words, **run.header.much_worse}
+
+
+def _suspects(usual: list[_Figures], own: list[_Figures]) -> dict[Measure, tuple[int, int]]:
+    """Return the baseline's worst figure and the change's best, where those differ much. A crash has no figures."""
+    known = (measure for measure in HARMS if all(measure in figures for figures in (*usual, *own)))
+    extremes = {one: (max(each[one] for each in usual), min(each[one] for each in own)) for one in known}
+    return {measure: both for measure, both in extremes.items() if is_much_worse(measure, *both)}
