@@ -46,11 +46,12 @@ class Shortages:
         """Yield when the voters or the ZooKeeper servers have no majority."""
         voters = VoterSets(self._header)
         changes = [(0, (voters.counted, voters.lost))]
-        events: Sequence[ev.RaftVoters | ev.RaftState] = self._events.all(ev.RaftVoters, ev.RaftState)
-        for event in events if voters.can_change else ():
-            voters.take(event)
-            if voters.changed:
-                changes.append((event.time_us, (voters.counted, voters.lost)))
+        if voters.can_change:
+            events: Sequence[ev.RaftVoters | ev.RaftState] = self._events.all(ev.RaftVoters, ev.RaftState)
+            for event in events:
+                voters.take(event)
+                if voters.changed:
+                    changes.append((event.time_us, (voters.counted, voters.lost)))
 
         def lacks_majority(sets: tuple[Sequence[Sequence[int]], Sequence[int]], absent: set[int]) -> bool:
             quorums, gone = (*sets[0], self._header.zookeepers), absent.union(sets[1])
@@ -79,8 +80,10 @@ class Shortages:
         It does so for a reassignment, and to restore a preferred leader (auto.leader.rebalance.enable).
         """
         for key, placements in self._placements.items():
+            if name not in (key, topic_of(key)):
+                continue
             before = None
-            for time_us, (after, _) in placements if name in (key, topic_of(key)) else ():
+            for time_us, (after, _) in placements:
                 if after is not None and (before is None or _is_planned(before, after)):
                     yield time_us
                 before = after

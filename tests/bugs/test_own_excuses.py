@@ -315,11 +315,20 @@ LASTING = {
 }
 
 
-@pytest.mark.parametrize(("mistake", "operation"), LASTING.values(), ids=LASTING)
-def test_a_refusal_without_its_condition_may_not_last(mistake, operation):
+#: The rule that each breaks, unless the first refusal is a false one already.
+RULE_OF = {
+    "retried join": "NoLastingFailure",
+    "stale member": "NoSpuriousMemberFencing",
+    "unanswered heartbeat": "NoLastingFailure",
+}
+
+
+@pytest.mark.parametrize("name", LASTING)
+def test_a_refusal_without_its_condition_may_not_last(name):
+    mistake, operation = LASTING[name]
     assert not messages(run(repeating(operation)))
     with mistake.applied():
-        assert "NoLastingFailure" in messages(run(repeating(operation)))
+        assert RULE_OF.get(name, "NoFalseRefusal") in messages(run(repeating(operation)))
 
 
 def beside_another(

@@ -129,14 +129,17 @@ class Convergence(BaseChecker):
 
     @handles()
     def _on_stopped(self, event: ev.NodeStopped) -> None:
-        for name, group in self._groups.items() if event.node in self.header.clients else ():
+        if event.node not in self.header.clients:
+            return
+        for name, group in self._groups.items():
             group.sending = {member: node for member, node in group.sending.items() if node != event.node}
             self._update(name, event)
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
-        changes = self.state.metadata.changes
-        for change in changes.partitions if changes else ():
+        if (changes := self.state.metadata.changes) is None:
+            return
+        for change in changes.partitions:
             key = key_of(change.partition)
             if change.after is None:
                 self._partitions[topic_of(key)].pop(key, None)

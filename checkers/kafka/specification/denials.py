@@ -18,8 +18,10 @@ from fencepost.histories.header import Header
 
 def denials(header: Header, state: SharedState, *resources: str) -> Iterator[Span]:
     """Yield when some client may lack READ on one of these resources, such as `topic:orders`."""
+    if not has_authorizer(header):
+        return
     is_open = header.properties.get("allow.everyone.if.no.acl.found") == "true"
-    for resource in resources if has_authorizer(header) else ():
+    for resource in resources:
         for span in while_true(_changes(header, state, Acls(resource, is_open))):
             stale = overlapping(Span(span.until_us, span.until_us), state.disturbances.of_copies())
             yield Span(span.from_us, (stale or span).until_us).extended(state.limits.spread_us)
@@ -33,7 +35,8 @@ def _changes(header: Header, state: SharedState, acls: Acls) -> Iterator[tuple[i
             acl, exists = Acl(asked.key, asked.principal, asked.operation, asked.permission), asked.f == ev.CreateAcl.F
             end_us = call.answer.time_us if call.is_ok and not call.may_act_later else NEVER
             steps += (asked.time_us, 1, acl, exists), (end_us, -1, acl, exists)
-            steps += [(call.answer.time_us, 0, acl, exists)] * call.is_ok
+            if call.is_ok:
+                steps.append((call.answer.time_us, 0, acl, exists))
     #: The ACLs after the acknowledged changes, and the open changes by their ACL and by whether they create it.
     known, undecided = dict[Acl, None](), Counter[tuple[Acl, bool]]()
     yield 0, not acls.is_open

@@ -119,7 +119,8 @@ class Failures(BaseChecker):
             return super().finish()
         for what, span, attempts, key in stalls:
             first, last = attempts[0], attempts[-1]
-            how = f", {'the last time ' * (len(attempts) > 1)}with {last.ended.error}" if last.ended.error else ""
+            when = "the last time " if len(attempts) > 1 else ""
+            how = f", {when}with {last.ended.error}" if last.ended.error else ""
             message = (
                 f"From {seconds(span.from_us)} to {seconds(span.until_us)} {what}. It tried "
                 f"{count(len(attempts), 'time')}{how}"
@@ -298,9 +299,11 @@ class Failures(BaseChecker):
         """Yield the times between the explained ones in which a client was not served for too long."""
         for waiting in _waiting(attempts):
             whole = Span(waiting[0].began.time_us, waiting[-1].ended.time_us)
-            for calm in outside(whole, explained) if whole.length_us > limit_us else ():
-                is_silent = overlapping(calm, self.state.disturbances.silences) is not None
-                if stall := _stall_in(calm, waiting, limit_us + self.state.limits.silence_us * is_silent):
+            if whole.length_us <= limit_us:
+                continue
+            for calm in outside(whole, explained):
+                silence_us = self.state.limits.silence_us if overlapping(calm, self.state.disturbances.silences) else 0
+                if stall := _stall_in(calm, waiting, limit_us + silence_us):
                     yield stall
 
     @cached_property

@@ -145,7 +145,9 @@ class KeptLogs(ObjectChecker):
         """The writes that were acknowledged with acks=all, by their logs."""
         appends: dict[Log, list[_Append]] = defaultdict(list)
         for call in self.state.calls.of(ev.Produce, ev.Txn):
-            for key, offsets in _acknowledged(call.answer) if call.is_ok else ():
+            if not call.is_ok:
+                continue
+            for key, offsets in _acknowledged(call.answer):
                 if min(offsets, default=-1) >= 0 and (log := self._log_of(key, call)) is not None:
                     appends[log].append(_Append(offsets, offsets[-1], call))
         return appends

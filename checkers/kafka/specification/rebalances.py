@@ -41,7 +41,7 @@ class Rebalances:
         has_regex = is_kafkas and any(request.regex for request in timeline.all(ev.GroupRequest, key=group))
         limits = self._state.limits
         usual_us = limits.first_join_us if self._is_alone(group) else limits.rebalance_us
-        return usual_us + own_ms * 1_000 + _REGEX_INTERVAL_US * has_regex
+        return usual_us + own_ms * 1_000 + (_REGEX_INTERVAL_US if has_regex else 0)
 
     def _is_alone(self, group: str) -> bool:
         """Whether a group has no dead member to wait for: it has had one consumer, in a run without faults."""

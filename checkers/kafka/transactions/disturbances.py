@@ -76,8 +76,9 @@ def refused_commit(shared: SharedState, transaction: ClientTransaction) -> ev.Tx
     It must answer PRODUCER_FENCED there, because applications recover only from that (KAFKA-20785).
     """
     timeline, error = shared.timeline, "INVALID_TXN_STATE"
-    responses = timeline.later(transaction.invocation.index, ev.TxnResponse, key=transaction.id)
-    for response in responses if transaction.completion.error == error else ():
+    if transaction.completion.error != error:
+        return None
+    for response in timeline.later(transaction.invocation.index, ev.TxnResponse, key=transaction.id):
         if response.error == error and response < transaction.completion:
             states = list(islice(timeline.earlier(response.index, ev.TxnStateWritten, key=transaction.id), 2))
             if states and states[0].state == "CompleteAbort" and states[-1].why in ("fence", "timeout"):
