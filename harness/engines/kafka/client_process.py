@@ -10,6 +10,7 @@ from fencepost.harness.engines.kafka.principals import CLIENTS_PORT, principals_
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.engines.servers.kafka_servers import CONTROLLER_PORT
 from fencepost.harness.engines.servers.recorder import RunRecorder
+from fencepost.histories import vocabulary as ev
 
 #: The exit code after an operation that asks for a crash.
 CRASHED = 99
@@ -30,6 +31,8 @@ class ClientProcess:
         self._cluster = cluster
         self._open_transaction_us = longest_transaction_us + _CLEANUP_US
         self._lives = 0
+        #: By consumer, its group and its last report, until it is closed.
+        self._consumers: dict[str, tuple[str, Mapping[str, Any]]] = {}
         cluster.programs[host.node_id] = self
 
     def new_lane(self, number: int, step: int, is_recorded: bool = True) -> Lane:
@@ -64,12 +67,15 @@ class ClientProcess:
         return ["fencepost.kafka.Client", json.dumps(settings)]
 
     def has_started(self) -> None:
+        self._consumers.clear()
         if self._lives > 1:
             for lane in self.lanes.values():
                 lane.restart()
 
     def has_exited(self, code: int) -> None:
         if code == CRASHED:  # that is a part of an operation, and no event of its own
+            for group, state in list(self._consumers.values()):
+                self._observe(ev.ConsumerState.F, group, {**state, "state": "closed"})
             self.host.start(self.command())
             self.has_started()
 
@@ -77,11 +83,18 @@ class ClientProcess:
         node = self.host.node_id
         match message["kind"]:
             case "observed":
-                self._cluster.recorder.observe(0, message["f"], node, message["group"], message["value"], None, None)
+                self._observe(message["f"], message["group"], message["value"])
             case "failed":
                 self._cluster.distrust(f"client {node} failed: {message['why']}")
             case _:
                 self.lanes[message["lane"]].receive(message)
+
+    def _observe(self, f: str, group: str, value: Mapping[str, Any]) -> None:
+        self._cluster.recorder.observe(0, f, self.host.node_id, group, value, None, None)
+        if f == ev.ConsumerState.F and value["state"] == "closed":
+            self._consumers.pop(value["consumer"], None)
+        elif f == ev.ConsumerState.F:
+            self._consumers[value["consumer"]] = group, value
 
     def _send(self, message: Mapping[str, Any]) -> None:
         self._cluster.clock.jvm.tell(self.host.node_id, json.dumps(message))
