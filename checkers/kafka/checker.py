@@ -97,6 +97,8 @@ class BaseChecker(EventRouter):
     targets: ClassVar[tuple[HistorySource, ...]] = (HistorySource.SIMULATION,)
     #: Its rules on whole Kafka, if those differ from what their `evidence` says. They need all of `needs`.
     tapped_rules: ClassVar[tuple[Rule, ...]] = ()
+    #: Those of them of which whole Kafka lacks the evidence for some clause.
+    partial_rules: ClassVar[tuple[Rule, ...]] = ()
     #: In a migration it runs once for each of these.
     views: ClassVar[tuple[View, ...]] = (View.MERGED,)
     #: The observations without which it can check nothing.

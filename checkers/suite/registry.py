@@ -289,6 +289,14 @@ REAL_KAFKA_RULES: frozenset[str] = frozenset(
 )
 #: The same in virtual time, where the history has the servers' messages and files too.
 WHOLE_KAFKA_RULES: frozenset[str] = frozenset(rule.name for one in CHECKERS for rule in one.rules_on_whole_kafka())
+#: Those of them that have a clause, in any checker of the model, for which whole Kafka lacks the evidence.
+PARTIAL_RULES = WHOLE_KAFKA_RULES & {
+    rule.name
+    for checker in CHECKERS
+    if HistorySource.SIMULATION in checker.targets
+    for rule in checker.rules
+    if rule in checker.partial_rules or rule not in checker.rules_on_whole_kafka()
+}
 
 #: In a migration, the results of the ZooKeeper side have this suffix.
 ZOOKEEPER_SIDE = "-in-zookeeper"

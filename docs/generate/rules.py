@@ -23,7 +23,7 @@ from fencepost.checkers.kafka.refusals.checker import FALSE_REFUSAL
 from fencepost.checkers.policy.causes import REASONS, WAIVERS
 from fencepost.checkers.policy.policy import STEPS
 from fencepost.checkers.state import exemptions
-from fencepost.checkers.suite.registry import CHECKERS, RULES
+from fencepost.checkers.suite.registry import CHECKERS, PARTIAL_RULES, RULES
 from fencepost.histories.vocabulary import OPERATIONS, KafkaOperation
 
 _MODES = {
@@ -56,7 +56,8 @@ def render() -> str:
         "- A rule is checked in every simulated mode unless it is marked *KRaft* or *ZK*. Both include migrations; "
         "*KRaft-only* and *ZK-only* do not.\n"
         "- *real*: it is also checked on real Kafka. *virtual*: on real Kafka in "
-        "[virtual time](real-servers.md#evidence). *ensemble*: it is checked only on real ZooKeeper.\n"
+        "[virtual time](real-servers.md#evidence). *in part*: whole Kafka lacks the evidence for some of its "
+        "clauses. *ensemble*: it is checked only on real ZooKeeper.\n"
         "- *local*: it must hold even after a [catastrophic fault](schedules.md#beyond-what-is-promised).\n"
         "- *mechanism*: it describes how today's Kafka works. Every other rule, also one of yours, is a "
         "[guarantee](../results/verdicts.md#guarantees-and-mechanisms).",
@@ -155,6 +156,8 @@ def _remarks(rule: Rule) -> list[str]:
     )
     if not real and any(rule in checker.rules_on_whole_kafka() for checker in CHECKERS):
         real = "virtual"
+    if real in ("real", "virtual") and rule.name in PARTIAL_RULES:
+        real += ", in part"
     source = "" if rule.source == "manual" else rule.source
     local, mechanism = "" if rule.assumes else "local", "mechanism" if rule.kind is MECHANISM else ""
     return [remark for remark in (source, _MODES[rule.modes], real, local, mechanism) if remark]

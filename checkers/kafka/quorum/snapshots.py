@@ -93,6 +93,7 @@ class RaftSnapshots(BaseChecker):
     claim = ClaimKind.REPLICATED_LOGS
     rules = (AT_LOG_START, DURABLE, NEVER_LOAD, EQUIVALENCE, NOT_STARTING)
     tapped_rules = (AT_LOG_START, DURABLE, EQUIVALENCE)
+    partial_rules = (DURABLE,)
     due = MappingProxyType(
         {
             AT_LOG_START: ev.RaftLogStart,

@@ -134,6 +134,7 @@ class DuringFaults(DeadlineChecker):
     name = "recovery-during-faults"
     claim = ClaimKind.RECOVERY
     rules = (CONTROLLER, UNFENCED, LEADER, ISR, COORDINATOR, COMMIT)
+    partial_rules = (CONTROLLER, LEADER)
     due = MappingProxyType({CONTROLLER: ev.ControllerClaimed, UNFENCED: ev.BrokerState, LEADER: ev.LeaderStart})
     needs = frozenset({"controller-claimed", "metadata-applied", "leader-start"})
     consumes = DeadlineChecker.consumes | {ev.DeleteTopic.F, ev.ZkState.F, ev.ZkSessionAttached.F}

@@ -72,7 +72,7 @@ class RequestedRecords(BaseChecker):
     name = "requested-records"
     claim = ClaimKind.METADATA_CONSISTENCY
     rules = (CAUSED, ACKNOWLEDGED)
-    tapped_rules = (CAUSED,)
+    tapped_rules = partial_rules = (CAUSED,)
     due = MappingProxyType({CAUSED: ev.MetadataApplied})
     views = (View.QUORUM, View.ZOOKEEPER)
 

@@ -72,6 +72,7 @@ class Commitment(BaseChecker):
     name = "commitment"
     claim = ClaimKind.REPLICATED_LOGS
     rules = (ANSWERED, READ, FETCHED, WITHIN)
+    partial_rules = (ANSWERED,)
     due = MappingProxyType({WITHIN: ev.LeaderStart, READ: ev.FinalRead})
     needs = frozenset({"log-opened", "leader-start", "high-watermark", "log-append", "log-truncate"})
 

@@ -103,7 +103,7 @@ class Retention(BaseChecker):
     name = "retention"
     claim = ClaimKind.REPLICATED_LOGS
     rules = (ONLY_EXPIRED, DELETED, STAY_DELETED, NO_REUSE, RETURNS)
-    tapped_rules = (ONLY_EXPIRED, STAY_DELETED)
+    tapped_rules = partial_rules = (ONLY_EXPIRED, STAY_DELETED)
     other_claims = MappingProxyType({RETURNS: ClaimKind.RECOVERY})
     due = MappingProxyType(
         {ONLY_EXPIRED: ev.LogStart, NO_REUSE: ev.LogStart, RETURNS: ev.LogReset, DELETED: ev.DeleteRecords}

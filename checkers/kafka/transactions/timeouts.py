@@ -73,6 +73,7 @@ class TransactionTimeouts(AfterFaults):
     name = "transaction-timeouts"
     claim = ClaimKind.TRANSACTIONS
     rules = (HANGING, ENDS, SPURIOUS)
+    partial_rules = (SPURIOUS,)
     due = MappingProxyType({ENDS: ev.QuietEnd, SPURIOUS: ev.Txn})
     needs = frozenset({"txn-state-written"})
 

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from fencepost.checkers.core.rule import Layer
 from fencepost.checkers.kafka.checker import HistorySource
-from fencepost.checkers.suite.registry import CHECKERS, WHOLE_KAFKA_RULES
+from fencepost.checkers.suite.registry import CHECKERS, PARTIAL_RULES, WHOLE_KAFKA_RULES
 from fencepost.histories.modes import Mode
 
 #: A package, after `org/apache/kafka/` or `kafka/` -> the layers that its classes implement.
@@ -19,8 +19,12 @@ _LAYERS = {
 
 
 def unapplied_rules(class_names: Iterable[str], mode: Mode) -> list[str]:
-    """Return the names of those rules. class_names: the changed classes, such as `kafka/server/ReplicaManager`."""
+    """Return the names of those rules, and then those of which only some clauses run, each with "(in part)".
+
+    class_names: the changed classes, such as `kafka/server/ReplicaManager`.
+    """
     packages = {name.removeprefix("org/apache/").removeprefix("kafka/").partition("/")[0] for name in class_names}
     layers = {layer for package in packages for layer in _LAYERS.get(package, ())}
     rules = (rule for checker in CHECKERS if HistorySource.SIMULATION in checker.targets for rule in checker.rules)
-    return sorted({rule.name for rule in rules if rule.layer in layers and mode in rule.modes} - WHOLE_KAFKA_RULES)
+    names = {rule.name for rule in rules if rule.layer in layers and mode in rule.modes}
+    return [*sorted(names - WHOLE_KAFKA_RULES), *(f"{name} (in part)" for name in sorted(names & PARTIAL_RULES))]
