@@ -45,6 +45,7 @@ class Disturbances:
     def __init__(self, header: Header, events: EventIndex, calls: ClientCalls, limits: TimeLimits) -> None:
         self._header, self._events, self._calls, self._limits = header, events, calls, limits
         self._stale: dict[frozenset[int] | None, list[Span]] = {}
+        self._of_reach: dict[frozenset[int] | None, list[Span]] = {}
         self._elected: dict[str, list[Span]] = {}
         self._of_objects: dict[str, list[Span]] = {}
 
@@ -98,7 +99,13 @@ class Disturbances:
 
     def of_servers(self, needed: Iterable[str]) -> list[Span]:
         """Return when the servers may fail the requests that need these topics or partitions."""
-        return merged([*self._outages, *(span for name in needed for span in self._of_object(name))])
+        return merged([*self._outages(None), *(span for name in needed for span in self._of_object(name))])
+
+    def of_replicas(self, partition: str) -> list[Span]:
+        """Return when a partition's ISR may be too small. That depends only on its replicas and on the quorum."""
+        header, replicas = self._header, self._shortages.replicas_of(partition)
+        reach = frozenset({*replicas, *header.controllers}) if replicas and not header.zookeepers else None
+        return merged([*self._outages(reach), *self._of_object(partition)])
 
     def of_client(self, client: int | None) -> list[Span]:
         """Return when a fault on a client, or on its links, may fail its requests."""
@@ -153,11 +160,15 @@ class Disturbances:
         steps = self._events.all(ev.MigrationStep)
         return {step.node_ for step in steps if step.step == "finalise-controller"} >= {*self._header.controllers}
 
-    @cached_property
-    def _outages(self) -> list[Span]:
-        """The disturbances that can reach every object."""
+    def _outages(self, reach: frozenset[int] | None) -> list[Span]:
+        """Return the disturbances of these servers, or of all, and those of the whole cluster."""
+        if reach not in self._of_reach:
+            self._of_reach[reach] = self._find_outages(reach)
+        return self._of_reach[reach]
+
+    def _find_outages(self, reach: frozenset[int] | None) -> list[Span]:
         limits = self._limits
-        spans = [Span(0, limits.session_us + limits.spread_us), *self._of_servers(limits.failover_us, None)]
+        spans = [Span(0, limits.session_us + limits.spread_us), *self._of_servers(limits.failover_us, reach)]
         changes = self._calls.of(ev.UnregisterBroker, ev.AddController, ev.RemoveController)
         spans += (self._settled(call.span) for call in changes if not call.has_failed)
         spans += (self._settled(Span(step.time_us, step.time_us)) for step in self._events.all(ev.MigrationStep))

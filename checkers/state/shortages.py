@@ -69,6 +69,11 @@ class Shortages:
             spans += (span for span in self.of_brokers() if created_us is None or span.from_us < created_us)
         return merged(spans)
 
+    def replicas_of(self, key: str) -> set[int]:
+        """Return every broker that has been a replica of a partition."""
+        states = (state for _, (state, _) in self._placements.get(key, ()) if state is not None)
+        return {replica for state in states for replica in state.replicas}
+
     def of_brokers(self) -> list[Span]:
         """Return when any broker is absent."""
         brokers = {*self._header.brokers, *self._replayed[0].brokers}

@@ -608,6 +608,7 @@ BUGS: tuple[KnownBug, ...] = (
         "GroupMetadataManager.consumerGroupHeartbeat in 4.3.0; KAFKA-19720 fixed it only for classic members",
         ("GroupResponseIsTrue",),
         (JoinKeepsRegex,),
+        also=("GroupEventuallyConverges",),
         consumer_properties=_NEW,
         releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
         condition=Condition.CONSUMER_PROTOCOL,

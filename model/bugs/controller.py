@@ -339,7 +339,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("ReassignmentEnds",),
         (CompletesOnlyBeforeElection,),
         also=("ReassignmentTakesEffect",),
-        releases=Affected(first="3.3", read=("4.4.0",)),
+        releases=Affected(first="3.3", seen=("4.4.0",), caveat="only in virtual time"),
         condition=Condition.REPLICAS,
         harm="a partition that is moved off a lost broker by an unclean election stays in reassignment",
         workaround="request the same reassignment again",

@@ -21,7 +21,7 @@ WITHOUT_COMMAND = {
     "KAFKA-14397": "a flaw of the Java client, outside the table; no schedule was written",
     "KAFKA-20321": "a fixed flaw of the Java client, outside the table; no schedule was written",
     **dict.fromkeys(
-        ("KAFKA-19356", "KAFKA-20785", "KAFKA-21458", "KAFKA-21645", "KAFKA-21834"),
+        ("KAFKA-19356", "KAFKA-21458", "KAFKA-21645", "KAFKA-21834"),
         "Kafka's ticket describes it, and has a fix",
     ),
     "ZOOKEEPER-3911": "the guide to real servers has its schedule, which not every run hits",

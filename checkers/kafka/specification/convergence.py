@@ -13,7 +13,8 @@ gets ten more seconds to resolve a regular expression.
 
 *GroupEventuallyConverges.* The deadline starts again after each cause: a disturbance of the coordinator or of a
 member's client, an ACL that denies the group, a consumer that comes, goes or changes its topics, and an application
-that does not poll. A classic consumer may then still wait for a lost JoinGroup response.
+that does not poll. A classic consumer may then still wait for a lost JoinGroup response. A group has not converged
+either if a consumer's partitions are revoked three times after that deadline, without a change of a topic.
 
 *GroupEventuallyConverges.* A consumer owns what its rebalance callbacks say. One without a listener owns the partitions
 of its last SyncGroup response, while it sends heartbeats. A finding is a loss by design if the group's partition of
@@ -51,6 +52,9 @@ from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.text.durations import seconds
+
+#: So many revocations without a cause are no late end of one rebalance.
+_NEEDLESS = 3
 
 
 class _Difference(NamedTuple):
@@ -97,6 +101,8 @@ class Convergence(BaseChecker):
         self._partitions: dict[str, dict[str, None]] = defaultdict(dict)
         #: By partition, when it was created.
         self._creations_us: dict[str, list[int]] = defaultdict(list)
+        #: When a partition was created or deleted.
+        self._topic_changes_us: list[int] = []
 
     # --- the timeline -------------------------------------------------------------------------------------------------
 
@@ -148,6 +154,7 @@ class Convergence(BaseChecker):
                 self._creations_us[key].append(event.time_us)
             else:
                 continue
+            self._topic_changes_us.append(event.time_us)
             for name in self._groups:
                 self._update(name, event)
 
@@ -192,6 +199,7 @@ class Convergence(BaseChecker):
             self.compared(CONVERGES)
             unended = ((difference, since, end) for difference, since in group.open.items() if end)
             is_overdue = any(self._check(name, *period, explanations) for period in (*group.ended, *unended))
+            self._check_revocations(name, explanations)
             if group.open and not is_overdue:
                 self.withdraw(CONVERGES, NOT_YET_DUE)
         return super().finish()
@@ -219,6 +227,28 @@ class Convergence(BaseChecker):
             CONVERGES, message, until, shown, key=name, cause=cause, decisive=decisive, details=details
         )
         return reason is None
+
+    def _check_revocations(self, name: str, explained: Explanations) -> None:
+        """Report a consumer that keeps giving up partitions, although the last rebalance should have ended."""
+        rebalances, limits = explained.rebalances, self.state.limits
+        callbacks = self.state.timeline.all(ev.ConsumerRebalanced, key=name)
+        revocations = [event for event in callbacks if event.how == "revoked" and event.partitions]
+        if len(revocations) < _NEEDLESS:
+            return
+        causes = merged(cause.extended(rebalances.limit_us(name)) for cause in rebalances.of(name))
+        needless: dict[tuple[str, int], list[ev.ConsumerRebalanced]] = defaultdict(list)
+        for event in revocations:
+            # Each change of a topic can start a rebalance, as soon as the group's leader has learned of it.
+            known_us = event.time_us - limits.metadata_age_us - rebalances.limit_us(name)
+            has_news = any(known_us <= time_us <= event.time_us for time_us in self._topic_changes_us)
+            if not has_news and not any(cause.has(event.time_us) for cause in causes):
+                needless[event.consumer, sum(cause.from_us <= event.time_us for cause in causes)].append(event)
+        if events := next((events for events in needless.values() if len(events) >= _NEEDLESS), None):
+            message = (
+                f"In group {name}, consumer {events[0].consumer} had its partitions revoked {len(events)} times from "
+                f"{seconds(events[0].time_us)} to {seconds(events[-1].time_us)}. Nothing explains these rebalances"
+            )
+            self.report(CONVERGES, message, events[-1], (events[0].index,), key=name)
 
     def _of_partition(self, name: str, partition: str | None, explanations: Explanations) -> Iterator[Span]:
         """Yield when a group need not know of a partition."""

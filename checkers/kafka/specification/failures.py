@@ -10,6 +10,8 @@ Examples of violations:
 time in which a change spreads, plus one fetch backoff. In real time both are only notes, because a busy machine stalls
 too. A client may still learn of an earlier disturbance from an error such as NOT_LEADER_OR_FOLLOWER, once for each
 broker. A fault on a client explains only such errors and timeouts, and only a disk fault explains KAFKA_STORAGE_ERROR.
+In KRaft mode, NOT_ENOUGH_REPLICAS needs a fault on the partition's replicas or on the controllers. A transaction's wait
+counts from its request to commit.
 
 *NoLastingFailure.* The state explains a failure while a topic may not exist, and while a transaction may be open. A
 member's requests may fail until the deadline of a rebalance (see GroupEventuallyConverges). While a broker is absent
@@ -57,6 +59,8 @@ LASTING = timed_rule(
 )
 #: Only a disk fault causes these.
 _OF_DISKS = ("KAFKA_STORAGE_ERROR", "CORRUPT_MESSAGE")
+#: A leader gives these because of its own ISR.
+_OF_REPLICAS = ("NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND")
 #: The errors that a valid request gets only for a cause. Any other states a fact about the request or its client.
 _FAILURES = frozenset(
     {*RETRIABLE, *_OF_DISKS, "UNKNOWN_SERVER_ERROR", "NOT_CONTROLLER", "UNKNOWN_TOPIC_OR_PARTITION"}
@@ -192,7 +196,7 @@ class Failures(BaseChecker):
         of_servers = disturbances.of_servers(explanations.needed_by(calls))
         explained = merged([*of_servers, *explanations.of_state(calls)])
         disturbed = merged([*explained, *disturbances.of_client(calls[0].client)])
-        attempts = [_Attempt(call.asked, call.answer, self._has_failed(call), is_prompt(call)) for call in calls]
+        attempts = [self._attempt_of(call) for call in calls]
         self._count(attempts, disturbed)
         limit_us, group = self._limit_us(asked), next(filter(None, map(group_of, calls)), None)
         if group is not None:
@@ -205,6 +209,12 @@ class Failures(BaseChecker):
             refused = [_Attempt(call.asked, call.answer, _waits_for_rebalance(call)) for call in calls]
             excused = merged([*disturbed, *rebalances.of(group)])
             yield from self._too_long(refused, excused, rebalances.limit_us(group))
+
+    def _attempt_of(self, call: Call) -> _Attempt:
+        """A transaction may pause, but a healthy cluster commits it at once."""
+        if call.is_ok and isinstance(call.answer, ev.Txn) and call.answer.end_us is not None:
+            return _Attempt(call.asked._replace(time_us=call.answer.end_us), call.answer, False, is_prompt=True)
+        return _Attempt(call.asked, call.answer, self._has_failed(call), is_prompt(call))
 
     def _count(self, attempts: Sequence[_Attempt], disturbed: Sequence[Span]) -> None:
         claim, excused = self.claim_of(LASTING), merged([*disturbed, *self.state.disturbances.silences])
@@ -229,18 +239,26 @@ class Failures(BaseChecker):
                 informed_us, lessons = attempt.began.time_us, 0
                 continue
             is_of_client = error in SILENCE or error in _OF_STALE_CLIENTS
+            is_silent = overlapping(attempt.span, self.state.disturbances.silences) is not None
             if error in _OF_DISKS and not self._has_had_disk_fault(attempt.ended):
                 yield attempt.span, [attempt]
-            elif overlapping(attempt.span, self.state.disturbances.silences if is_of_client else ()):
+            elif is_silent and error in SILENCE:
                 continue
+            elif error in _OF_REPLICAS and isinstance(attempt.began, ev.Produce):
+                if overlapping(attempt.span, self._of_replicas(attempt.began.key)) is None:
+                    yield attempt.span, [attempt]
             elif overlapping(attempt.span, disturbed if is_of_client else explained) is None:
-                lessons += 1
+                # A client may be asking a silent broker for the news. `_too_long` limits that.
+                lessons += 0 if is_silent else 1
                 may_be_stale = error in _OF_STALE_CLIENTS and lessons <= len(self.header.brokers)
                 is_changed = may_be_stale and overlapping(Span(informed_us, attempt.began.time_us), disturbed)
                 self.compared(LASTING)
                 stale = exemptions.stale_client(attempt.ended.f, attempt.ended) if is_changed else ()
                 if not self.is_exempt(LASTING, stale, attempt.ended, attempt.ended.f, began=attempt.began):
                     yield attempt.span, [attempt]
+
+    def _of_replicas(self, key: str) -> list[Span]:
+        return merged([*self.state.disturbances.of_replicas(key), *self._explanations.missing(key)])
 
     def _has_had_disk_fault(self, failure: Event) -> bool:
         return any(fault < failure and fault.f in TRAITS_BY_PLANE["disk"] for fault in self.state.timeline.faults)

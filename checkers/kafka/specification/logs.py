@@ -70,6 +70,8 @@ class KeptLogs(ObjectChecker):
                 self.reads[log].append(self._read(log, call))
             elif call.asked.ago_us is not None:
                 self._take_search(log, call, call.asked.ago_us)
+            elif call.asked.timestamp == "max-timestamp":
+                self._take_newest(log, call)
         for log, reads in self.reads.items():
             for _, last, write in self._appends[log]:
                 words = f"a record at offset {last} was acknowledged"
@@ -121,11 +123,28 @@ class KeptLogs(ObjectChecker):
                 f"{seconds(acknowledged.time_us)}"
             )
             self.report(LISTED, message, call.answer, (acknowledged.index, asked.index), cause=cause)
-        since_us = call.answer.time_us - ago_us + error_us
+        self._take_passed(log, call, call.answer.time_us - ago_us + error_us, searched, is_below=True)
+
+    def _take_newest(self, log: Log, call: ClientCall[ev.ListOffsets]) -> None:
+        """No record can be newer than the one with the highest timestamp."""
+        found, error_us = call.answer.offset, self.state.disturbances.clock_error_us + 1_000
+        if acknowledged_us := [write.answer.time_us for offsets, _, write in self._appends[log] if found in offsets]:
+            self.compared(LISTED)
+            searched = f"a search for the newest record of {log.key} returned offset {found}"
+            self._take_passed(log, call, max(acknowledged_us) + error_us, searched, is_below=False)
+
+    def _take_passed(
+        self, log: Log, call: ClientCall[ev.ListOffsets], since_us: int, searched: str, is_below: bool
+    ) -> None:
+        """Add a read for the last record that a search has missed, of those that were sent after `since_us`.
+
+        is_below: only records below the result count.
+        """
+        asked, found = call.asked, call.answer.offset
         passed = [
             (last, write.asked.time_us)
             for _, last, write in self._appends[log]
-            if write.asked.time_us > since_us and write.answer < asked and not 0 <= found <= last
+            if write.asked.time_us > since_us and write.answer < asked and not (is_below and 0 <= found <= last)
         ]
         if passed:
             offset, sent_us = max(passed)

@@ -27,7 +27,9 @@ def ask_whether_much_worse(run: Examination, baseline: ExtraRun | None, extra_ru
         own.append(extra_runs.of(changed, is_measured=True).measures)
         usual.append(extra_runs.of(unchanged, is_measured=True).measures)
     for measure, (worst, best) in _suspects(usual, own).items():
-        words = much_worse_words(measure, worst, best, f"in each of {len(own)} timings")
+        words = much_worse_words(
+            measure, worst, best, f"in each of {len(own)} timings (these are its best and Kafka's worst)"
+        )
         run.header.much_worse = {HARMS[measure].rule: words, **run.header.much_worse}
 
 

@@ -152,12 +152,19 @@ def _conversions(history: History) -> Iterator[Act]:
             continue
         removals = history.all(ev.GroupMemberRemoved, node=change.node, key=group)
         is_replacement = any((one.why, one.time_us) == ("replaced", change.time_us) for one in removals)
-        if change.why == "upgrade" and is_replacement:
+        if change.why == "upgrade" and (is_replacement or _is_by_successor(history, change)):
             yield _until_new_assignment(history, change, "UPGRADE-KEEPS-ASSIGNMENT", group, epoch)
         elif change.why == "downgrade" and is_replacement and change.state == "Stable":
             yield _until_new_assignment(history, change, "KAFKA-19546", group, epoch)
         elif change.why == "downgrade":
             yield from _loads_after_downgrade(history, change)
+
+
+def _is_by_successor(history: History, upgrade: ev.ConsumerGroupChanged) -> bool:
+    """Whether the member that upgrades a group has the instance id of a classic one. No message shows that removal."""
+    joiner = upgrade.members.get(upgrade.member or "")
+    classic = history.last(upgrade.index, ev.GroupGeneration, key=upgrade.key)
+    return bool(joiner and classic and joiner["instance"] and joiner["instance"] in classic.members.values())
 
 
 @finds("KAFKA-21645")
@@ -267,7 +274,7 @@ def _inherited_regexes(history: History) -> Iterator[Act]:
     for request in (one for one in history.all(ev.GroupRequest) if one.instance is not None):
         instance = request.key, request.instance
         is_join = request.api == "join" or (request.api, request.generation) == _JOIN
-        if request.regex is not None:
+        if request.regex is not None and request.generation >= ev.JOIN_EPOCH:  # A leave changes no subscription.
             last_sent[instance] = request
         elif is_join and (former := last_sent.pop(instance, None)) and former.regex:
             removals = history.later(former.index, ev.GroupMemberRemoved, key=request.key)

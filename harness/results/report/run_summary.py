@@ -20,11 +20,12 @@ def run_summary(report: RunReport) -> dict[str, Any]:
         cards["invariants"] = []
     causes, consequences = causes_and_consequences(report)
     skipped = [f"skipped: {skip.words()}" for skip in report.run.skipped] if report.run else []
+    notes = [*skipped, *notes_of(report), *report.baseline.much_worse.values()]
     return {
         **cards,
         "size": summary.size + summary.losses if claims and report.verdict == "valid" else "",
         "unknown": causes,
         "consequences": consequences,
         "by_design": summary.by_design(verbose=True),
-        "untried": [*([] if is_cut_short else untried_lines(claims)), *skipped, *notes_of(report)],
+        "untried": [*([] if is_cut_short else untried_lines(claims)), *notes],
     }

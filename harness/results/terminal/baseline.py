@@ -18,7 +18,7 @@ def add_comparison(
 
     rerun: returns the command that runs one seed again.
     """
-    if not comparison:
+    if not comparison.pairs:
         return
     screen.listed("more loss", more_loss_lines(comparison), style="yellow")
     worst = [totals.worst for measure, totals in comparison.in_order() if measure in LOSSES and totals.worst]

@@ -61,6 +61,8 @@ def case_of(name: str, report: RunReport, replay: str, seconds: float = 0.0, not
             f"{violation.rule}: {violation.message}",
             *(f"  because {cause}" for cause in violation.step_lines),
         ]
+    if report.verdict == "invalid":
+        lines += (f"{rule}: {words}" for rule, words in report.baseline.much_worse.items())
     lines = lines or list(report.reasons)
     return JunitCase(
         name + changed_words(report.plugins, report.kafka_code),

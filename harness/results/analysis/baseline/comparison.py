@@ -112,7 +112,7 @@ _COUNTS = ("seeds", "baseline", "changed", "better", "worse")
 
 @dataclass(slots=True)
 class BaselineComparison:
-    """The changed runs of a command beside their baselines. It is false until it has a pair.
+    """The changed runs of a command beside their baselines. It is false while it is empty.
 
     cases: in a sweep, the names of the cases by the numbers that stand for their seeds.
     much_worse: by rule, how a single run was much worse than its baseline in every timing.
@@ -124,7 +124,7 @@ class BaselineComparison:
     much_worse: dict[str, str] = field(default_factory=dict)
 
     def __bool__(self) -> bool:
-        return self.pairs > 0
+        return self.pairs > 0 or bool(self.much_worse)
 
     @classmethod
     def of(cls, seed: int, figures: Figures, much_worse: Mapping[str, str] | None = None) -> Self:

@@ -156,6 +156,23 @@ def test_a_deletion_of_records_may_wait_for_one_fetch_of_the_followers(fetch_wai
     assert history.asks("delete-records", KEY, {"offset": 1}, "REQUEST_TIMED_OUT", 2).broken(Failures) == expected
 
 
+@pytest.mark.parametrize(("node", "expected"), [(12, []), (1, []), (13, LASTING)])
+def test_only_a_fault_on_its_replicas_or_the_quorum_explains_a_small_isr(node, expected):
+    assert ServedHistory((11, 12)).at(10).suffers("clock-skew", node, 20).at(20).fails().broken(Failures) == expected
+
+
+@pytest.mark.parametrize(("error", "expected"), [("TIMED_OUT", []), ("NOT_LEADER_OR_FOLLOWER", LASTING)])
+def test_a_silent_broker_explains_no_error_that_another_has_sent(error, expected):
+    history = ServedHistory().at(10).suffers("pause", 13, 60).at(30).asks("produce", KEY, WRITE)
+    assert history.fails(error).broken(Failures) == expected
+
+
+@pytest.mark.parametrize(("asked_s", "expected"), [(16.9, []), (16.7, LASTING)])
+def test_a_transaction_may_pause_but_its_commit_may_not_wait_for_long(asked_s, expected):
+    done = {"producer": "p", "sends": [], "end": "commit", "end_us": round(asked_s * 1_000_000)}
+    assert ServedHistory().at(10).asks("txn", "app", done, seconds=10).broken(Failures) == expected
+
+
 def test_the_result_counts_the_attempts_that_no_disturbance_excused():
     history = ServedHistory().at(10).suffers("kill", 1, 1).fails().at(20).asks("produce", KEY, WRITE)
     history.client("invoke", "produce", KEY, WRITE)

@@ -117,3 +117,15 @@ def test_a_consumer_without_a_listener_owns_what_it_was_told(told, expected):
 def test_a_group_that_has_not_settled_when_the_run_ends_is_counted_as_not_checked():
     (result,) = with_owner().at(10).rebalances("a", "revoked", KEY).at(12).checked(Convergence)
     assert (result.compared, result.unchecked) == ({}, {("GroupEventuallyConverges", "not-yet-due"): 1})
+
+
+@pytest.mark.parametrize(
+    ("times", "is_paused", "expected"), [(2, False, []), (3, False, ["GroupEventuallyConverges"]), (3, True, [])]
+)
+def test_a_consumer_may_not_keep_losing_its_partitions_without_a_cause(times, is_paused, expected):
+    history = ServedHistory().at(5).generation("a").joins("a", KEY).at(40)
+    if is_paused:
+        history.suffers("pause", 11, 1)
+    for second in range(41, 41 + times):
+        history.at(second).rebalances("a", "revoked", KEY).rebalances("a", "assigned", KEY)
+    assert history.broken(Convergence) == expected

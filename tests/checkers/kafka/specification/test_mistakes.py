@@ -149,6 +149,11 @@ CASES: dict[str, tuple[str, Edit, list[Data]]] = {
         Edit("broker.consumer_requests:ConsumerRequests.offset_for", "in batches if one", "in batches[::-1] if one"),
         SEARCH,
     ),
+    "the newest record is the first": (
+        "LatestOffsetCommitted",
+        returns("broker.consumer_requests:ConsumerRequests.offset_for", "ListOffsetsResponse(None, 0)"),
+        [at(1000, WRITE, times=3), at(4000, {"f": "list-offsets", **ORDERS, "timestamp": "max-timestamp"}, 1)],
+    ),
     "a description lacks the members": (
         "GroupResponseIsTrue",
         Edit("broker.groups.description:described_group", "members=members", "members=()"),

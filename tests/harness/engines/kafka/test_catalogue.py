@@ -16,7 +16,6 @@ from suite.command_line import Command, in_process
 from suite.documents import DOCS
 from suite.prerequisites import providing
 
-from fencepost.checkers.suite.registry import WHOLE_KAFKA_RULES
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.judging import explanation
@@ -81,25 +80,20 @@ BROKEN_BY_OWN_SEED = {
     "KAFKA-18137": "TxnAtomicity",
     "KAFKA-19163": "CommittedOffsetReadable",
     "KAFKA-19522": "NoFencedBrokerInIsr",
+    "KAFKA-20785": "NoSpuriousFatalError",
+    "REASSIGNMENT-AFTER-ELECTION": "ReassignmentEnds",
+    "REASSIGNMENT-CHANGED": "ReassignmentTakesEffect",
+    "REGEX-MATCHES-NOTHING": "GroupEventuallyConverges",
+    "STATIC-KEEPS-REGEX": "GroupEventuallyConverges",
+    "UPGRADE-KEEPS-ASSIGNMENT": "GroupEventuallyConverges",
     "ZK-REASSIGNMENT-CHANGED": "IsrEventuallyConverges",
 }
-#: Kafka does what the flaw says, but its rules need a server's internal state. A flaw -> what the history shows.
-WITHOUT_RULE = {
-    # Groups
-    "DOWNGRADE-FORGETS-REBALANCE": "the partition of the member that has left gets no consumer",
+#: Kafka does what the flaw says, but no rule reports that. A flaw -> what the history shows.
+MISSED = {
+    "DOWNGRADE-FORGETS-REBALANCE": "the partition of the member that has left gets no consumer until the run ends",
+    "FAILED-DIRECTORY-ELECTED": "every write gets KAFKA_STORAGE_ERROR, which the fault excuses while it lasts",
     "LOAD-CHANGES-SESSION": "the paused member loses its partition 1.8 s into its pause",
     "STATIC-LEAVE-REVOKING": "the new coordinator fences the member that has left, 1 s after its load",
-    # Leaders and deadlines
-    "FAILED-DIRECTORY-ELECTED": "every write gets KAFKA_STORAGE_ERROR while the other replica is up",
-    "ONLY-VOTER-AWAY": "the removed controller leads for 1.9 s without a fetch of the only voter",
-}
-#: The same, but its rule applies to whole Kafka at least in part. No run has shown yet that the schedule breaks it.
-UNCONFIRMED = {
-    "REASSIGNMENT-AFTER-ELECTION": "the lost broker stays among the replicas after the election",
-    "REASSIGNMENT-CHANGED": "the partition ends with one replica instead of two",
-    "REGEX-MATCHES-NOTHING": "the revoked partition gets no consumer",
-    "STATIC-KEEPS-REGEX": "the three revoked partitions get no consumer",
-    "UPGRADE-KEEPS-ASSIGNMENT": "the partition of the member that has left gets no consumer",
     "VOTER-CHANGE-MISDIRECTED": "the removal gets NOT_LEADER_OR_FOLLOWER 8 s after the pause has ended",
 }
 #: Kafka's steps take other times than the model's, or another node wins an election.
@@ -233,9 +227,8 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 def test_each_flaw_of_the_newest_release_shows_or_has_a_reason() -> None:
     running = list(filter(can_run, OF_NEWEST))
-    explained = [*WITHOUT_RULE, *UNCONFIRMED, *OTHER_TIMING, *OTHER_CLIENTS, *OTHER_RUNTIME]
+    explained = [*BROKEN_BY_OWN_SEED.keys() & set(running), *MISSED, *OTHER_TIMING, *OTHER_CLIENTS, *OTHER_RUNTIME]
     assert sorted([*SHOWN, *explained]) == sorted(running)
-    assert not [name for name in WITHOUT_RULE if WHOLE_KAFKA_RULES & set(all_bugs()[name].rules)]
     assert len(running) >= 45
 
 

@@ -165,7 +165,9 @@ def _upgrade_in_rebalance(has_trigger: bool) -> Failure:
     cluster.observe("group-generation", 1, {"members": {"a": None}}, "g")
     if not has_trigger:
         cluster.observe("group-assignment", 1, assignment, "g")
-    upgrade = cluster.observe("consumer-group-changed", 1, {"why": "upgrade"}, "g", group_epoch=2)
+    upgrade = cluster.observe(
+        "consumer-group-changed", 1, {"why": "upgrade", "member": "a", "members": {}}, "g", group_epoch=2
+    )
     return cluster, at(upgrade, "NoDoubleClientAssignment", "t-0")
 
 

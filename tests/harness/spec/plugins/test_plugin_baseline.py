@@ -167,10 +167,11 @@ def test_much_more_downtime_in_every_timing_fails_one_run(
     write(PATIENT.replace("[]", repr(waives)))
     Path("kill.json").write_text(json.dumps([{**KILL[0], "duration": "4s"}]))
     Path("writes.json").write_text(Path("writes.json").read_text().replace('"times": 9', '"times": 24'))
-    exit_code, out, err = fencepost(*command, *SMALL[:-1], "7s", *ONE_RUN[-4:], *MINE)
+    exit_code, out, err = fencepost(*command, *SMALL[:-1], "7s", *ONE_RUN[-4:], *MINE, "--junit", "r.xml")
     text = " ".join(out.split())
     assert exit_code == code, out + err
     assert "and is worse in each of 4 timings" in text
+    assert ("worse in each of 4 timings" in Path("r.xml").read_text()) == (not waives)
     assert ('waives = ["NoMoreDowntime"]' in text) == (not waives)
 
 
