@@ -70,7 +70,7 @@ class Disturbances:
         reach = asked | {*header.controllers} if asked and not header.zookeepers else None
         if reach not in self._stale:
             settle_us = self._limits.catch_up_us
-            spans = [*self._of_servers(settle_us, reach), *self._early_returns(settle_us)]
+            spans = [*self._of_servers(settle_us, reach, self._limits.start_us), *self._early_returns(settle_us)]
             # A broker that is paused answers, when it resumes, what it had read before.
             spans += (span for node, span in self._silent_brokers if reach is None or node in reach)
             self._stale[reach] = self._slow_work or merged(spans)
@@ -168,7 +168,7 @@ class Disturbances:
 
     def _find_outages(self, reach: frozenset[int] | None) -> list[Span]:
         limits = self._limits
-        spans = [Span(0, limits.session_us + limits.spread_us), *self._of_servers(limits.failover_us, reach)]
+        spans = [Span(0, limits.start_us), *self._of_servers(limits.failover_us, reach, limits.failover_us)]
         changes = self._calls.of(ev.UnregisterBroker, ev.AddController, ev.RemoveController)
         spans += (self._settled(call.span) for call in changes if not call.has_failed)
         spans += (self._settled(Span(step.time_us, step.time_us)) for step in self._events.all(ev.MigrationStep))
@@ -195,8 +195,11 @@ class Disturbances:
 
     # --- the nemesis and the administrators ---------------------------------------------------------------------------
 
-    def _of_servers(self, settle_us: int, reach: frozenset[int] | None) -> Iterator[Span]:
-        """Yield the disturbances of these servers, or of all. settle_us: how long each outlasts its cause."""
+    def _of_servers(self, settle_us: int, reach: frozenset[int] | None, restart_us: int) -> Iterator[Span]:
+        """Yield the disturbances of these servers, or of all.
+
+        settle_us: how long each outlasts its cause. restart_us: the same for the stop or the start of a mere broker.
+        """
         for fault in self._faults:
             if self._hits_server(fault) and _reaches(fault, reach):
                 time = self._time_of(fault)
@@ -209,7 +212,8 @@ class Disturbances:
                     yield whole
         for node, (stopped_us, started_us), _ in self._downtimes:
             if reach is None or node in reach:
-                yield from (self._settled(Span(at_us, at_us), 0, settle_us) for at_us in (stopped_us, started_us))
+                after_us = settle_us if node in (*self._header.controllers, *self._header.zookeepers) else restart_us
+                yield from (self._settled(Span(at_us, at_us), 0, after_us) for at_us in (stopped_us, started_us))
         yield from (self._settled(span, 0, settle_us) for span in self._shortages.of_quorums())
 
     @cached_property

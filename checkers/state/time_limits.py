@@ -68,6 +68,11 @@ class TimeLimits:
         return max(on_zookeeper, self.setting_us("broker.session.timeout.ms", 9_000) if has_quorum else 0)
 
     @property
+    def start_us(self) -> int:
+        """The time in which a broker that starts in a healthy cluster gets the committed metadata."""
+        return self.session_us + self.spread_us
+
+    @property
     def catch_up_us(self) -> int:
         """The time after a fault in which every server gets the committed metadata."""
         return self.of("quorum", "brokers")
