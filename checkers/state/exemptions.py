@@ -6,7 +6,7 @@ the reference.
 
 from collections.abc import Collection, Iterable, Iterator
 
-from fencepost.checkers.core.observations import METADATA_LOG, has_known_timing
+from fencepost.checkers.core.observations import METADATA_LOG, NEVER, has_known_timing
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.exemptions import END_OF_RUN, WHOLE_CLUSTER, End, Exemption, Subject
@@ -253,15 +253,15 @@ def overtaken_batch(state: SharedState, write: ev.Produce, failure: Event) -> Ex
 
 
 def former_topic(state: SharedState, write: ev.Produce, refusal: Event) -> Exemptions:
-    """A broker that still leads a deleted topic of the same name lacks the writes to its successor."""
+    """A broker that still leads a deleted topic lacks the writes to a later leader, and to a successor of its name.
+
+    A client goes back to it, because it cannot compare the leader epochs of two topics.
+    """
     written = [log for record in write.records for log, _ in state.ledger.written(write.key, record)]
     for name, log in state.ledger.partitions.items():
         is_former = log.key == write.key and name not in state.metadata.partitions
-        if (
-            is_former
-            and all(log is not other for other in written)
-            and any(one.running for one in log.leaders.values())
-        ):
+        epoch = write.leader_epoch if any(log is other for other in written) else NEVER
+        if is_former and any(one.running and one.epoch < epoch for one in log.leaders.values()):
             yield Exemption(causes.DELETED_TOPIC, write.key, write.index, End(refusal.index))
 
 
