@@ -159,6 +159,13 @@ class KeepsTimersAtDowngrade(ConsumerGroups):
         return False
 
 
+class DowngradesToTarget(ConsumerGroups):
+    """A downgrade takes each member's target for its assignment, although the member still holds other partitions."""
+
+    def keeps_held_at_downgrade(self) -> bool:
+        return False
+
+
 class UpgradeNeedsProtocol(ConsumerGroups):
     """An upgrade reads the name of the classic group's protocol, which only a generation with members has."""
 
@@ -684,6 +691,24 @@ BUGS: tuple[KnownBug, ...] = (
             "A classic member's rebalance timer expires in a group that was downgraded while it ran. It concerns that "
             "expiry.",
             ("NoSpuriousMemberFencing",),
+        ),
+    ),
+    KnownBug(
+        "DOWNGRADE-FORGETS-OWNERS",
+        "kraft",
+        "An upgrade right after a downgrade gives a partition to a second member. The downgrade stores each member's "
+        "target as its assignment, and the upgrade takes that for what the member owns.",
+        "ClassicGroup.fromConsumerGroup in 4.4.0; Jira was not searched",
+        ("NoDoubleClientAssignment",),
+        (DowngradesToTarget,),
+        consumer_properties=_NEW,
+        releases=Affected(first="4.0", seen=("4.4.0",), caveat="only in virtual time"),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="two consumers process the same records if a group changes its protocol twice within one rebalance",
+        stake=Stake.DELIVERY,
+        trigger=Trigger(
+            "A group is upgraded before the rebalance of its downgrade has ended. It concerns the group until its "
+            "next epoch."
         ),
     ),
     KnownBug(

@@ -178,6 +178,14 @@ def _upgrades_without_assignment(history: History) -> Iterator[Act]:
                 yield from (Act(upgrade.time_us, "KAFKA-21645", key, end_us) for key in share)
 
 
+@finds("DOWNGRADE-FORGETS-OWNERS")
+def _upgrades_after_downgrades(history: History) -> Iterator[Act]:
+    for upgrade in (change for change in history.all(ev.ConsumerGroupChanged) if change.why == "upgrade"):
+        before = history.last(upgrade.index - 1, ev.ConsumerGroupChanged, ev.GroupAssignment, key=upgrade.key)
+        if isinstance(before, ev.ConsumerGroupChanged) and before.why == "downgrade":
+            yield Act(upgrade.time_us, "DOWNGRADE-FORGETS-OWNERS", upgrade.key, time_of(_next_epoch(history, upgrade)))
+
+
 @finds("KAFKA-21458")
 def _partitions_of_classic_members(history: History) -> Iterator[Act]:
     groups = dict.fromkeys(change.key for change in history.all(ev.ConsumerGroupChanged))

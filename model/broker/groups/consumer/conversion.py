@@ -1,7 +1,8 @@
 """Converts between a classic group and a consumer group (fromClassicGroup, fromConsumerGroup).
 
 An upgrade makes the generation the epoch of the group, of its target and of each member. A downgrade makes the group
-epoch the generation, and the target the assignment.
+epoch the generation, and the target the assignment. If a rebalance follows, the repaired model stores what each member
+holds instead, because an upgrade may come first and take that assignment for what the members own.
 """
 
 from collections.abc import Iterable, Iterator
@@ -52,8 +53,17 @@ def upgraded_rows(group: Group, image: MetadataImage) -> Iterator[tuple[str, str
     yield records.TARGET_EPOCH, "", records.TargetEpoch(epoch)
 
 
-def downgraded_value(group: ConsumerGroup, image: MetadataImage, rebalances: bool) -> GroupValue:
-    """Return the record of the classic group that the classic members of a consumer group form."""
+def downgraded_value(group: ConsumerGroup, image: MetadataImage, rebalances: bool, keeps_held: bool) -> GroupValue:
+    """Return the record of the classic group that the classic members of a consumer group form.
+
+    keeps_held: a member's assignment is what it holds, and not its target.
+    """
+
+    def share_of(member_id: str) -> Iterable[TopicIdPartition]:
+        current = group.current[member_id]
+        held = (partition for partition, _ in (*current.assigned, *current.revoking))
+        return held if keeps_held else group.target_of(member_id)
+
     members = tuple(
         MemberValue(
             member_id,
@@ -61,7 +71,7 @@ def downgraded_value(group: ConsumerGroup, image: MetadataImage, rebalances: boo
             member.classic.session_timeout_us,
             member.rebalance_timeout_us,
             member.topics,
-            by_name(group.target_of(member_id), image),
+            by_name(share_of(member_id), image),
             member.classic.protocols,
             member.client_id,
         )

@@ -198,7 +198,8 @@ class ConsumerMembership(ConsumerGroupStore):
         """Replace the group, as the change has left it, with a classic group. One batch has the records of both."""
         shard, group = change.shard, change.group
         self.put(change, records.GROUP, "", records.GroupEpoch(group.metadata.epoch, self.existing_topics(group)))
-        value, facts = downgraded_value(group, self._image, rebalances), group_facts(group)
+        value = downgraded_value(group, self._image, rebalances, rebalances and self.keeps_held_at_downgrade())
+        facts = group_facts(group)
         self.undo(change)
         write = self._log.append(shard, [*((key, None) for key in group.records()), (GroupKey(group.group_id), value)])
         if not write.refused:
@@ -222,6 +223,10 @@ class ConsumerMembership(ConsumerGroupStore):
             session.end()
         del shard.consumer_groups[group.group_id]
         self._witness.consumer_group(shard, group, why, None, facts)
+
+    def keeps_held_at_downgrade(self) -> bool:
+        """Return whether a downgrade that starts a rebalance stores what each member holds. Kafka stores its target."""
+        return True
 
     def cancels_timers_at_downgrade(self) -> bool:
         """Return whether a downgrade ends the time that a classic member has to rejoin. In Kafka it runs on."""

@@ -77,6 +77,7 @@ SHOWN_EARLIER = {
 #: The same for the schedule's own seed alone. The first is the harm of REMOVED-LEADER-STAYS, which follows its own.
 BROKEN_BY_OWN_SEED = {
     "ONLY-VOTER-AWAY": "EventuallyUnfenced",
+    "DOWNGRADE-FORGETS-OWNERS": "NoDoubleClientAssignment",
     "KAFKA-18137": "TxnAtomicity",
     "KAFKA-19163": "CommittedOffsetReadable",
     "KAFKA-19522": "NoFencedBrokerInIsr",
