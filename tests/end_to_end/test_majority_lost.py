@@ -23,6 +23,13 @@ def test_it_does_what_the_page_says() -> None:
     assert "majority-lost" in [excuse.reason for each in result.results for excuse in each.excused]
 
 
+def test_a_destroyed_majority_that_is_not_declared_is_unknown() -> None:
+    faults = asked(read_schedule(json.loads(SCHEDULE.replace(', "beyond": true', "")), "the page"))
+    result = run(replace(SPEC, faults=faults))
+    assert result.verdict == "unknown"
+    assert any("has made a recovery impossible" in gap.message for gap in result.gaps)
+
+
 def test_wiped_disks_do_not_make_the_quorum_dynamic() -> None:
     result = run(replace(SPEC, properties={}))
     assert not config_of(result.spec).kafka.quorum_dynamic

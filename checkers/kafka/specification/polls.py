@@ -181,7 +181,10 @@ class Polls:
         offsets = {
             own: at.offset for own, at in self._positions.items() if (own.consumer, own.group) == (consumer, group)
         }
-        for own in (Offset(group, partition, consumer) for partition in call.answer.partitions or call.answer.assigned):
+        named = call.answer.partitions or call.answer.assigned
+        # A simulated consumer without a listener shows only here that it has given up a partition.
+        names_all = self._header.shows_server_state and call.answer.consumer is None
+        for own in (Offset(group, partition, consumer) for partition in named):
             if own not in offsets and (furthest := self._furthest_start(own, call.answer)) is not None:
                 offsets[own] = furthest
         for own, offset in offsets.items():
@@ -190,7 +193,8 @@ class Polls:
             waiting = visible[following : following + 1]
             # A new member may first have to pass aborted records, one fetch at a time.
             has_moved = has_records or (own not in self._positions and bool(call.answer.advanced))
-            is_behind = not has_moved and any(one < self._end_before(own.key, call.asked) for one in waiting)
+            is_own = own.key in named or not names_all
+            is_behind = is_own and not has_moved and any(one < self._end_before(own.key, call.asked) for one in waiting)
             self.idle[own].append((call, is_behind))
 
     def _furthest_start(self, own: Offset, poll: Event) -> int | None:

@@ -39,6 +39,7 @@ DOUBTED = "ZK-NEW-TOPIC-SETTINGS"
 STUCK, ENDS = "REASSIGNMENT-STUCK", "ReassignmentEnds"
 RAISES_AS_RELEASED = f"""{LAST}
 class Assumes(Partition):
+ waives = ["NoMoreDowntime"]
  def counts_for_high_watermark(self, replica):
   assert not self.metadata_replaces_isr(self.partition_epoch)
   return True"""

@@ -26,6 +26,7 @@ from fencepost.harness.java.kafka_code.measurement import Measurement
 from fencepost.harness.java.kafka_code.part import Act
 from fencepost.harness.java.programs import compile_java
 from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
+from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.questions.controller_flaws import FlawSearch
 from fencepost.harness.judging.run import run
@@ -188,7 +189,7 @@ def test_a_flaw_explains_only_later_violations_of_its_object_that_need_no_patch(
         extra_runs = ExtraRuns(result.events)
         if other is not None:
             extra_runs.of = lambda _: other
-        return FlawSearch(stuck, extra_runs, [act], ()).flaws()[subject]
+        return FlawSearch(Examination(stuck), extra_runs, [act], ()).flaws()[subject]
 
     passed = ExtraRun(result.spec, "valid", is_whole=True)
     assert flaws(act := Act(1, STUCK, "orders-0")) == (STUCK,)

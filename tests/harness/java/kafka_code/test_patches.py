@@ -117,7 +117,7 @@ def test_an_unknown_constructor_argument_is_refused_by_its_name(fencepost):
     service = "GroupCoordinatorService"
     edits = (service, 299, "$", ", id -> true"), (service, 384, "$", ", java.util.function.Predicate<String> isGroupId")
     build(*edits, package="coordinator/group", module="group-coordinator")
-    code, out = fencepost(*RUN)
+    code, out = fencepost(*RUN, "--kafka-parts=coordinator")
     assert (code, f"no value for the parameter Predicate isGroupId of {service}" in out) == (254, True), out
 
 
@@ -160,7 +160,7 @@ def test_a_refactoring_is_valid_once_all_of_it_has_run(fencepost):
         (("ClusterControlManager", 334, ";", "; heartbeatManager.tracker();"), 2, "resignation: java.lang.NullPointer"),
         ((REPLICATION, 1469, "1", "0"), 1, "non-default inControlledShutdown at version 0"),
         ((REPLICATION, 1128, "continue", "break"), 2, "the response has 2 partitions, and its request had 4"),
-        ((REPLICATION, 709, "atomicOf", "of"), 2, "the most common result was TOPIC_ALREADY_EXISTS"),
+        ((REPLICATION, 709, "atomicOf", "of"), 1, "the most common result was TOPIC_ALREADY_EXISTS"),
     ],
     ids=["throws on resigning", "record cannot be written", "stops at a refused partition", "creation is not atomic"],
 )
