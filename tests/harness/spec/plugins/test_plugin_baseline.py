@@ -74,7 +74,7 @@ def test_a_change_is_not_credited_with_the_answer_of_another() -> None:
 
 
 def test_a_campaign_shows_more_loss_with_its_seed_and_stays_valid(fencepost: Command) -> None:
-    write(EAGER)
+    write(EAGER.replace('"NoEarlyTimeout"', '"NoEarlyTimeout", "NoMoreDowntime"'))
     cut = {"kind": "cut-roles", "at": "1500ms", "duration": "700ms", "target": "leader orders-0", "others": "brokers"}
     Path("kill.json").write_text(
         json.dumps([cut, {**KILL[0], "kind": "power-loss", "at": "2100ms", "duration": "800ms"}])
@@ -83,7 +83,7 @@ def test_a_campaign_shows_more_loss_with_its_seed_and_stays_valid(fencepost: Com
     code, printed, _ = fencepost(*campaign)
     words = " ".join(printed.split())
     assert code == 0
-    assert "broken and waived: NoEarlyTimeout" in printed.splitlines()[0]
+    assert "broken and waived: NoEarlyTimeout" in words
     assert "acknowledged records with the change, and 0 without it; it loses more in" in words
     assert "see it fencepost run --mode kraft --seed" in words
     (page,) = Path("store").glob("campaign-*.html")

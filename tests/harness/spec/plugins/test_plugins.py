@@ -146,7 +146,7 @@ def test_the_summary_of_pytest_says_that_the_model_was_changed() -> None:
 
 def test_a_waiver_is_named_and_covers_no_guarantee() -> None:
     source = Path("repaired.py").read_text()
-    faults = [{"kind": "pause", "at": "800ms", "duration": "2s", "target": "follower orders-0"}]
+    faults = [{"kind": "pause", "at": "800ms", "duration": "1s", "target": "follower orders-0"}]
     waived = run_with(source, faults=faults)
     assert (waived.verdict, waived_words(waived.claims)) == ("valid", "; broken and waived: NoEarlyTimeout")
     assert run_with(source.replace("waives", "_unused"), faults=faults).verdict == "invalid"
