@@ -15,7 +15,7 @@ from suite.soak_cases import soak_after
 
 from fencepost.harness.judging.run import run
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.options.planning import Purpose, plan_run
+from fencepost.harness.options.planning import plan_run
 from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.reading import spec_from_data
@@ -64,7 +64,7 @@ def test_a_shipped_procedure_passes(name):
 @pytest.mark.soak
 @pytest.mark.parametrize("name", procedures())
 def test_a_shipped_procedure_passes_with_a_fault_around_each_step(name):
-    spec = spec_of(Path(name), Purpose.CAMPAIGN)
+    spec = spec_of(Path(name), is_campaign=True)
     for seed in range(len(spec.procedure.steps)):
         result = run(replace(spec, seed=seed), is_one_of_many=True)
         assert result.spec.schedule[0].at_point.point == f"step:{seed + 1}"
@@ -73,7 +73,7 @@ def test_a_shipped_procedure_passes_with_a_fault_around_each_step(name):
 
 def test_a_generated_fault_waits_for_a_running_server():
     steps = [step(action, [1, 2, 3, 101, 102, 103]) for action in ("stop", "start")]
-    result = run(spec_of(written(steps[0], step("wait", for_="60s"), steps[1]), Purpose.CAMPAIGN), is_one_of_many=True)
+    result = run(spec_of(written(steps[0], step("wait", for_="60s"), steps[1]), is_campaign=True), is_one_of_many=True)
     assert_valid(result)
 
 
@@ -284,7 +284,7 @@ def test_a_step_reassigns_a_partition_while_the_first_broker_is_down():
 def test_a_campaign_shows_a_missing_wait_in_some_seeds():
     def verdicts(until):
         steps = [each for node in (101, 102, 103) for each in (step("format", node), step("start", node, until=until))]
-        spec = spec_of(written(*steps), Purpose.CAMPAIGN).with_schedule([])
+        spec = spec_of(written(*steps), is_campaign=True).with_schedule([])
         return {run(replace(spec, seed=seed), is_one_of_many=True).verdict for seed in range(3)}
 
     assert "invalid" in verdicts("started")

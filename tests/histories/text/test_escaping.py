@@ -61,10 +61,10 @@ def test_a_refusal_escapes_what_it_repeats(fencepost: Command) -> None:
     assert_harmless(out + err)
 
 
-def test_the_name_of_a_property_is_escaped(fencepost: Command) -> None:
+def test_a_property_with_control_characters_is_named_by_its_line(fencepost: Command) -> None:
     Path("server.properties").write_text("num.partitions=1\nplug\\u001b[2J\\u202ein=1\n")
     _, out, err = fencepost(
         "run", "--server-properties", "server.properties", "--duration", "1s", "--clients", 1, "--verbose"
     )
-    assert r"plug\x1b[2J\u202ein" in out
+    assert "the text at server.properties line 2" in out
     assert_harmless(out.removeprefix("VALID\n") + err)
