@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 
+from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.variants import timings_of
@@ -10,6 +11,10 @@ from fencepost.harness.results.analysis.baseline.words import much_worse_words
 from fencepost.harness.results.runs.extra_run import ExtraRun
 
 type _Figures = Mapping[Measure, int]
+_NOT_MEASURED = (
+    "the change serves clients much worse than its baseline, and a run with another timing gave no figures; "
+    "compare them in a campaign with eight or more runs"
+)
 
 
 def ask_whether_much_worse(run: Examination, baseline: ExtraRun | None, extra_runs: ExtraRuns) -> None:
@@ -24,8 +29,12 @@ def ask_whether_much_worse(run: Examination, baseline: ExtraRun | None, extra_ru
     for changed, unchanged in list(zip(timings_of(run.spec), timings_of(baseline.spec), strict=True))[1:]:
         if not _suspects(usual, own):
             return
-        own.append(extra_runs.of(changed, is_measured=True).measures)
-        usual.append(extra_runs.of(unchanged, is_measured=True).measures)
+        pair = [extra_runs.of(spec, is_measured=True) for spec in (changed, unchanged)]
+        if not all(one.measures for one in pair):
+            run.leave_open(GapKind.NOT_CHECKED, _NOT_MEASURED)
+            return
+        own.append(pair[0].measures)
+        usual.append(pair[1].measures)
     for measure, (worst, best) in _suspects(usual, own).items():
         words = much_worse_words(
             measure, worst, best, f"in each of {len(own)} timings (these are its best and Kafka's worst)"
@@ -34,7 +43,7 @@ def ask_whether_much_worse(run: Examination, baseline: ExtraRun | None, extra_ru
 
 
 def _suspects(usual: list[_Figures], own: list[_Figures]) -> dict[Measure, tuple[int, int]]:
-    """Return the baseline's worst figure and the change's best, where those differ much. A crash has no figures."""
+    """Return the baseline's worst figure and the change's best, where those differ much."""
     known = (measure for measure in HARMS if all(measure in figures for figures in (*usual, *own)))
     extremes = {one: (max(each[one] for each in usual), min(each[one] for each in own)) for one in known}
     return {measure: both for measure, both in extremes.items() if is_much_worse(measure, *both)}

@@ -492,7 +492,7 @@ def _strict_shares(counts: Counter[Count]) -> list[str]:
     shares = (
         (Count.STRICT_READS, Count.READS, "read", "could not be stale"),
         (Count.STRICT_ATTEMPTS, Count.ATTEMPTS, "attempt", "had to succeed"),
-        (Count.STRICT_FAILED_ATTEMPTS, Count.FAILED_ATTEMPTS, "failed attempt", "had no disturbance as an excuse"),
+        (Count.STRICT_FAILED_ATTEMPTS, Count.FAILED_ATTEMPTS, "failed attempt", "overlapped no disturbance"),
     )
     return [
         f"{counts[part]:,} of {count(counts[whole], noun)} {verb}"
