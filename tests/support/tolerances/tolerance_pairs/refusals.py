@@ -71,6 +71,21 @@ def sequence_at_the_leader_of_a_former_topic(is_wrong):
     return with_gap_after(history)
 
 
+@pair(causes.DELETED_TOPIC, REFUSAL)
+def sequence_at_a_deposed_leader_of_a_former_topic(is_wrong):
+    """Outside: that broker took the write itself."""
+    history = Recovered()
+    epoch = 0 if is_wrong else 1
+    if not is_wrong:
+        history.leads(2, epoch, (2, 3))
+    history.everyone_writes(epoch, "p0-0", nodes=(1, 2, 3) if is_wrong else (2, 3))
+    history.asks("produce", KEY, WRITE, result={}, leader_epoch=epoch)
+    for follower in (2, 3):
+        history.about("replica-stopped", follower, {"deleted": True}, leader_epoch=epoch)
+    history.recreates()
+    return with_gap_after(history)
+
+
 def resignation(paused: int, **header):
     history = WrittenHistory()
     history.header = {**Execution(RunSpec(seed=1, faults=[], workload=[])).header, **header}
