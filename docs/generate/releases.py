@@ -1,7 +1,8 @@
 """Generates `releases.md`."""
 
 from docs.generate.markdown import page, table
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import definitions

@@ -5,8 +5,9 @@ from collections.abc import Iterator
 from itertools import cycle
 
 from fencepost.harness.options.configuration_files import Configuration
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.further_settings import FurtherSettings, Reason, Scope, why_withheld
-from fencepost.harness.spec.run_spec import RunSpec, config_of, has_own_files
+from fencepost.harness.spec.run_spec import RunSpec, has_own_files
 from fencepost.histories.errors import InputError
 from fencepost.histories.tiered_storage import TIERED_BROKERS, TIERED_TOPIC
 from fencepost.model.configuration.checked import GivenProperties

@@ -20,12 +20,13 @@ from fencepost.harness.options.given import BESIDE_SCHEDULE, DEFAULT_CLIENTS, NO
 from fencepost.harness.options.plugin_option import with_plugins
 from fencepost.harness.options.stored_run import with_typed_options
 from fencepost.harness.options.stored_schedule import with_generated_faults
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.fault_times import long_enough
 from fencepost.harness.spec.generators.own_workload import with_own_operations
 from fencepost.harness.spec.generators.procedure_faults import kinds_around_steps
 from fencepost.harness.spec.given_settings import following_settings
 from fencepost.harness.spec.reading import spec_from_data
-from fencepost.harness.spec.run_spec import TESTED_PROGRAM, RunSpec, config_of
+from fencepost.harness.spec.run_spec import TESTED_PROGRAM, RunSpec
 from fencepost.harness.spec.schedules.schedule_file import (
     GivenSchedule,
     Simulation,

@@ -9,7 +9,9 @@ has them, and None if they will be generated. `draw_from` is the value of `--fau
 
 from fencepost.harness.options.configuration_files import consumer_options, named
 from fencepost.harness.options.given import SimulationOptions
-from fencepost.harness.spec.run_spec import PLAIN, RunSpec, config_of, uses_transactions
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import uses_transactions
+from fencepost.harness.spec.run_spec import PLAIN, RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.workload import Op

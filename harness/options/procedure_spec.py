@@ -16,11 +16,12 @@ from fencepost.harness.options.configuration_files import Configuration, mode_of
 from fencepost.harness.options.formats.yaml_tree import text_at
 from fencepost.harness.options.given import SimulationOptions
 from fencepost.harness.runtime.text.name_lists import some
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.procedure import CANARY
 from fencepost.harness.spec.procedures.account import InputAccount, falling_retention
 from fencepost.harness.spec.procedures.reading import StepReader, read_metadata_level, setting_text
 from fencepost.harness.spec.procedures.releases import other_release
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC

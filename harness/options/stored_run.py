@@ -11,14 +11,10 @@ from typing import Any
 from fencepost.harness.options.configuration_files import Configuration
 from fencepost.harness.options.given import DEFAULT_CLIENTS, NO_BUG, SimulationOptions
 from fencepost.harness.options.option_effects import OF_MEMBERS
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.generators.clients import sent_as_configured
-from fencepost.harness.spec.run_spec import (
-    PLAIN,
-    TRANSACTIONS,
-    RunSpec,
-    config_of,
-)
+from fencepost.harness.spec.run_spec import PLAIN, TRANSACTIONS, RunSpec
 from fencepost.harness.spec.stored_changes import SETTINGS, kind_of_workload
 from fencepost.harness.spec.topics import TOPICS
 from fencepost.histories.errors import InputError

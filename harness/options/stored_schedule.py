@@ -5,12 +5,9 @@ are generated again, which gives the same run only with the same seed and option
 """
 
 from fencepost.harness.simulation.execution import complete
+from fencepost.harness.spec.configuration import config_of, with_required_quorum
 from fencepost.harness.spec.generated_cluster import with_generated_cluster
-from fencepost.harness.spec.run_spec import (
-    RunSpec,
-    config_of,
-    with_required_quorum,
-)
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.nemesis.core.faults import Fault
 

@@ -28,6 +28,8 @@ from fencepost.harness.simulation.procedure_progress import ProcedureProgress
 from fencepost.harness.simulation.procedure_setup import node_config, procedure_in_header, slowest_recovery_us
 from fencepost.harness.simulation.recovered import has_recovered, have_converged
 from fencepost.harness.spec.as_released import exact_release
+from fencepost.harness.spec.configuration import config_of, with_required_quorum
+from fencepost.harness.spec.contents import forced_in_header, uses_transactions
 from fencepost.harness.spec.generated_cluster import given_producer_properties, with_generated_cluster
 from fencepost.harness.spec.generators.clients import (
     brought_forward,
@@ -41,14 +43,7 @@ from fencepost.harness.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.spec.operations.reading import workload_in_header
 from fencepost.harness.spec.plugins.plugin import running
 from fencepost.harness.spec.procedures.nemesis import RunNemesis
-from fencepost.harness.spec.run_spec import (
-    ON_ZOOKEEPER,
-    RunSpec,
-    config_of,
-    forced_in_header,
-    uses_transactions,
-    with_required_quorum,
-)
+from fencepost.harness.spec.run_spec import ON_ZOOKEEPER, RunSpec
 from fencepost.harness.spec.shape_checks import reports_rebalances
 from fencepost.harness.spec.timing import (
     FINAL_ROUNDS,

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from fencepost.harness.spec.configuration import SHORTCUTS
 from fencepost.harness.spec.plugins.attributes import assigned_private_attributes
 from fencepost.harness.spec.plugins.faults import python_name, selected_faults
 from fencepost.harness.spec.plugins.plugin import (
@@ -13,7 +14,7 @@ from fencepost.harness.spec.plugins.plugin import (
     plugin_options,
     waived_rules,
 )
-from fencepost.harness.spec.run_spec import SHORTCUTS, WORKLOADS, RunSpec
+from fencepost.harness.spec.run_spec import WORKLOADS, RunSpec
 from fencepost.histories.errors import InputError, PluginError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header

@@ -3,7 +3,8 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
-from fencepost.harness.spec.run_spec import MAX_DURATION_US, RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import MAX_DURATION_US, RunSpec
 from fencepost.harness.spec.schedule_checks import topology_of
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import UNTIL_HEALED_US

@@ -16,12 +16,8 @@ except for those in `fixed`.
 from collections.abc import Mapping
 from dataclasses import replace
 
-from fencepost.harness.spec.features import Feature, features_of, kinds_of_features
-from fencepost.harness.spec.plugins.plugin import functions_in
-from fencepost.harness.spec.run_spec import (
-    ON_ZOOKEEPER,
-    RunSpec,
-    config_of,
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import (
     features_in,
     has_kafkas_coordinator,
     has_role_episodes,
@@ -31,6 +27,9 @@ from fencepost.harness.spec.run_spec import (
     uses_transactions,
     varies_clients,
 )
+from fencepost.harness.spec.features import Feature, features_of, kinds_of_features
+from fencepost.harness.spec.plugins.plugin import functions_in
+from fencepost.harness.spec.run_spec import ON_ZOOKEEPER, RunSpec
 from fencepost.harness.spec.setting_ranges import (
     COARSE_VALUES,
     COMPACTION_RANGES,

@@ -7,8 +7,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import GENERATED
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN

@@ -2,15 +2,10 @@
 
 from collections.abc import Iterable
 
+from fencepost.harness.spec.configuration import config_of, with_required_quorum
+from fencepost.harness.spec.contents import fault_kinds, features_in, uses_tiered_topics
 from fencepost.harness.spec.features import Feature
-from fencepost.harness.spec.run_spec import (
-    RunSpec,
-    config_of,
-    fault_kinds,
-    features_in,
-    uses_tiered_topics,
-    with_required_quorum,
-)
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.model.configuration.known import DYNAMIC_QUORUM
 from fencepost.nemesis.generators.selection import ALL

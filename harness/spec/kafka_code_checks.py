@@ -4,8 +4,10 @@ from dataclasses import replace
 
 from fencepost.harness.java.kafka_code.choice import Part, part_words
 from fencepost.harness.spec.as_released import exact_release
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import uses_share_groups
 from fencepost.harness.spec.plugins.plugin import changes_in
-from fencepost.harness.spec.run_spec import RunSpec, config_of, require_kraft, uses_share_groups
+from fencepost.harness.spec.run_spec import RunSpec, require_kraft
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import MASKED
 from fencepost.model.bugs.catalogue import find_bug

@@ -12,54 +12,38 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.java.kafka_code.choice import KafkaCode, NoBridgeError, Part, parts_in
+from fencepost.harness.java.kafka_code.choice import KafkaCode, NoBridgeError, parts_in
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.spec.abilities import OF_MODEL, Abilities, of_whole_kafka
-from fencepost.harness.spec.features import Feature, features_of
 from fencepost.harness.spec.further_settings import FurtherSettings
-from fencepost.harness.spec.operations.kinds import OF_SHARE_GROUPS, TRANSACTIONAL
 from fencepost.harness.spec.operations.reading import read_operations
 from fencepost.harness.spec.plugins.faults import with_prefixes
 from fencepost.harness.spec.plugins.parts import RunInfo
-from fencepost.harness.spec.plugins.plugin import Plugin, change_names, load_plugins, plugin_options, with_given
-from fencepost.harness.spec.shape_checks import RACK_FIELDS, check_groups
+from fencepost.harness.spec.plugins.plugin import Plugin, load_plugins, plugin_options, with_given
+from fencepost.harness.spec.shape_checks import RACK_FIELDS
 from fencepost.harness.spec.stored_list import StoredList
 from fencepost.harness.spec.whole_kafka import Followed, Inspection, WholeKafka
 from fencepost.histories.errors import InputError
-from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.histories.group_partitions import ABSOLUTE, MASKED, CoordinatorHash
-from fencepost.histories.header import Header
+from fencepost.histories.group_partitions import ABSOLUTE, CoordinatorHash
 from fencepost.histories.modes import Mode
 from fencepost.histories.text.durations import as_us
-from fencepost.histories.tiered_storage import STORE_ID, TIERED_BROKERS, TIERED_TOPIC, is_on
 from fencepost.histories.user_rule import UserRule, with_code
 from fencepost.histories.workload import Op
 from fencepost.model.bugs.affected import numbers_of
-from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.effective import (
     AS_CONFIGURED,
     SHORTENED,
-    EffectiveConfig,
-    effective_config,
 )
 from fencepost.model.configuration.known import (
-    DYNAMIC_QUORUM,
-    GROUP_PROTOCOLS,
     KAFKA_VERSION,
     RELEASES,
-    TRANSACTION_VERSION,
 )
 from fencepost.model.configuration.releases import Release, listed_release, named_release, release_in
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.procedures.steps import Procedure
-from fencepost.model.protocol.consumer_group import CLASSIC
 from fencepost.nemesis.core.faults import Fault, schedule_data
-from fencepost.nemesis.generators.registry import SINGLE_SEED
-from fencepost.nemesis.generators.role_episodes import ROLE_SEEDS
-from fencepost.nemesis.generators.selection import ALL, use_of
-from fencepost.nemesis.generators.themes import LEAST_NODES, PERIOD, Theme, is_selected, theme_of
-from fencepost.nemesis.kinds.store import STORE_KINDS
+from fencepost.nemesis.generators.selection import ALL
 from fencepost.nemesis.schedule.reading import parse_fault
 
 #: Version 2 adds `whole_kafka`, `further_settings`, `expects_failure` and `has_program`. A spec without them has 1.
@@ -74,8 +58,6 @@ NO_PARTS = "--kafka-parts: cannot be used with whole Kafka, in which all parts a
 #: The kinds of generated workload.
 PLAIN, TRANSACTIONS, SHARE, TIERED = "plain", "transactions", "share", "tiered"
 WORKLOADS = (PLAIN, TRANSACTIONS, SHARE, TIERED)
-SHORTCUTS = "fencepost.shortcuts"
-_MASKED_HASH = "fencepost.coordinator.hash.masked"
 #: The modes that have ZooKeeper servers.
 ON_ZOOKEEPER = ("zk", "migration")
 #: The default length of the fault phase. A generated schedule has the same number of faults at any length, so it is
@@ -87,8 +69,6 @@ MIN_DURATION_US = 1_000_000
 MAX_DURATION_US = 24 * 3600 * 1_000_000
 #: A profile is a set of default settings. These two have shortened timeouts.
 _SHORT_TIMES = ("campaign", SHORTENED)
-#: With these, the local segments of tiered topics are deleted within a run of the campaign profile.
-_QUICK_RETENTION = {"log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "200"}
 
 
 @dataclass(frozen=True)
@@ -446,164 +426,3 @@ def has_short_timeouts(spec: RunSpec) -> bool:
 def names_own_workload(spec: RunSpec) -> bool:
     """Return whether `workload_kind` is a file or a plugin's workload."""
     return spec.workload_kind not in ("", *WORKLOADS)
-
-
-def features_in(spec: RunSpec) -> list[Feature]:
-    """Return the features of the spec's seed that its engine has. They apply if the seed chooses the cluster."""
-    lacked = spec.abilities.lacked_features
-    return [feature for feature in features_of(spec.mode, spec.seed) if feature not in lacked]
-
-
-def theme_in(spec: RunSpec) -> Theme | None:
-    """Return the theme of the spec's seed, if it generates the faults and the workload, and the cluster allows that."""
-    is_generated = spec.faults is None and spec.workload is None and spec.procedure is None
-    theme = theme_of(spec.seed) if is_generated and (spec.draws_cluster or spec.keeps_theme) else None
-    if theme is None or spec.shape.brokers < LEAST_NODES:
-        return None
-    if theme == Theme.CONTROLLER and spec.mode == "kraft" and spec.shape.controllers < LEAST_NODES:
-        return None
-    return theme if is_selected(theme, spec.draw_from, spec.mode) else None
-
-
-def has_role_episodes(spec: RunSpec) -> bool:
-    """Return whether the seed begins with role episodes. They take risks that the user's own cluster may not have."""
-    is_generated = spec.faults is None and spec.workload is None and spec.procedure is None and spec.draws_cluster
-    is_default = ALL in spec.draw_from.split(",") and not names_own_workload(spec)
-    return is_generated and is_default and spec.mode != "migration" and spec.seed % PERIOD in ROLE_SEEDS
-
-
-def uses_transactions(spec: RunSpec) -> bool:
-    """Return whether the spec's workload has transactions, or will have them when it is generated."""
-    if spec.workload is not None:
-        return any(operation.f in TRANSACTIONAL for operation in spec.operations)
-    if spec.workload_kind not in ("", SHARE, TIERED):
-        return spec.workload_kind == TRANSACTIONS
-    if spec.producer_properties.get("transactional.id"):
-        return True
-    # Nobody has asked for transactions, so the seed decides. The consumers before Kafka 0.9 cannot have any.
-    is_chosen = spec.draws_cluster and Feature.TRANSACTIONS in features_in(spec)
-    if not spec.draws_cluster and theme_in(spec) == Theme.PRODUCER:
-        # The user's own files and producers need not be fit for transactions.
-        is_chosen = spec.profile == "campaign" and not spec.producer_properties and not spec.workload_kind
-    return is_chosen and not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
-
-
-def has_kafkas_coordinator(spec: RunSpec) -> bool:
-    """Return whether Kafka's own classes coordinate the groups."""
-    return spec.kafka_code is not None and Part.COORDINATOR in spec.kafka_code.parts
-
-
-def uses_share_groups(spec: RunSpec) -> bool:
-    """Return whether the spec's workload has share groups, or will have them when it is generated."""
-    if spec.workload is not None:
-        return any(operation.f in OF_SHARE_GROUPS for operation in spec.operations)
-    if spec.workload_kind:
-        return spec.workload_kind == SHARE
-    is_chosen = spec.draws_cluster and Feature.SHARE_GROUPS in features_in(spec)
-    if has_kafkas_coordinator(spec):
-        return False
-    return is_chosen and (spec.release is None or spec.release.has_share_groups)
-
-
-def uses_tiered_topics(spec: RunSpec) -> bool:
-    """Return whether the spec's workload makes topics tiered, or will when it is generated."""
-    if spec.workload is not None:
-        return any(
-            operation.name == TIERED_TOPIC or is_on(operation.configs.get(TIERED_TOPIC))
-            for operation in spec.operations
-        )
-    if spec.workload_kind:
-        return spec.workload_kind == TIERED
-    if spec.mode == "kraft" and any(kind in STORE_KINDS for kind in spec.draw_from.split(",")):
-        return True
-    return spec.draws_cluster and Feature.TIERED_STORAGE in features_in(spec)
-
-
-def _with_tiered_storage(spec: RunSpec, servers: dict[str, str]) -> dict[str, str]:
-    """Return the servers' settings with tiered storage if the topics need it. The model has it only in KRaft mode."""
-    is_needed = uses_tiered_topics(spec) or is_on(spec.topic_config.get(TIERED_TOPIC))
-    if spec.mode != "kraft":
-        if is_needed:
-            raise InputError("tiered topics are simulated only in KRaft mode; use --mode kraft")
-        return {name: value for name, value in servers.items() if name != TIERED_BROKERS}
-    if is_needed:
-        servers = {TIERED_BROKERS: "true", **(_QUICK_RETENTION if spec.profile == "campaign" else {}), **servers}
-        if not is_on(servers[TIERED_BROKERS]):
-            raise InputError(f"{TIERED_BROKERS}=false: the run has tiered topics; remove that setting")
-    if is_on(servers.get(TIERED_BROKERS)) and STORE_ID in (*spec.shape.broker_ids(), *spec.shape.controller_ids()):
-        raise InputError(f"node.id={STORE_ID}: the simulated store of tiered storage has that id; use another")
-    return servers
-
-
-def varies_clients(seed: int) -> bool:
-    """Return whether the seed may choose a way to rebalance.
-
-    One seed in five may not: it is reserved for repeating a single hand-written sequence of faults.
-    """
-    return use_of(seed) != SINGLE_SEED
-
-
-def config_of(spec: RunSpec) -> EffectiveConfig:
-    """Return the effective configuration of a run. Raises InputError if settings contradict each other."""
-    if spec.mode != "zk" and spec.consumer_config:
-        name, value = next(iter(spec.consumer_config.items()))
-        raise InputError(f"{name}={value}: this consumer needs ZooKeeper; use it with --mode zk")
-    if (spec.mode != "kraft" or (spec.release and not spec.release.has_share_groups)) and uses_share_groups(spec):
-        raise InputError("share groups need KRaft and Kafka 4.1 or later; use --mode kraft and such a --kafka-version")
-    # The `..._with` functions add the settings that the enabled bugs need.
-    consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
-    servers = _with_tiered_storage(spec, kafka_config_with(spec.bugs, spec.mode, spec.properties))
-    if (release := spec.release) is not None:
-        servers = release.with_defaults(servers)
-    if spec.mode in ON_ZOOKEEPER and int(servers.setdefault(TRANSACTION_VERSION, "1")) > 1:
-        raise InputError(
-            f"{TRANSACTION_VERSION}={servers[TRANSACTION_VERSION]}: this needs Kafka 4.0, which has no "
-            "ZooKeeper; use it with --mode kraft"
-        )
-    if spec.mode in ON_ZOOKEEPER:
-        servers[GROUP_PROTOCOLS] = CLASSIC  # Kafka 3.9 has the other protocol only as a preview in KRaft mode
-    if change_names(spec.plugins):
-        servers[SHORTCUTS] = "false"  # a change can read the state that a shortcut updates late
-    if spec.coordinator_hash == MASKED:
-        servers[_MASKED_HASH] = "true"
-    config = effective_config(
-        spec.profile,
-        servers,
-        spec.shape.brokers,
-        consumer,
-        spec.zookeeper_properties,
-        spec.producer_properties,
-        consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties),
-    )
-    check_groups(config, spec.mode, ())
-    return config
-
-
-def with_required_quorum(spec: RunSpec) -> RunSpec:
-    """Return the spec with a dynamic quorum if its faults change the voters. A setting of the user is kept."""
-    if spec.mode != "kraft" or DYNAMIC_QUORUM in spec.properties:
-        return spec
-    if not any(has_trait(kind, Trait.CHANGES_VOTERS) for kind in fault_kinds(spec)):
-        return spec
-    return replace(spec, properties={**spec.properties, DYNAMIC_QUORUM: "true"})
-
-
-def fault_kinds(spec: RunSpec) -> list[str]:
-    """Return the kinds of the spec's faults, or the entries of `--faults` if the faults are yet to be generated."""
-    names = spec.draw_from.split(",") if spec.faults is None else [fault.kind for fault in spec.schedule]
-    return list(dict.fromkeys(map(str.strip, names)))
-
-
-def forced_in_header(faults: Sequence[Fault]) -> Header:
-    """Return the header fields that tell the checkers which faults had to happen, and which may destroy data."""
-    return Header(
-        asked=sorted({fault.kind for fault in faults if fault.asked}),
-        beyond=sorted({fault.kind for fault in faults if fault.beyond}),
-        scheduled_faults=len(faults),
-        until_points=[
-            (position, fault.until.point)
-            for position, fault in enumerate(faults)
-            if fault.until and not fault.is_generated
-        ],
-        requested_faults=[position for position, fault in enumerate(faults) if fault.is_required],
-    )

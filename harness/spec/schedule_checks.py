@@ -4,12 +4,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.procedures.validation import all_settings
-from fencepost.harness.spec.run_spec import (
-    ON_ZOOKEEPER,
-    RunSpec,
-    config_of,
-)
+from fencepost.harness.spec.run_spec import ON_ZOOKEEPER, RunSpec
 from fencepost.harness.spec.topics import EXTRA_TOPICS, PARTITIONS, TOPICS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC

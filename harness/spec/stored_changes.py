@@ -2,18 +2,10 @@
 
 from collections.abc import Iterator
 
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import uses_share_groups, uses_tiered_topics, uses_transactions
 from fencepost.harness.spec.generators.final_reads import with_final_reads
-from fencepost.harness.spec.run_spec import (
-    PLAIN,
-    SHARE,
-    TIERED,
-    TRANSACTIONS,
-    RunSpec,
-    config_of,
-    uses_share_groups,
-    uses_tiered_topics,
-    uses_transactions,
-)
+from fencepost.harness.spec.run_spec import PLAIN, SHARE, TIERED, TRANSACTIONS, RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.histories.text.durations import duration
 from fencepost.histories.text.plurals import count

@@ -7,19 +7,15 @@ and begins the message.
 from dataclasses import replace
 from typing import Any
 
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import uses_transactions
 from fencepost.harness.spec.fault_times import ready_at
 from fencepost.harness.spec.generators.generation import groups_of
 from fencepost.harness.spec.generators.own_workload import with_own_operations
 from fencepost.harness.spec.given_settings import with_producer_fields
 from fencepost.harness.spec.operations.reading import read_operations
 from fencepost.harness.spec.procedures.validation import check_procedure
-from fencepost.harness.spec.run_spec import (
-    MAX_DURATION_US,
-    MIN_DURATION_US,
-    RunSpec,
-    config_of,
-    uses_transactions,
-)
+from fencepost.harness.spec.run_spec import MAX_DURATION_US, MIN_DURATION_US, RunSpec
 from fencepost.harness.spec.schedule_checks import check_schedule_fits
 from fencepost.harness.spec.shape_checks import check_assignments, check_groups, check_racks, check_shape
 from fencepost.harness.spec.stored_list import StoredList

@@ -19,7 +19,8 @@ from functools import partial
 from typing import Any, Self
 
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.spec.run_spec import config_of, forced_in_header, with_required_quorum
+from fencepost.harness.spec.configuration import config_of, with_required_quorum
+from fencepost.harness.spec.contents import forced_in_header
 from fencepost.harness.spec.timing import phases
 from fencepost.harness.spec.validation import check_spec
 from fencepost.harness.wire.broker.api import MalformedFrame, request_frames

@@ -6,7 +6,8 @@ import pytest
 from kafka_configs import RELEASES, answers, definitions
 from suite.prerequisites import report_missing
 
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import RELEASE_OF_MODE, SCOPES, known_names, server_fields

@@ -8,7 +8,8 @@ import pytest
 from suite.locations import ROOT
 
 from fencepost.harness.judging.run import run
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.schedule_file import asked, read_schedule
 
 PAGE = (ROOT / "docs" / "clusters" / "migrate.md").read_text(encoding="utf-8")

@@ -3,9 +3,10 @@
 from collections import Counter
 
 from benchmarks.feature_pairs import pairs_of, select
+from fencepost.harness.spec.contents import uses_tiered_topics, uses_transactions
 from fencepost.harness.spec.features import Feature
 from fencepost.harness.spec.generated_cluster import expires_offsets
-from fencepost.harness.spec.run_spec import RunSpec, uses_tiered_topics, uses_transactions
+from fencepost.harness.spec.run_spec import RunSpec
 
 CANDIDATES = {seed: pairs_of("kraft", seed) for seed in range(1500)}
 

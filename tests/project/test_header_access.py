@@ -7,7 +7,8 @@ from typing import get_args
 from suite.locations import ROOT
 
 from fencepost.checkers.kafka.application.header import ApplicationHeader
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.header import Header, TimingName
 from fencepost.model.configuration.known import modelled_fields, old_consumer_fields, zookeeper_fields
 

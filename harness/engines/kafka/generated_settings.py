@@ -10,10 +10,12 @@ from fencepost.harness.engines.kafka.model_settings import as_whole_time
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.engines.kafka.slow_polls import with_slow_polls
 from fencepost.harness.engines.servers.kafka_servers import known
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import theme_in
 from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.generated_cluster import GENERATED, with_generated_cluster
 from fencepost.harness.spec.obstacles.virtual_obstacles import settings_of_model, within_range, without_settings
-from fencepost.harness.spec.run_spec import RunSpec, config_of, default_duration_us, theme_in
+from fencepost.harness.spec.run_spec import RunSpec, default_duration_us
 from fencepost.harness.spec.setting_ranges import CONSUMER_RANGES, Ranges, random_settings
 from fencepost.model.configuration.effective import KAFKA_TIMEOUTS, SHORTENED_BY
 from fencepost.model.configuration.known import server_fields

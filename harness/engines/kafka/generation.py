@@ -9,11 +9,12 @@ from fencepost.harness.engines.kafka.principals import IS_OPEN, denial, principa
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.engines.servers.clients.workload import group_descriptions, sized_write
 from fencepost.harness.engines.servers.node_settings import AUTHORIZER
+from fencepost.harness.spec.configuration import config_of, with_required_quorum
 from fencepost.harness.spec.generators.generation import complete, suited_to_settings
 from fencepost.harness.spec.generators.invalid_requests import NO_BROKER
 from fencepost.harness.spec.generators.own_workload import with_own_operations
 from fencepost.harness.spec.obstacles.virtual_obstacles import refuse_obstacles
-from fencepost.harness.spec.run_spec import RunSpec, config_of, with_required_quorum
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import Phases, phases
 from fencepost.harness.spec.topics import TOPICS
 from fencepost.harness.spec.validation import in_stored_form

@@ -1,7 +1,8 @@
 """Translates the model's configuration into the settings and feature levels of Kafka's servers."""
 
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.obstacles.virtual_obstacles import ELIGIBLE_LEADERS, UNUSED_FEATURES
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.known import TRANSACTION_VERSION, client_fields, definitions
 from fencepost.model.configuration.modelled import assignor_names
 from fencepost.model.configuration.releases import ELR_FEATURE

@@ -34,8 +34,9 @@ from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.signals import deferred
 from fencepost.harness.simulation.plugin_use import check_plugins, plugins_in_header
+from fencepost.harness.spec.contents import uses_share_groups, uses_transactions
 from fencepost.harness.spec.operations.reading import workload_in_header
-from fencepost.harness.spec.run_spec import SHARE, RunSpec, uses_share_groups, uses_transactions
+from fencepost.harness.spec.run_spec import SHARE, RunSpec
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY

@@ -9,10 +9,12 @@ from fencepost.harness.engines.kafka.share_groups import PERSISTER_US, share_set
 from fencepost.harness.engines.servers.connection.consumer_settings import FETCH_BYTES, SUPPORTED
 from fencepost.harness.engines.servers.kafka_servers import known
 from fencepost.harness.engines.servers.node_settings import FEW_THREADS, NEEDED, given_settings, replaced_in
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import uses_share_groups
 from fencepost.harness.spec.further_settings import Reason
 from fencepost.harness.spec.generated_cluster import GENERATED, given_producer_properties
 from fencepost.harness.spec.obstacles.virtual_obstacles import OF_STORAGE
-from fencepost.harness.spec.run_spec import RunSpec, config_of, has_own_files, uses_share_groups
+from fencepost.harness.spec.run_spec import RunSpec, has_own_files
 from fencepost.harness.spec.timing import recovery_period_us, recovery_us, steps_us
 from fencepost.harness.spec.whole_kafka import WholeKafka
 from fencepost.histories.header import RecoveryPart

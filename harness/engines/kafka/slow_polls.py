@@ -8,8 +8,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 from enum import Flag, auto
 
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import theme_in
 from fencepost.harness.spec.generated_cluster import GENERATED
-from fencepost.harness.spec.run_spec import RunSpec, config_of, theme_in
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.effective import SHORTENED_BY
 from fencepost.model.configuration.known import client_fields
 from fencepost.model.configuration.modelled import ClientConfig

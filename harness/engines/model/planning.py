@@ -5,12 +5,13 @@ from dataclasses import replace
 from fencepost.harness.engines.request import Plan, Request, failure_in
 from fencepost.harness.java.kafka_code.choice import NoBridgeError, is_version, other_build
 from fencepost.harness.spec.as_released import as_released, exact_release, repaired
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.final_reads import with_final_reads
 from fencepost.harness.spec.generators.queues import in_queues
 from fencepost.harness.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.spec.obstacles.virtual_obstacles import some_of
 from fencepost.harness.spec.operations.kinds import OF_JAVA
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
 from fencepost.harness.spec.timing import phases
 from fencepost.histories.errors import InputError

@@ -14,7 +14,7 @@ from typing import Protocol, runtime_checkable
 from fencepost.harness.engines.servers.cluster import RealCluster
 from fencepost.harness.engines.servers.redaction import RedactedError, redacted
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.spec.run_spec import forced_in_header
+from fencepost.harness.spec.contents import forced_in_header
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait

@@ -12,8 +12,9 @@ from fencepost.harness.engines.servers.node_settings import FEW_THREADS, NEEDED
 from fencepost.harness.engines.servers.server_host import ServerHost
 from fencepost.harness.java.exceptions import first_exception
 from fencepost.harness.java.properties import write_properties
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.further_settings import Reason
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.modes import Mode

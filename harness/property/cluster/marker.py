@@ -18,10 +18,11 @@ from fencepost.harness.results.runs.on_real_brokers import OLDEST_RELEASE
 from fencepost.harness.results.runs.rule_files import rules_of
 from fencepost.harness.simulation.plugin_use import private_notes
 from fencepost.harness.spec.as_released import as_released
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.own_workload import with_own_operations
 from fencepost.harness.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.spec.plugins.plugin import Plugin, load_plugins
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.shape_checks import check_shape
 from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import FencepostError, InputError

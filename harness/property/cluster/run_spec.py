@@ -16,6 +16,8 @@ from fencepost.harness.property.strategies.campaign_runs import CampaignRun, cam
 from fencepost.harness.property.strategies.clusters import GeneratedFaults, spec_for
 from fencepost.harness.property.strategies.operations import ClientOperation, framed
 from fencepost.harness.simulation.plugin_use import is_unused, unused_parts
+from fencepost.harness.spec.configuration import with_required_quorum
+from fencepost.harness.spec.contents import uses_share_groups, uses_tiered_topics, uses_transactions
 from fencepost.harness.spec.fault_times import long_enough, ready_at, ready_with_files
 from fencepost.harness.spec.given_settings import OF_PRODUCER, following_settings, with_producer_fields
 from fencepost.harness.spec.operations.reading import read_written
@@ -26,10 +28,6 @@ from fencepost.harness.spec.run_spec import (
     TRANSACTIONS,
     RunSpec,
     names_own_workload,
-    uses_share_groups,
-    uses_tiered_topics,
-    uses_transactions,
-    with_required_quorum,
 )
 from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
 from fencepost.histories.errors import InputError

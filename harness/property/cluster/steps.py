@@ -23,10 +23,12 @@ from fencepost.harness.simulation.cluster_state import ClusterState
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.running_state import ReadOnly, RunningState
 from fencepost.harness.simulation.stepping import advance_until
+from fencepost.harness.spec.configuration import with_required_quorum
+from fencepost.harness.spec.contents import uses_tiered_topics
 from fencepost.harness.spec.generators.clients import membership
 from fencepost.harness.spec.generators.framing import framed_from
 from fencepost.harness.spec.operations.reading import read_written
-from fencepost.harness.spec.run_spec import RunSpec, uses_tiered_topics, with_required_quorum
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import COMPLETIONS, FAULT, Event
 from fencepost.histories.fault_traits import UNTIL_HEALED_US

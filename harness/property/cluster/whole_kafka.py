@@ -25,11 +25,12 @@ from fencepost.harness.property.defaults import TOPICS
 from fencepost.harness.property.examples import note_run
 from fencepost.harness.property.strategies.clusters import GeneratedFaults
 from fencepost.harness.property.strategies.operations import ClientOperation
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.generation import complete
 from fencepost.harness.spec.obstacles.virtual_obstacles import refuse_obstacles, without_obstacles
 from fencepost.harness.spec.operations.reading import read_written
 from fencepost.harness.spec.reading import spec_from_data
-from fencepost.harness.spec.run_spec import RunSpec, config_of, on_release, real_releases
+from fencepost.harness.spec.run_spec import RunSpec, on_release, real_releases
 from fencepost.harness.spec.schedules.schedule_file import is_spec
 from fencepost.harness.spec.timing import phases
 from fencepost.histories.errors import InputError

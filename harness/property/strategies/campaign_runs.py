@@ -15,10 +15,11 @@ from hypothesis import strategies as st
 from fencepost.harness.property.defaults import BEGIN_US, SIZES, ClusterSettings
 from fencepost.harness.property.strategies.random_source import part_of
 from fencepost.harness.property.untraced import untraced
+from fencepost.harness.spec.configuration import config_of, with_required_quorum
 from fencepost.harness.spec.generated_cluster import with_generated_cluster
 from fencepost.harness.spec.generators.clients import Operations, membership
 from fencepost.harness.spec.generators.generation import complete
-from fencepost.harness.spec.run_spec import RunSpec, config_of, with_required_quorum
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.harness.spec.topics import PARTITIONS, TOPICS
 from fencepost.histories.workload import Op

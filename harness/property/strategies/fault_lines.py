@@ -9,9 +9,10 @@ from typing import NamedTuple
 from hypothesis import strategies as st
 
 from fencepost.harness.property.defaults import BEGIN_US
+from fencepost.harness.spec.configuration import with_required_quorum
 from fencepost.harness.spec.fault_times import length_us, long_enough, ready_at
 from fencepost.harness.spec.plugins.faults import own_names
-from fencepost.harness.spec.run_spec import RunSpec, with_required_quorum
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import UNTIL_HEALED_US

@@ -28,7 +28,8 @@ from fencepost.harness.property.strategies.random_source import SEEDS, Hypothesi
 from fencepost.harness.runtime.frameworks.of_hypothesis import draw_chance
 from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.spec.abilities import unsupported_in
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.harness.spec.virtual_points import has_counterpart
 from fencepost.histories.errors import InputError

@@ -21,7 +21,8 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.simulation.crash import drive
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.procedure_setup import node_config
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.header import Header

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, Self
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.spec.abilities import OF_MODEL
 from fencepost.harness.spec.as_released import ReleaseModel, model_of
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import (
     BROKERS_WORDS,
     GENERATED,
@@ -23,7 +24,7 @@ from fencepost.harness.spec.generated_cluster import (
     with_generated_cluster,
 )
 from fencepost.harness.spec.implied_settings import implied_settings
-from fencepost.harness.spec.run_spec import RunSpec, config_of, has_own_files, has_short_timeouts, real_releases
+from fencepost.harness.spec.run_spec import RunSpec, has_own_files, has_short_timeouts, real_releases
 from fencepost.harness.spec.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
 from fencepost.histories.modes import HistoryMode
 from fencepost.histories.text.plurals import count

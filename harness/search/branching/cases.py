@@ -9,8 +9,9 @@ from itertools import islice
 from fencepost.harness.search.failovers.plan import SweepCase, allowed_kinds, sweep_cases
 from fencepost.harness.search.failovers.tracing import trace_seed
 from fencepost.harness.simulation.execution import Execution, fault_timing_of
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.early_heal import healed_at
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.nemesis.generators.selection import further_kinds
 
 

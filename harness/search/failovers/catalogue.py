@@ -7,14 +7,10 @@ from typing import NamedTuple
 from fencepost.harness.search.failovers.episodes import RoleFailover, role_failovers
 from fencepost.harness.search.failovers.handovers import HandoverKind
 from fencepost.harness.search.failovers.load import CLIENTS, GROUP, TOPIC, Load, SweepTimes
+from fencepost.harness.spec.configuration import config_of, with_required_quorum
+from fencepost.harness.spec.contents import uses_transactions
 from fencepost.harness.spec.generators.own_workload import with_own_operations
-from fencepost.harness.spec.run_spec import (
-    TRANSACTIONS,
-    RunSpec,
-    config_of,
-    uses_transactions,
-    with_required_quorum,
-)
+from fencepost.harness.spec.run_spec import TRANSACTIONS, RunSpec
 from fencepost.model.configuration.known import DYNAMIC_QUORUM
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.sequences.kraft import ACTIVE, Target, leader_of

@@ -5,11 +5,12 @@ from typing import NamedTuple
 
 from fencepost.harness.search.failovers.handovers import HandoverKind
 from fencepost.harness.search.failovers.load import CLIENTS, TOPIC, Load, SweepTimes
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.final_reads import with_final_reads
 from fencepost.harness.spec.generators.generation import fault_timing_of
 from fencepost.harness.spec.generators.role_changes import opening_with
 from fencepost.harness.spec.generators.themes import with_opening
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.setting_ranges import (
     ENSEMBLE_SNAPSHOT_RANGES,
     LOG_TASK_RANGES,

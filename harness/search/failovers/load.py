@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.clients import (
     EVERYTHING,
     GROUPS,
@@ -21,10 +22,7 @@ from fencepost.harness.spec.generators.contention import Contention
 from fencepost.harness.spec.generators.final_reads import with_final_reads
 from fencepost.harness.spec.generators.generation import fault_timing_of, suited_to_settings
 from fencepost.harness.spec.generators.groups import brief_rebalance
-from fencepost.harness.spec.run_spec import (
-    RunSpec,
-    config_of,
-)
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.harness.spec.topics import EXTRA_TOPICS, TOPICS
 from fencepost.histories.workload import Op

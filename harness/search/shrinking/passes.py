@@ -17,8 +17,8 @@ from typing import Any
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.shrinker import Shrinker
 from fencepost.harness.search.shrinking.steps import drop_steps
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import GENERATED
-from fencepost.harness.spec.run_spec import config_of
 from fencepost.harness.spec.shape_checks import reports_rebalances
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.text.durations import SECOND_US

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.clients import (
     Operations,
     final_reads,
@@ -11,7 +12,7 @@ from fencepost.harness.spec.generators.clients import (
 )
 from fencepost.harness.spec.generators.final_reads import with_final_reads
 from fencepost.harness.spec.generators.transactions import committed_reads, service_transaction
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import seconds

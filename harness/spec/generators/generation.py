@@ -15,6 +15,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
+from fencepost.harness.spec.contents import (
+    features_in,
+    has_kafkas_coordinator,
+    uses_share_groups,
+    uses_tiered_topics,
+    uses_transactions,
+)
 from fencepost.harness.spec.features import Feature, stressed_by
 from fencepost.harness.spec.generated_cluster import GENERATED, expires_offsets, given_producer_properties
 from fencepost.harness.spec.generators.careful_clients import with_epoch_per_transaction, without_idempotence
@@ -47,18 +54,7 @@ from fencepost.harness.spec.generators.themes import opening_of, with_opening
 from fencepost.harness.spec.generators.tiered_storage import TieredOperations
 from fencepost.harness.spec.generators.transactions import PIPELINE, with_transactions
 from fencepost.harness.spec.generators.writer import during, rounds_us, steady_writes
-from fencepost.harness.spec.run_spec import (
-    SHARE,
-    TRANSACTIONS,
-    RunSpec,
-    default_duration_us,
-    features_in,
-    has_kafkas_coordinator,
-    names_own_workload,
-    uses_share_groups,
-    uses_tiered_topics,
-    uses_transactions,
-)
+from fencepost.harness.spec.run_spec import SHARE, TRANSACTIONS, RunSpec, default_duration_us, names_own_workload
 from fencepost.harness.spec.schedule_checks import plain_schedule
 from fencepost.harness.spec.timing import Phases, phases
 from fencepost.harness.spec.topics import PARTITIONS, TOPICS

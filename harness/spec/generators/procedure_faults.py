@@ -1,6 +1,7 @@
 """The faults that a campaign tries around the steps of a procedure. Consecutive seeds take consecutive steps."""
 
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.procedures.operator import ROLLING

@@ -3,11 +3,12 @@
 from dataclasses import replace
 from operator import attrgetter
 
+from fencepost.harness.spec.contents import has_role_episodes, theme_in, uses_transactions
 from fencepost.harness.spec.generators.calm_stretch import calm_opening, has_calm_stretch
 from fencepost.harness.spec.generators.clients import Operations
 from fencepost.harness.spec.generators.fitting import fitted_faults, fitted_operations
 from fencepost.harness.spec.generators.role_changes import role_opening
-from fencepost.harness.spec.run_spec import RunSpec, has_role_episodes, theme_in, uses_transactions
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming

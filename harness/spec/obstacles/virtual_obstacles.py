@@ -9,19 +9,12 @@ from dataclasses import replace
 
 from fencepost.harness.java.upgrade_paths import why_unsupported
 from fencepost.harness.spec.abilities import NOT_IN_UPGRADES, unsupported_in
+from fencepost.harness.spec.configuration import SHORTCUTS, config_of
+from fencepost.harness.spec.contents import uses_share_groups, uses_tiered_topics, uses_transactions
 from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.operations.kinds import OF_JAVA
 from fencepost.harness.spec.plugins.plugin import change_names
-from fencepost.harness.spec.run_spec import (
-    SHORTCUTS,
-    TIERED,
-    TRANSACTIONS,
-    RunSpec,
-    config_of,
-    uses_share_groups,
-    uses_tiered_topics,
-    uses_transactions,
-)
+from fencepost.harness.spec.run_spec import TIERED, TRANSACTIONS, RunSpec
 from fencepost.harness.spec.virtual_points import has_counterpart
 from fencepost.harness.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, WholeKafka
 from fencepost.histories.errors import InputError

@@ -4,10 +4,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.procedures.nemesis import target_of
 from fencepost.harness.spec.procedures.reading import is_of_zookeeper
 from fencepost.harness.spec.procedures.releases import check_levels, check_other_release, spec_on_release
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.header import FIRST_CLIENT_ID
 from fencepost.histories.modes import Mode

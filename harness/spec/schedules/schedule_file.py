@@ -22,10 +22,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
+from fencepost.harness.spec.configuration import with_required_quorum
 from fencepost.harness.spec.given_settings import with_producer_fields
 from fencepost.harness.spec.operations.reading import read_workload
 from fencepost.harness.spec.procedures.reading import is_procedure
-from fencepost.harness.spec.run_spec import MIN_DURATION_US, RunSpec, with_required_quorum
+from fencepost.harness.spec.run_spec import MIN_DURATION_US, RunSpec
 from fencepost.harness.spec.validation import check_faults
 from fencepost.harness.spec.virtual_time_format import in_current_format
 from fencepost.harness.spec.written_faults import read_written_faults

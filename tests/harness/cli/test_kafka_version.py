@@ -7,9 +7,10 @@ import pytest
 from on_the_wire.wire_cluster import WireCluster, without_release
 from suite.command_line import Command, in_process
 
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import with_generated_cluster
 from fencepost.harness.spec.reading import spec_from_data
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.wire.spec import wire_spec, wire_spec_from_data
 from fencepost.histories.errors import EXIT_BAD_ARGUMENTS
 from fencepost.model.configuration.releases import ELR_FEATURE, TABLE

@@ -14,8 +14,9 @@ from fencepost.harness.judging.run import run
 from fencepost.harness.property.strategies.faults import schedules
 from fencepost.harness.results.analysis.fault_effects import fault_effects
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.fault_times import long_enough
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.schedule_file import schedule_of
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.fault_families import family_of

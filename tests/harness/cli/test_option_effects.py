@@ -7,7 +7,8 @@ from suite.command_line import spec_of
 
 from fencepost.harness.options.option_effects import bug_notes
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
-from fencepost.harness.spec.run_spec import RunSpec, uses_transactions
+from fencepost.harness.spec.contents import uses_transactions
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 
 WRITE = {

@@ -28,7 +28,8 @@ from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.sweep import subject
 from fencepost.harness.search.sweep.subject import FailoverSweep
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.spec.run_spec import RunSpec, uses_transactions
+from fencepost.harness.spec.contents import uses_transactions
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.vocabulary import Injected
 from fencepost.model.cluster.purposes import kind_of_znode

@@ -8,10 +8,11 @@ from mistakes.source_edits import Edit
 
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.contents import uses_transactions
 from fencepost.harness.spec.features import Feature, features_of
 from fencepost.harness.spec.generated_cluster import expires_offsets, with_generated_cluster
 from fencepost.harness.spec.reading import spec_from_data
-from fencepost.harness.spec.run_spec import RunSpec, uses_transactions
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.validation import check_spec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError

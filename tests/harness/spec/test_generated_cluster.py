@@ -8,9 +8,10 @@ import pytest
 from suite.command_line import Command, in_process
 
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import GENERATED, with_generated_cluster
 from fencepost.harness.spec.reading import spec_from_data
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.setting_ranges import MINOR_RANGES, PRODUCER_RANGES, SERVER_RANGES
 from fencepost.harness.spec.validation import check_spec
 from fencepost.model.configuration.known import KAFKA_VERSION

@@ -7,7 +7,9 @@ from small_runs.tiered_runs import fault, named, tiered_run, violated, writes
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.judging.run import run as run_spec
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.spec.run_spec import RunSpec, config_of, uses_tiered_topics
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import uses_tiered_topics
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 
 

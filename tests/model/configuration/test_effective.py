@@ -11,8 +11,9 @@ from suite.command_line import Command, in_process
 from fencepost.harness.judging.run import run
 from fencepost.harness.options.given import SimulationOptions
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.reading import spec_from_data
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, effective_config
 from fencepost.model.configuration.key_settings import unmodelled_risks
 from fencepost.model.configuration.properties_file import Property, PropertyError

@@ -8,7 +8,8 @@ import pytest
 from suite.command_line import Command, in_process
 
 from fencepost.harness.simulation.execution import complete
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.schedule_file import is_spec, read_schedule
 from fencepost.harness.spec.timing import phases
 from fencepost.harness.spec.validation import check_faults, check_spec

@@ -11,7 +11,8 @@ from small_runs.steady_workload import with_steady_workload
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.judging.run import run
 from fencepost.harness.simulation.execution import fault_timing_of
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.configuration.shape import Shape

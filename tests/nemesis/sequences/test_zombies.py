@@ -8,7 +8,8 @@ from small_runs.steady_workload import with_steady_workload
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.judging.run import run
 from fencepost.harness.simulation.execution import Execution, fault_timing_of
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault

@@ -3,8 +3,9 @@
 from dataclasses import replace
 from typing import Any
 
+from fencepost.harness.spec.configuration import config_of, with_required_quorum
 from fencepost.harness.spec.generators.clients import sent_as_configured
-from fencepost.harness.spec.run_spec import RunSpec, config_of, with_required_quorum
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.schedule_file import (
     asked,
     examples,

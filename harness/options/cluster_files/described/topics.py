@@ -109,7 +109,7 @@ def with_topic(spec: RunSpec, topic: DescribedTopic) -> RunSpec:
 
     A minimum above the number of replicas is lowered to it, as Kafka does since 3.7 (KIP-966).
     """
-    from fencepost.harness.spec.run_spec import config_of
+    from fencepost.harness.spec.configuration import config_of
 
     if topic.replicas is not None:
         spec = replace(
@@ -128,7 +128,7 @@ def weakest(spec: RunSpec, topics: Sequence[DescribedTopic]) -> DescribedTopic:
 
     One replica is weakest. Then the lower minimum counts, then unclean elections, then fewer replicas, then no flushes.
     """
-    from fencepost.harness.spec.run_spec import config_of
+    from fencepost.harness.spec.configuration import config_of
 
     kafka = config_of(spec).kafka
 

@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from math import ceil
 
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.release_defaults import DEFAULT_RETENTION_MINUTES, RETENTION, Release
-from fencepost.harness.spec.run_spec import config_of
 from fencepost.harness.tools.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.tools.advice.results.rows import PAUSE_MINUTES
 from fencepost.model.configuration.cluster.precedence import (

@@ -14,8 +14,9 @@ from fencepost.harness.options.cluster_files.described.placement import WeakPart
 from fencepost.harness.options.cluster_files.described.remote_metadata import remote_metadata_topics
 from fencepost.harness.options.cluster_files.described.slots import HostedLimits
 from fencepost.harness.options.cluster_files.described.topics import KAFKAS_TOPICS
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.release_defaults import Release
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.advice.assessing.problems import Circumstances
 from fencepost.harness.tools.advice.cluster.deployment import DeploymentFacts
 from fencepost.harness.tools.advice.cluster.subjects import NEW_TOPIC, AdviceSubject, subjects, transaction_log

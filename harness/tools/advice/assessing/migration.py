@@ -14,7 +14,8 @@ from typing import Any, NamedTuple
 from fencepost.harness.runtime.forking import CAN_FORK, run_in_fork
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.advice.compare import assumptions
 from fencepost.harness.tools.advice.compare.migration import STEPS, BenchmarkCluster, Migration, time_migration
 from fencepost.harness.tools.advice.compare.published import MAX_EXTRAPOLATION

@@ -5,8 +5,8 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_PERIOD, FLUSH_TIME, NO_FLUSH
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.release_defaults import Release
-from fencepost.harness.spec.run_spec import config_of
 from fencepost.harness.tools.advice.cluster.subjects import AdviceSubject
 from fencepost.model.bugs.affected import Condition
 from fencepost.model.bugs.catalogue import all_entries

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from fencepost.harness.spec.run_spec import config_of
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.tools.advice.cluster.subjects import AdviceSubject
 from fencepost.histories.modes import Mode
 from fencepost.model.configuration.shape import Shape

@@ -15,7 +15,8 @@ from typing import NamedTuple
 from fencepost.harness.options.cluster_files.described.placement import WeakPartitions
 from fencepost.harness.options.cluster_files.described.slots import HostedLimits
 from fencepost.harness.options.cluster_files.described.topics import DescribedTopic, with_topic
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.tiered_storage import TIERED_TOPIC, is_on
 from fencepost.model.configuration.cluster.precedence import MIN_ISR, OFFSETS_REPLICATION, UNCLEAN

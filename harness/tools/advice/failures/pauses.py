@@ -2,7 +2,8 @@
 
 from typing import NamedTuple
 
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 
 
 class PauseLimit(NamedTuple):

@@ -19,7 +19,8 @@ from fencepost.checkers.kafka.replication.committed_records import COMPLETENESS,
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.judging.run import run
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.advice.cluster.layout import layout_of
 from fencepost.harness.tools.advice.cluster.subjects import AdviceSubject
 from fencepost.harness.tools.advice.failures.scenario_run import reduced

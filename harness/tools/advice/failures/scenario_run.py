@@ -12,8 +12,9 @@ from functools import lru_cache
 
 from fencepost.harness.results.debugger.checkpoints import ClusterPickler
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.release_defaults import DEFAULT_RETENTION_MINUTES, RETENTION
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.advice.cluster.layout import Layout
 from fencepost.harness.tools.advice.failures.scenario_clients import (
     ADMIN,

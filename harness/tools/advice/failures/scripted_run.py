@@ -22,8 +22,9 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.harness.results.analysis.outages.measurement import Outage, outages
 from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.simulation.recovered import has_recovered
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.clients import GROUPS
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.advice.cluster.layout import Layout
 from fencepost.harness.tools.advice.failures.copies import Copies
 from fencepost.harness.tools.advice.failures.downtime import controller_outage_us, longest_outages_us, waits_of

@@ -15,7 +15,8 @@ from typing import Any
 
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.simulation.recovered import has_recovered
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.advice.failures.downtime import waits_of
 from fencepost.harness.tools.advice.failures.driver import Driver
 from fencepost.histories.event import OK

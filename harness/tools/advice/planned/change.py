@@ -9,10 +9,11 @@ from fencepost.harness.options.cluster_files.described.facts import Affects, Fac
 from fencepost.harness.options.cluster_files.described.own_settings import untested_facts
 from fencepost.harness.options.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.runtime.text.name_lists import some
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.procedures.account import InputAccount
 from fencepost.harness.spec.procedures.releases import other_release
 from fencepost.harness.spec.procedures.validation import check_settings
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.validation import check_spec
 from fencepost.harness.tools.advice.cluster.deployment import deployment_of
 from fencepost.harness.tools.advice.planned import checks

@@ -7,7 +7,8 @@ from fencepost.harness.options.cluster_files.described.description import Descri
 from fencepost.harness.options.cluster_files.described.topics import KAFKAS_TOPICS
 from fencepost.harness.options.cluster_files.manifests.kubernetes import kind_of, resources
 from fencepost.harness.runtime.text.name_lists import some
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.advice.assessing.problems import Circumstances, Problem, problems
 from fencepost.harness.tools.advice.cluster.subjects import NEW_TOPIC, subjects, transaction_log
 from fencepost.harness.tools.advice.planned.nodes import Nodes

@@ -11,8 +11,9 @@ from fencepost.harness.results.analysis.outages.totals import OutageStats, outag
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.runtime.text.name_lists import some
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.procedure import CANARY
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.advice.planned.claims import FileCheck
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC

@@ -19,7 +19,8 @@ from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.pool import MakePool
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.advice.planned.change import PlannedChange
 from fencepost.harness.tools.advice.planned.claims import FileCheck, conclusion_of
 from fencepost.harness.tools.advice.planned.effects import Effects, effects_of, writes_check

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
 from fencepost.harness.runtime.text.name_lists import some, some_topics
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.spec.run_spec import config_of
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.tools.advice.assessing.assessment import Advice, Assessment
 from fencepost.harness.tools.advice.assessing.changes import CONTROLLERS, PLACEMENT, PRICES, SettingChange
 from fencepost.harness.tools.advice.assessing.improvements import COPY_LEFT, OFFSETS_KEPT, RECORDS_KEPT, Improvement

@@ -17,6 +17,8 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import uses_share_groups
 from fencepost.harness.spec.features import Feature, features_of
 from fencepost.harness.spec.generators.fitting import fitted_operations
 from fencepost.harness.spec.generators.generation import complete
@@ -27,7 +29,7 @@ from fencepost.harness.spec.obstacles.virtual_obstacles import (
     within_range,
 )
 from fencepost.harness.spec.reading import spec_from_data
-from fencepost.harness.spec.run_spec import RunSpec, config_of, uses_share_groups
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import recovery_period_us
 from fencepost.harness.spec.validation import check_spec
 from fencepost.harness.spec.whole_kafka import WholeKafka

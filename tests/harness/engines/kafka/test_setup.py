@@ -10,9 +10,10 @@ from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.options.given import SimulationOptions
 from fencepost.harness.options.planning import Purpose, plan_run
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.further_settings import Reason
 from fencepost.harness.spec.reading import spec_from_data
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.key_settings import KEY_SETTINGS
 from fencepost.model.configuration.known import definitions

@@ -5,8 +5,9 @@ from dataclasses import replace
 import pytest
 
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.contents import has_role_episodes, theme_in
 from fencepost.harness.spec.generators.calm_stretch import NAME, has_calm_stretch
-from fencepost.harness.spec.run_spec import RunSpec, has_role_episodes, theme_in
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.validation import check_spec
 from fencepost.nemesis.generators.themes import PERIOD
 

@@ -4,11 +4,12 @@ import pytest
 
 from fencepost.harness.judging.run import run
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.features import Feature, features_of
 from fencepost.harness.spec.generated_cluster import with_generated_cluster
 from fencepost.harness.spec.generators.changed_settings import SettingChanges
 from fencepost.harness.spec.generators.clients import new_topic
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import Phases
 from fencepost.histories.workload import Op
 from fencepost.model.broker.groups.settings import ONLY_OF_GROUPS, OVERRIDES

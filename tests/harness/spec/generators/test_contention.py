@@ -5,12 +5,13 @@ from itertools import pairwise
 import pytest
 
 from fencepost.harness.judging.run import run
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import with_generated_cluster
 from fencepost.harness.spec.generators.clients import one_write, topic_creations
 from fencepost.harness.spec.generators.generation import complete
 from fencepost.harness.spec.generators.transactions import MANUAL
 from fencepost.harness.spec.operations.kinds import KINDS
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.histories.transaction_steps import Pause, SendOffset
 from fencepost.histories.workload import Op

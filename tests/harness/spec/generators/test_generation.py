@@ -4,10 +4,12 @@ from functools import cache, partial
 
 import pytest
 
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import uses_transactions
 from fencepost.harness.spec.features import Feature, features_of
 from fencepost.harness.spec.generated_cluster import with_generated_cluster
 from fencepost.harness.spec.generators.generation import complete, fault_timing_of
-from fencepost.harness.spec.run_spec import RunSpec, config_of, uses_transactions
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream

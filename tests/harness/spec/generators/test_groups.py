@@ -7,8 +7,9 @@ import pytest
 from fencepost.harness.options.configuration_files import consumer_options
 from fencepost.harness.options.given import ClusterOptions
 from fencepost.harness.simulation.execution import complete
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import with_generated_cluster
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import InputError

@@ -8,10 +8,11 @@ import pytest
 
 from fencepost.harness.judging.run import run
 from fencepost.harness.simulation.execution import complete
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators import life_cycle_operations as life_workload
 from fencepost.harness.spec.generators.life_cycles import LifeCycles
 from fencepost.harness.spec.operations.reading import read_operations
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import Phases, phases
 from fencepost.histories.workload import Op
 from fencepost.model.kernel.randomness import Stream

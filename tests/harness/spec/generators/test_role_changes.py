@@ -6,7 +6,8 @@ import pytest
 
 from fencepost.harness.judging.run import run
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.spec.run_spec import RunSpec, has_role_episodes
+from fencepost.harness.spec.contents import has_role_episodes
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.validation import check_spec
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.nemesis.generators import role_episodes

@@ -11,7 +11,8 @@ from fencepost.harness.options.given import SimulationOptions
 from fencepost.harness.options.planning import Purpose, plan_run
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.spec.run_spec import RunSpec, theme_in
+from fencepost.harness.spec.contents import theme_in
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.validation import check_spec
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.configuration.shape import Shape

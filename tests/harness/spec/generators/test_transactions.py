@@ -8,9 +8,11 @@ from suite.command_line import spec_of
 
 from fencepost.harness.judging.run import run
 from fencepost.harness.simulation.execution import complete
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.contents import uses_transactions
 from fencepost.harness.spec.generated_cluster import with_generated_cluster
 from fencepost.harness.spec.operations.reading import read_operations
-from fencepost.harness.spec.run_spec import RunSpec, config_of, uses_transactions
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import InputError

@@ -17,7 +17,7 @@ from fencepost.harness.options.cluster_files.described.slots import Slot
 from fencepost.harness.options.cluster_files.described.topics import DescribedTopic
 from fencepost.harness.options.cluster_files.syntax.positions import position_of
 from fencepost.harness.runtime.text.name_lists import some
-from fencepost.harness.spec.run_spec import config_of
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.tools.advice.assessing.changes import (
     BROKERS,
     CONTROLLERS,

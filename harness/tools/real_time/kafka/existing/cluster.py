@@ -28,7 +28,8 @@ from fencepost.harness.engines.servers.connection.failures import FAILURES, name
 from fencepost.harness.engines.servers.observation.metadata import OBSERVATIONS
 from fencepost.harness.engines.servers.recorder import RunRecorder
 from fencepost.harness.runtime.deadlines import within
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.topics import PARTITIONS, TOPICS
 from fencepost.harness.tools.real_time.hosts.sandbox import Sandbox
 from fencepost.harness.tools.real_time.kafka.clients.plan import WorkloadPlan

@@ -6,7 +6,8 @@ from click.testing import CliRunner
 from fencepost.harness.cli.commands.real.kafka import kafka
 from fencepost.harness.engines.servers.clients.choice import choose_clients
 from fencepost.harness.engines.servers.connection.connector import Connector
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.real_time.kafka.clients.librdkafka.library import consumer_settings, producer_settings
 from fencepost.harness.tools.real_time.kafka.clients.plan import WorkloadPlan
 from fencepost.harness.tools.real_time.kafka.reproductions.target import REPRODUCTIONS

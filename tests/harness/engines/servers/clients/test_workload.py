@@ -4,8 +4,9 @@ import pytest
 
 from fencepost.harness.engines.servers.clients.choice import ClientChoice
 from fencepost.harness.engines.servers.clients.workload import for_real_clients, renamed
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.clients import generate_workload, partitions_of
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import Phases
 from fencepost.harness.spec.topics import TOPICS
 from fencepost.harness.tools.real_time.kafka.clients.plan import WorkloadPlan

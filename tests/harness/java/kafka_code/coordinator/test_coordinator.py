@@ -19,7 +19,8 @@ from fencepost.harness.java.kafka_code.coordinator.part import COORDINATOR_PART
 from fencepost.harness.java.kafka_code.measurement import Measurement
 from fencepost.harness.judging.run import run
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
-from fencepost.harness.spec.run_spec import RunSpec, uses_share_groups
+from fencepost.harness.spec.contents import uses_share_groups
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.model.bugs.released import flaws_of
 

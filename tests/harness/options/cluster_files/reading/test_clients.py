@@ -4,8 +4,8 @@ import pytest
 from advising.cluster_forms import SECRET, has_note, refusal, writer
 from suite.command_line import spec_of
 
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.reading import spec_from_data
-from fencepost.harness.spec.run_spec import config_of
 from fencepost.histories.errors import InputError
 
 SPRING = f"""\

@@ -12,7 +12,7 @@ import pytest
 from suite.command_line import in_process
 from suite.prerequisites import require
 
-from fencepost.harness.spec.run_spec import config_of
+from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.tools.applications.real_brokers.batch_names import BatchNames
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded, placed

@@ -22,7 +22,8 @@ from fencepost.harness.engines.servers.connection.failures import RequestFailed
 from fencepost.harness.engines.servers.recorder import RunRecorder
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.report.lanes import partition_lanes
-from fencepost.harness.spec.run_spec import RunSpec, config_of
+from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.real_time.kafka.clients.application import Application
 from fencepost.harness.tools.real_time.kafka.clients.plan import WorkloadPlan
 from fencepost.harness.tools.real_time.run.spec import RealRunSpec
