@@ -22,6 +22,7 @@ from fencepost.harness.options.given_spec import GivenSpec, given_cluster, with_
 from fencepost.harness.options.option_effects import bug_notes, check_effects, shortened_client_times
 from fencepost.harness.options.plugin_option import read_schedule_option
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.results.runs.header_rows import header_lines
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.generators.own_workload import with_workload_file
@@ -132,7 +133,7 @@ class RunOptions(NamedTuple):
 
     def all_notes(self, cluster: ClusterUnderTest) -> tuple[str, ...]:
         """Return everything that the terminal remarks about the options, for a JUnit report."""
-        return (cluster.about, *self.notes, *cluster.surprises, *self.caveats)
+        return (*header_lines(cluster), *self.notes, *cluster.surprises, *self.caveats)
 
 
 def plan_run(

@@ -27,6 +27,7 @@ from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, Series, is_by_
 from fencepost.checkers.core.verdict import UNKNOWN, VALID, Verdict
 from fencepost.harness.property.context import Examples, FencepostWarning, Requirements, context
 from fencepost.harness.property.session import SessionSummary
+from fencepost.harness.results.runs.header_rows import HeaderRow
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example, current_example, is_final, test_of
 from fencepost.histories.text.escaping import printable
 
@@ -111,12 +112,12 @@ def forget_if_example_is_rejected(run: object) -> None:
         after_example(lambda: None if sys.exception() is None else context.unread.discard(run))
 
 
-def note_run(verdict: Verdict, claims: Sequence[Claim]) -> None:
+def note_run(verdict: Verdict, claims: Sequence[Claim], header: Sequence[HeaderRow] = ()) -> None:
     """Count a run of a fixture for the summary at the end of the session."""
     context.summary = context.summary or SessionSummary()
     gaps = [gap for claim in claims for gap in claim.gaps]
     tested_nothing = verdict == UNKNOWN and is_by_chance(gaps, (*OF_GENERATED_EXAMPLES, GapKind.FAULT_MISSED))
-    context.summary.add(verdict, claims, is_set_aside=tested_nothing and currently_in_test_context())
+    context.summary.add(verdict, claims, is_set_aside=tested_nothing and currently_in_test_context(), header=header)
     _show_progress()
 
 

@@ -12,7 +12,9 @@ from typing import Any
 from fencepost.checkers.core.claims import Claim, ClaimKind, Claims, Count
 from fencepost.checkers.core.plugin_claims import waived_words
 from fencepost.checkers.core.verdict import VALID, Verdict
+from fencepost.harness.results.runs.header_rows import HeaderRow
 from fencepost.harness.results.terminal import guarantees
+from fencepost.harness.results.terminal.output import shortened
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.terminal.summary import Summary
 from fencepost.harness.runtime.text.printer import Printer
@@ -32,11 +34,18 @@ class SessionSummary:
     def __init__(self) -> None:
         self.valid = self.set_aside = self.expected_failures = 0
         self._claims = Claims()
+        #: The header lines of the valid runs, each once, as (label, line).
+        self._header: dict[tuple[str, str], None] = {}
 
-    def add(self, verdict: Verdict, claims: Sequence[Claim], is_set_aside: bool = False) -> None:
+    def add(
+        self, verdict: Verdict, claims: Sequence[Claim], is_set_aside: bool = False, header: Sequence[HeaderRow] = ()
+    ) -> None:
         """Count a run. Only a valid run adds to the guarantees."""
         if verdict == VALID:
             self.valid += 1
+            # The unusual settings differ from one example to the next.
+            rows = [row for row in header if not row.is_background and row.label != "unusual"]
+            self._header |= dict.fromkeys((row.label, line) for row in rows for line in row.lines)
             # Keep the guarantees of the user's program, or those of the cluster if the run had no program.
             self._claims.add(guarantees.leading(claims))
             self._claims.add(
@@ -55,6 +64,7 @@ class SessionSummary:
             "set_aside": self.set_aside,
             "expected_failures": self.expected_failures,
             "claims": claims,
+            "header": list(map(list, self._header)),
         }
 
     def add_json(self, data: Mapping[str, Any]) -> None:
@@ -63,6 +73,7 @@ class SessionSummary:
         self.set_aside += data["set_aside"]
         self.expected_failures += data["expected_failures"]
         self._claims.add(map(Claim.from_json, data["claims"]))
+        self._header |= dict.fromkeys((label, line) for label, line in data["header"])
 
     def words(self, width: int | None, verbose: bool = False) -> str:
         """Return the summary as text: the number of valid runs, and a line for each guarantee.
@@ -81,6 +92,9 @@ class SessionSummary:
             of_program = [claim for claim in claims if claim not in of_cluster or claim.counts[Count.INJECTED]]
             _add_guarantees(screen, Summary(of_program, in_pytest=True))
         _add_guarantees(screen, Summary(of_cluster, in_pytest=True) if has_both else summary)
+        for label in dict.fromkeys(label for label, _ in self._header):
+            lines = [line for other, line in self._header if other == label]
+            screen.listed(label, shortened(lines, "line", verbose))
         if self.set_aside:
             screen.listed("not counted", [f"{count(self.set_aside, 'more example')} that tested nothing by chance"])
         if self.expected_failures:

@@ -338,7 +338,8 @@ class Campaign:
         """The simulated clusters that ran. Read it when the campaign has ended."""
         seeds = (outcome.seed for outcome in self.all_outcomes(with_claims=False))
         # The cases of a sweep share one seed.
-        return clusters_that_ran(self.config.spec, seeds if self.config.seeds else [self.config.spec.seed])
+        cluster = clusters_that_ran(self.config.spec, seeds if self.config.seeds else [self.config.spec.seed])
+        return cluster.after(self.coverage)
 
     @property
     def unchecked(self) -> list[dict[str, Any]]:

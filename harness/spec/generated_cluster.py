@@ -125,7 +125,7 @@ _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
 _VOTERS = ((5, 4), (4, 1))
 _RACKS = ("a", "b", "c")
 #: The ranges of brokers and replicas, for the terminal output.
-BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
+BROKERS_WORDS = "3 to 6 brokers"
 
 #: Without the fence, which Kafka never had, a zombie overwrites these offsets (ZK-OFFSETS).
 _OFFSETS_IN_ZOOKEEPER = {"offsets.storage": "zookeeper", "fencepost.offsets.zookeeper.fencing": "true"}

@@ -43,7 +43,8 @@ from fencepost.harness.property.untraced import untraced
 from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.baseline.words import more_loss_lines
 from fencepost.harness.results.analysis.skips import skipped_faults
-from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.header_rows import header_rows
+from fencepost.harness.results.runs.result import RunResult, cluster_of
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.results.terminal.summary import Summary
@@ -52,7 +53,6 @@ from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
 from fencepost.harness.runtime.text.fault_words import schedule_lines
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.simulation.plugin_use import attribute_notes
-from fencepost.harness.spec.as_released import model_of
 from fencepost.harness.spec.plugins.interrupts import ignoring_breakpoints
 from fencepost.harness.spec.plugins.plugin import change_names, changed_words
 from fencepost.harness.spec.run_spec import RunSpec, real_releases
@@ -273,7 +273,6 @@ class ClusterRun:
         bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
         sizes = f"{count(len(spec.schedule), 'fault')}, {count(len(spec.workload or ()), 'operation')}"
         return {
-            "model": [] if spec.flaws is None and spec.kafka_code is None else [model_of(spec).words()],
             "run": [f"{spec.mode}, seed {spec.seed}{bugs}, {sizes}"],
         }
 
@@ -290,6 +289,8 @@ class ClusterRun:
             page.listed("skipped", [skip.words() for skip in report.run.skipped[:_SHOWN]], 2)
         events = (lowest_first(report.violations)[0].events if report.violations else [])[-_SHOWN:]
         page.listed("event", [_short(event_line(self.result.events[index])) for index in events], 2)
+        for label, lines, _ in header_rows(cluster_of(self.result)):
+            page.listed(label, lines, 2)
         for label, lines in about.items():
             page.listed(label, lines, 2)
         for line in schedule_lines(spec.schedule)[:_SHOWN]:
@@ -443,7 +444,7 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
             context.unmatched.setdefault(subject, f"UNKNOWN: {gap.message}")
     for line in more_loss_lines(BaselineComparison.of(spec.seed, result.figures)):
         warn(line)  # no note, because Hypothesis shows only the notes that all examples have
-    note_run(result.verdict, result.claims)
+    note_run(result.verdict, result.claims, header_rows(cluster_of(result)))
     for claim in result.claims:
         if claim.kind == ClaimKind.USER_RULE:
             if idle := [gap.message for gap in claim.gaps if gap.kind == GapKind.IDLE_RULE]:

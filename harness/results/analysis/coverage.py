@@ -19,7 +19,7 @@ from fencepost.histories.text.plurals import count
 _TRANSACTIONS = {OK: "transactions_committed", FAIL: "transactions_aborted", INFO: "transactions_indeterminate"}
 
 
-_COUNTS = ("faults", "operations", "errors", "observations", "skips", "migrations", "checked")
+_COUNTS = ("faults", "operations", "errors", "observations", "skips", "migrations", "upgrades", "checked")
 
 
 @dataclass(slots=True)
@@ -29,6 +29,7 @@ class Coverage:
     observations: by the name of the protocol event (see `fencepost.histories.vocabulary`).
     skips: skipped faults by kind and reason, such as "kill: the node is down already".
     migrations: by final state, such as "finalised" or "rolled back (roll-back)".
+    upgrades: likewise, such as "finished" or "stopped in the phase brokers". Any procedure counts as one.
     checked: the acknowledged records and offset commits of Fencepost's own clients, and their transactions by result.
     fault_roles: kind of fault -> role of the node that it hit -> number. Only a campaign's page shows it.
     """
@@ -42,6 +43,7 @@ class Coverage:
     errors: dict[str, int] = field(default_factory=dict)
     observations: dict[str, int] = field(default_factory=dict)
     migrations: dict[str, int] = field(default_factory=dict)
+    upgrades: dict[str, int] = field(default_factory=dict)
     checked: dict[str, int] = field(default_factory=dict)
     fault_roles: dict[str, dict[str, int]] = field(default_factory=dict)
 
@@ -71,6 +73,7 @@ class Coverage:
             "observations": dict(sorted(self.observations.items())),
             "checked": dict(sorted(self.checked.items())),
             **({"migrations": dict(sorted(self.migrations.items()))} if self.migrations else {}),
+            **({"upgrades": dict(sorted(self.upgrades.items()))} if self.upgrades else {}),
         }
 
     @classmethod
@@ -150,6 +153,8 @@ def coverage(events: Sequence[Event], header: Header | None = None) -> Coverage:
         elif event.process is not None and event.type != INVOKE:
             _count(reached.operations, f"{event.f} {event.type}")
             _count_checked(reached.checked, event)
+    if header is not None and (end := _end_of_upgrade(header, events)) is not None:
+        reached.upgrades[end] = 1
     # Simulated nodes record these changes themselves. `F` is an event's name.
     reached.isr_changes += reached.observations.get(ev.IsrChanged.F, 0)
     reached.leader_changes += reached.observations.get(ev.LeaderStart.F, 0)
@@ -181,6 +186,19 @@ def checked_words(checked: Mapping[str, int]) -> str:
         shown = [f"{number:,} {end}" for end, number in ends.items() if number or end != "indeterminate"]
         words.append(f"{count(total, 'transaction')} ({', '.join(shown)})")
     return ", ".join(words)
+
+
+def _end_of_upgrade(header: Header, events: Sequence[Event]) -> str | None:
+    """Return how far a run's upgrade came, or None if it had none. In the model, an upgrade is a procedure."""
+    if header.upgrade_to is not None:
+        last = next((event.phase for event in reversed(events) if isinstance(event, ev.UpgradePhase)), "before")
+        return {"before": "not begun", "after": "finished"}.get(last, f"stopped in the phase {last}")
+    if not header.steps:
+        return None
+    done = next((event.done for event in reversed(events) if isinstance(event, ev.ProcedureEnded)), None)
+    if done is None:
+        return "not finished"
+    return "finished" if done == len(header.steps) else f"stopped at step {done + 1} of {len(header.steps)}"
 
 
 def _end_of_migration(end: ev.QuietEnd, operator: Mapping[str, Any], faults: Iterable[str]) -> str:

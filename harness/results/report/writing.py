@@ -20,7 +20,7 @@ from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
 from fencepost.harness.results.report.run_linearization import SEARCHED_RULES, run_linearization_page
 from fencepost.harness.results.report.run_summary import run_summary
-from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest
+from fencepost.harness.results.runs.header_rows import header_lines
 from fencepost.harness.results.runs.loading import load_run
 from fencepost.harness.results.runs.on_real_brokers import real_command
 from fencepost.harness.results.runs.output_lines import read_lines
@@ -32,7 +32,6 @@ from fencepost.harness.results.violations.explanation import LogLine
 from fencepost.harness.results.violations.order import explained_first, lowest_first
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.spec.generated_cluster import GENERATED_WORDS
 from fencepost.harness.spec.plugins.plugin import changed_words, plugin_options, plugins_in
 from fencepost.histories.errors import FencepostError, HistoryError, InputError
 from fencepost.histories.event import Event
@@ -243,14 +242,12 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
     original: the run that it was shrunk from, or itself.
     """
     report, end_us = run.report, run.events[-1].time_us if run.events else 0
-    bugs = report.run.bugs if report.run else ()
     seed, before = ("?" if one.report.seed is None else one.report.seed for one in (run, original or run))
     return " · ".join(
         [
             f"{run.header.mode or 'history'}, seed {seed}"
             + (f" (shrinking changed it from {before})" if before != seed else ""),
-            *_cluster_words(report.run.cluster if report.run else None),
-            *([f"with the known bug {joined(bugs)}"] if bugs else []),
+            *header_lines(report.run.cluster if report.run else None, verbose=True),
             f"{duration(end_us)}, {count(len(run.events), 'event')}",
             f"fencepost {'replay' if run.header.virtual_time or not run.header.target else 'check'} "
             + shlex.quote(_shown(run.directory))
@@ -258,19 +255,6 @@ def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
             *filter(None, [real_command(run.directory, _shown(run.directory)) if report.violations else None]),
         ]
     )
-
-
-def _cluster_words(cluster: ClusterUnderTest | ServersUnderTest | None) -> list[str]:
-    """Return the release, the nodes and the generated settings. Old results lack them."""
-    if not isinstance(cluster, ClusterUnderTest):
-        return [] if cluster is None else [cluster.engine + (f", release {cluster.release}" if cluster.release else "")]
-    settings = [words for words in cluster.drawn if "=" in words]
-    return [
-        f"Kafka {cluster.release}, {cluster.nodes}",
-        *([cluster.about] if cluster.timeouts else []),
-        *([cluster.model.words()] if cluster.model else []),
-        *([f"{GENERATED_WORDS}: {', '.join(settings)}"] if settings else []),
-    ]
 
 
 def _shown(directory: Path) -> str:

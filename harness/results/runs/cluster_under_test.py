@@ -1,6 +1,6 @@
-"""Describe the cluster under test: its release, its nodes, and the settings that affect data loss.
+"""The header of every result: the engine, the releases, the nodes, the settings, and how an upgrade has ended.
 
-For a cluster from the user's files, each setting is listed with its source. A default cluster takes one line.
+`--json` has it as `judged`, and `header_rows` puts it into words.
 
 Its name looks like that of a test: PYTEST_DONT_REWRITE
 """
@@ -8,8 +8,10 @@ Its name looks like that of a test: PYTEST_DONT_REWRITE
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import PurePath
-from typing import Any, NamedTuple, Self
+from typing import Any, Self
 
+from fencepost.harness.results.analysis.coverage import Coverage
+from fencepost.harness.results.runs.notable_settings import given_settings, permitted_losses, unusual_settings
 from fencepost.harness.runtime.text.words import shape_words
 from fencepost.harness.spec.abilities import OF_MODEL
 from fencepost.harness.spec.as_released import ReleaseModel, model_of
@@ -17,8 +19,6 @@ from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import (
     BROKERS_WORDS,
     GENERATED,
-    GENERATED_WORDS,
-    REPLICAS_WORDS,
     given_producer_properties,
     release_of,
     with_generated_cluster,
@@ -30,8 +30,9 @@ from fencepost.histories.modes import HistoryMode
 from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting, interaction_warnings, key_settings
-from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN
+from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN, KAFKA_VERSION
 from fencepost.model.configuration.modelled import NEVER
+from fencepost.model.procedures.steps import RELEASE
 
 _CONSUMER_SETTINGS = ("group.protocol", "partition.assignment.strategy", "enable.auto.commit", "isolation.level")
 #: They are generated and stored in Kafka's scale, as a user would give them.
@@ -40,15 +41,18 @@ MODEL = OF_MODEL.name
 _MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "from ZooKeeper to KRaft"}
 
 
-class ServersUnderTest(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class ServersUnderTest:
     """What is known of the servers of `fencepost real`. The field names are those of `judged` in the JSON output."""
 
     release: str | None
     times_divided_by: int = 1
     engine: str = "real servers in real time"
+    upgrade_to: str | None = None
+    upgrades: Mapping[str, int] = field(default_factory=dict)
 
     def to_data(self) -> dict[str, Any]:
-        return self._asdict()
+        return {name: value for name, value in asdict(self).items() if self.upgrade_to or "upgrade" not in name}
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,11 +66,16 @@ class ClusterUnderTest:
     varies: each seed generates its own cluster; `settings` are then the values before the seed changes any.
     racks: rack -> the ids of its nodes.
     consumers: how the user's consumers rebalance, commit and read, each as `name=value`.
-    replicas: if the clusters vary, their replication factors.
     model: whether it has the flaws of its release; None for whole Kafka.
     engine: the `name` of its abilities.
     timeouts: whose they are, and their scale.
     applied: the settings that whole Kafka has beside `settings`, one line for all nodes and for each that differs.
+    names_release: the user has chosen the release.
+    bugs: the known bugs that were switched on.
+    given: all settings of the user.
+    unusual: the generated settings that are far from their usual values, as `name=value`.
+    permitted_losses: each setting of the user's cluster that permits a loss, as `name=value` -> what can be lost.
+    upgrades, migrations: how they have ended -> the number of runs.
     """
 
     mode: HistoryMode
@@ -81,21 +90,33 @@ class ClusterUnderTest:
     racks: dict[str, tuple[int, ...]] = field(default_factory=dict)
     consumers: tuple[str, ...] = ()
     model: ReleaseModel | None = None
-    replicas: str = REPLICAS_WORDS
     engine: str = MODEL
     timeouts: str = ""
     applied: tuple[str, ...] = ()
+    names_release: bool = False
+    bugs: tuple[str, ...] = ()
+    given: tuple[Setting, ...] = ()
+    unusual: tuple[str, ...] = ()
+    permitted_losses: Mapping[str, str] = field(default_factory=dict)
+    upgrade_to: str | None = None
+    upgrades: Mapping[str, int] = field(default_factory=dict)
+    migrations: Mapping[str, int] = field(default_factory=dict)
+
+    def after(self, coverage: Coverage) -> Self:
+        """Return the header with the ends of the upgrades and migrations that some runs have counted."""
+        return replace(self, upgrades=dict(coverage.upgrades), migrations=dict(coverage.migrations))
 
     def to_data(self) -> dict[str, Any]:
-        data = {name: value for name, value in asdict(self).items() if name != "replicas"}
-        return {**data, "settings": [setting._asdict() for setting in self.settings]}
+        data = asdict(self)
+        return data | {name: [setting._asdict() for setting in data[name]] for name in ("settings", "given")}
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any]) -> Self:
         """Read the result of `to_data`. Raises LookupError or TypeError for other data."""
         settings = tuple(Setting(**setting) for setting in data["settings"])
+        given = tuple(Setting(**setting) for setting in data.get("given", ()))
         model, drawn = data.get("model") and ReleaseModel(**data["model"]), tuple(map(str, data.get("drawn", ())))
-        return cls(**{**data, "settings": settings, "model": model, "drawn": drawn})
+        return cls(**{**data, "settings": settings, "given": given, "model": model, "drawn": drawn})
 
     @property
     def title(self) -> str:
@@ -103,33 +124,27 @@ class ClusterUnderTest:
         return f"Kafka {self.release} ({_MODE_WORDS[self.mode]})"
 
     @property
-    def about(self) -> str:
-        """The engine, the release and the timeouts in one line."""
-        engine = (
-            f"the model of Kafka {self.release}"
-            if self.engine == MODEL
-            else f"whole Kafka {self.release} in virtual time"
-        )
-        return f"{engine}, with {self.timeouts}"
-
-    def lines(self, with_generated: bool = True) -> list[str]:
-        """Return the description, with one line for each source of settings."""
+    def rack_lines(self) -> list[str]:
+        """A line with the nodes of each rack, if there are racks."""
         members = [f"{name} ({', '.join(map(str, nodes))})" for name, nodes in self.racks.items()]
-        racks = [f"racks: {', '.join(members)}"] if members else []
-        racks += [f"consumers: {', '.join(self.consumers)}"] if self.consumers else []
+        return [f"racks: {', '.join(members)}"] if members else []
+
+    @property
+    def generated_words(self) -> str:
+        """All that the seed has chosen."""
+        has_client_times = any(words.partition("=")[0] in _CLIENT_TIMES for words in self.drawn)
+        scale = f" (the run divides clients' times by {SHORTENED_BY})" if has_client_times else ""
+        return ", ".join(self.drawn) + scale
+
+    def lines(self) -> list[str]:
+        """Return the cluster that `advise` has assessed, with one line for each source of key settings."""
+        further = [*self.rack_lines, *([f"consumers: {', '.join(self.consumers)}"] if self.consumers else [])]
         if not self.is_own:
             values = {setting.name: setting.value for setting in self.settings}
-            min_isr = values["min.insync.replicas"]
-            replicas = self.replicas if self.varies else count(int(values["default.replication.factor"]), "replica")
-            has_client_times = any(one.partition("=")[0] in _CLIENT_TIMES for one in self.drawn)
-            scale = f" (the run divides clients' times by {SHORTENED_BY})" if has_client_times else ""
-            return [
-                f"{self.title}, {replicas}, min.insync.replicas={min_isr}",
-                *([f"{GENERATED_WORDS}: {', '.join(self.drawn)}{scale}"] if self.drawn and with_generated else []),
-                *racks,
-            ]
+            replicas = count(int(values["default.replication.factor"]), "replica")
+            return [f"{self.title}, {replicas}, min.insync.replicas={values['min.insync.replicas']}", *further]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""
-        return [f"{self.title}, {self.nodes}{shortened}", *racks, *_by_source(self.settings), *self.applied]
+        return [f"{self.title}, {self.nodes}{shortened}", *further, *by_source(self.settings), *self.applied]
 
 
 def _generated_settings(spec: RunSpec) -> list[str]:
@@ -150,7 +165,7 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     settings = key_settings(
         config, spec.profile, spec.properties, spec.sources, spec.topic_config, given_producer_properties(spec)
     )
-    drawn = _generated_settings(spec)
+    drawn, key_names = _generated_settings(spec), {setting.name for setting in settings}
     is_from_files = has_own_files(spec)
     has_users_settings = any(source != GENERATED for source in spec.sources.values())
     is_own = is_from_files or has_users_settings or bool(spec.topic_config)
@@ -177,6 +192,13 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
         engine=spec.abilities.name,
         timeouts=_timeouts(spec),
         applied=tuple(_applied(spec)) if spec.abilities.has_real_servers and is_from_files else (),
+        names_release=spec.release is not None and spec.sources.get(KAFKA_VERSION) != GENERATED,
+        bugs=tuple(spec.bugs),
+        # The key settings come first, because a short header names only some.
+        given=tuple(sorted(given_settings(spec), key=lambda setting: setting.name not in key_names)),
+        unusual=tuple(unusual_settings(spec)),
+        permitted_losses=permitted_losses(settings),
+        upgrade_to=_upgrade_of(spec),
         racks=spec.shape.rack_members(),
         consumers=tuple(
             f"{name}={value}"
@@ -187,8 +209,16 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
 
 
 def _timeouts(spec: RunSpec) -> str:
-    whose = "your timeouts" if has_own_files(spec) else "Kafka's timeouts"
-    return f"a tenth of {whose}" if has_short_timeouts(spec) else whose
+    if has_own_files(spec):
+        return "a tenth of your timeouts" if has_short_timeouts(spec) else "your timeouts"
+    return "short timeouts" if has_short_timeouts(spec) else "Kafka's timeouts"
+
+
+def _upgrade_of(spec: RunSpec) -> str | None:
+    """Return the last release that the servers are to get: from --upgrade-to, or from a step of a procedure."""
+    steps = spec.procedure.steps if spec.procedure else ()
+    later = [*real_releases(spec)[1:], *filter(None, (step.settings.get(RELEASE) for step in steps))]
+    return later[-1] if later else None
 
 
 def _applied(spec: RunSpec) -> Iterator[str]:
@@ -213,12 +243,11 @@ def clusters_that_ran(spec: RunSpec, seeds: Iterable[int]) -> ClusterUnderTest:
     cluster = cluster_under_test(spec)
     if not spec.draws_cluster or spec.abilities.has_real_servers:
         return cluster
-    releases, brokers, replicas = set(), set(), set()
+    releases, brokers = set(), set()
     for seed in seeds:
         generated = replace(with_generated_cluster(replace(spec, seed=seed)), draws_cluster=False)
         releases.add(release_of(generated))
         brokers.add(generated.shape.brokers)
-        replicas.add(config_of(generated).kafka.default_replication_factor)
     if not brokers:
         return cluster
     nodes = _range_words(brokers, "broker")
@@ -226,7 +255,6 @@ def clusters_that_ran(spec: RunSpec, seeds: Iterable[int]) -> ClusterUnderTest:
         cluster,
         release=" and ".join(sorted(releases)),
         nodes=nodes,
-        replicas=_range_words(replicas, "replica"),
         drawn=(f"{nodes}, and some timeouts and features", *cluster.drawn[1:]),
     )
 
@@ -235,12 +263,18 @@ def _range_words(numbers: set[int], noun: str) -> str:
     return (f"{min(numbers)} to " if len(numbers) > 1 else "") + count(max(numbers), noun)
 
 
-def _by_source(settings: Iterable[Setting]) -> list[str]:
-    """Return a line for each source: the user's files and options first, then Kafka's defaults, then our producers."""
+def by_source(settings: Iterable[Setting], most: int | None = None) -> list[str]:
+    """Return a line for each source: the user's files and options first, then Kafka's defaults, then our producers.
+
+    most: the number of settings that a line names; None for all.
+    """
     groups: dict[str, list[str]] = {}
     places = {KAFKA_DEFAULT_ORIGIN: 1, OWN_PRODUCERS: 2}
     for setting in sorted(settings, key=lambda setting: places.get(setting.source, 0)):
         source = PurePath(setting.source.partition(" line ")[0]).name
         value = "never" if setting.value in ("", str(NEVER)) else setting.value
         groups.setdefault(source, []).append(f"{setting.name}={value}")
-    return [f"{source}: {', '.join(pairs)}" for source, pairs in groups.items()]
+    return [
+        f"{source}: {', '.join(pairs[:most])}" + (f" and {len(pairs) - most} more" if most and pairs[most:] else "")
+        for source, pairs in groups.items()
+    ]

@@ -4,8 +4,9 @@ Stored reports come from every release, and can be edited. A part that a command
 refused if it is malformed. A part that only describes the run is then left out.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, fields, replace
+from functools import partial
 from typing import Any
 
 from fencepost.checkers.core.claims import Claim
@@ -203,12 +204,13 @@ def _run_facts(data: Mapping[str, Any]) -> RunFacts:
         not_modelled=_each(str, data.get("not_modelled")) or (),
         virtual_us=_of_type(int, data.get("virtual_us")) or 0,
         kernel_events=_of_type(int, data.get("kernel_events")) or 0,
-        cluster=_part(_under_test, data.get("judged")),
+        cluster=_part(partial(_under_test, _each(str, data.get("bugs")) or ()), data.get("judged")),
     )
 
 
-def _under_test(data: Mapping[str, Any]) -> ClusterUnderTest | ServersUnderTest:
-    return ClusterUnderTest.from_data(data) if "settings" in data else ServersUnderTest(**data)
+def _under_test(bugs: Sequence[str], data: Mapping[str, Any]) -> ClusterUnderTest | ServersUnderTest:
+    """Releases before 0.11.0 stored the bugs only beside the header."""
+    return ClusterUnderTest.from_data({"bugs": tuple(bugs), **data}) if "settings" in data else ServersUnderTest(**data)
 
 
 def _skipped_checks(data: Mapping[str, Any]) -> SkippedChecks:

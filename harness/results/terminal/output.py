@@ -29,8 +29,10 @@ from fencepost.harness.results.analysis.outages.totals import (
     start_notes,
 )
 from fencepost.harness.results.analysis.upgrade_phases import phases_in
+from fencepost.harness.results.runs.header_rows import header_rows
 from fencepost.harness.results.runs.on_real_brokers import real_command
 from fencepost.harness.results.runs.report import RunReport
+from fencepost.harness.results.runs.result import cluster_of
 from fencepost.harness.results.terminal import guarantees, totals
 from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.notes import notes_of
@@ -46,7 +48,6 @@ from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.results import COLOURS as COLOURS
 from fencepost.harness.runtime.text.results import MAX_SHOWN as MAX_SHOWN
 from fencepost.harness.runtime.text.results import print_json as print_json
-from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.spec.plugins.plugin import Plugin, changed_words, plugin_options
 from fencepost.harness.spec.run_spec import has_short_timeouts
 from fencepost.histories.store import REPORT
@@ -55,7 +56,7 @@ from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary.procedures import StepBegan
 
 if TYPE_CHECKING:
-    from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
+    from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest
     from fencepost.harness.results.runs.recheck import Rechecked
     from fencepost.harness.results.runs.result import RunResult
     from fencepost.harness.spec.run_spec import RunSpec
@@ -124,28 +125,20 @@ def print_run(
         add_written_notes(screen, result.spec)
     add_caveats(screen, verdict, "warning", warnings, "yellow")
     add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
-    if result.header.upgrade_to is not None:
-        path = f"Kafka {result.header.release} to {result.header.upgrade_to}"
-        screen.listed("upgrade", [path, *(phase.words for phase in phases_in(result.events))], hang=2)
     if result.header.steps:
         with screen.verbose_if(verdict == "invalid"):
             screen.listed("downtime", _downtime_of_steps(result))
     if cluster is not None and given is not None and is_brief(screen, verdict, result.claims):
         screen.listed("written", (figures or {}).get("written", ()))
-        _add_passed_run(screen, result, report, cluster, given)
+        _add_passed_run(screen, result, report, cluster)
         screen.show()
         return
     with screen.verbose_if(verdict == "invalid"):
         screen.extend(setup or Screen())
     with screen.verbose_if(verdict != "valid"):
-        _add_run(screen, result, with_nodes=cluster is None or not cluster.is_own)
-    if cluster is not None:
-        with screen.verbose_if(verdict == "invalid" and not cluster.is_own):
-            add_cluster(screen, cluster)
-        add_model(screen, cluster, verdict)
-    details = dict(figures or {})
-    if cluster is not None:
-        details.pop("release", None)
+        _add_run(screen, result, with_nodes=cluster is None)
+    _add_run_header(screen, result, cluster)
+    details = {label: lines for label, lines in (figures or {}).items() if label != "release"}
     screen.listed("harm", details.pop("harm", ()))  # it qualifies the verdict of a confirmation
     with screen.verbose_if(verdict == "invalid"):
         _add_run_details(screen, result, report, details)
@@ -176,32 +169,30 @@ def is_brief(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> bool:
     return verdict == "valid" and not screen.verbose and guarantees.is_of_simulation(claims)
 
 
-def _add_passed_run(
-    screen: Screen, result: RunResult, report: RunReport, cluster: ClusterUnderTest, given: RunSpec
-) -> None:
+def _add_passed_run(screen: Screen, result: RunResult, report: RunReport, cluster: ClusterUnderTest) -> None:
     """Add what was simulated and where the details are. Written faults and steps also get their downtime."""
     assert report.run is not None
     if result.header.steps or not all(fault.is_generated for fault in result.spec.schedule):
         if result.spec.schedule or not result.header.steps:
             add_downtime_in_use(screen, result.away, cluster.times_divided_by)
         screen.listed("fenced", shortened(list(report.run.fenced), "request", verbose=False))
-    screen.listed("migration", sorted(result.coverage.migrations))
-    add_simulated(screen, cluster, count(result.spec.shape.brokers, "broker"), given)
+    _add_run_header(screen, result, cluster)
     screen.command("replay", report.replay or "")
     if report.run_directory is not None:
         screen.command("details", f"fencepost report {shlex.quote(report.run_directory)}")
 
 
-def add_simulated(screen: Screen, cluster: ClusterUnderTest, nodes: str, given: RunSpec) -> None:
-    """Add the release and the model in one line. What the user has chosen in `given` is described in full."""
-    if cluster.is_own or given.release is not None or cluster.model is None or cluster.model.is_as_released:
-        add_cluster(screen, cluster)
-        add_model(screen, cluster, "valid")
-        return
-    planted = f", but with {joined(given.bugs)}" if given.bugs else ""
-    timeouts = "short timeouts" if has_short_timeouts(given) else "Kafka's timeouts"
-    _, *of_user = cluster.lines(with_generated=False)
-    screen.listed("simulated", [f"{cluster.title}, {nodes}, without most known bugs{planted}; {timeouts}", *of_user])
+def _add_run_header(screen: Screen, result: RunResult, cluster: ClusterUnderTest | None) -> None:
+    """Add the header, and what the clients saw in each phase of an upgrade."""
+    add_header(screen, cluster or cluster_of(result))
+    screen.listed("phases", [phase.words for phase in phases_in(result.events)], Shown.BACKGROUND, hang=2)
+
+
+def add_header(screen: Screen, cluster: ClusterUnderTest | ServersUnderTest | None) -> None:
+    """Add what was tested: the engine, the releases, an upgrade or a migration, and the settings."""
+    for label, lines, is_background in header_rows(cluster, screen.verbose):
+        shown = Shown.BACKGROUND if is_background else Shown.ALWAYS
+        screen.listed(label, lines, shown, "yellow" if label == "risk" else "")
 
 
 def add_written_notes(screen: Screen, spec: RunSpec) -> None:
@@ -215,7 +206,7 @@ def add_written_notes(screen: Screen, spec: RunSpec) -> None:
 def _add_run(screen: Screen, result: RunResult, with_nodes: bool) -> None:
     """Add what was checked, and the size of the run.
 
-    with_nodes: also say how many nodes the cluster had. Set it if the row `config` does not say so.
+    with_nodes: also say how many nodes the cluster had. Set it if the header does not say so.
     """
     spec, coverage = result.spec, result.coverage
     operations = count(sum(coverage.operations.values()), "operation")
@@ -236,7 +227,6 @@ def _add_run_details(
     """Add the coverage of a run, its downtime, and the faults that were skipped."""
     facts, coverage = report.run, result.coverage
     assert facts is not None
-    screen.listed("migration", sorted(coverage.migrations))
     for label, lines in figures.items():
         screen.listed(label, lines)
     with screen.verbose_if(report.verdict == "unknown"):
@@ -252,24 +242,6 @@ def _add_run_details(
     skipped = shortened([skip.words() for skip in facts.skipped], "fault", screen.verbose)
     screen.listed("skipped", skipped, Shown.ALWAYS if report.verdict == "unknown" else Shown.VERBOSE)
     screen.listed("digest", [result.digest], Shown.VERBOSE)
-
-
-def add_cluster(screen: Screen, cluster: ClusterUnderTest) -> None:
-    """Add the release and the nodes, then the user's settings; with --verbose, the generated ones too."""
-    screen.listed("config", cluster.lines(with_generated=screen.verbose))
-
-
-def add_model(screen: Screen, cluster: ClusterUnderTest, verdict: Verdict) -> None:
-    """Add the engine, the release and the timeouts, and whether the model had the release's flaws or their fixes."""
-    screen.listed("engine", [cluster.about])
-    if cluster.model is None:
-        screen.listed("release", [f"Kafka {cluster.release}"])
-    else:
-        # A failure of the repaired model does not depend on the flaws, so the row matters little then.
-        has_classes = any((cluster.model.controller, cluster.model.coordinator, cluster.model.raft))
-        is_aside = verdict == "invalid" and not cluster.model.is_as_released and not has_classes
-        with screen.verbose_if(is_aside and not cluster.is_own):
-            screen.listed("model", [cluster.model.words()])
 
 
 def add_downtime(screen: Screen, downtime: Downtime, times_divided_by: int) -> None:
@@ -328,6 +300,7 @@ def print_check(checked: Rechecked, verbose: bool = False, page: Path | None = N
     """Print the verdict on a stored run, then how many checkers came to each verdict; name those that object."""
     report = checked.report
     add_verdict(screen := Screen(verbose=verbose), report, shown_by="--verbose shows them")
+    add_header(screen, report.run.cluster if report.run else None)
     screen.listed("history", [f"{checked.history}, {count(report.events, 'event')}"])
     screen.listed("note", checked.notes, style="yellow")
     by_verdict: dict[str, list[str]] = {}

@@ -24,6 +24,7 @@ class Shown(Enum):
     """When a row is printed."""
 
     ALWAYS = auto()
+    BACKGROUND = auto()
     VERBOSE = auto()
 
 
@@ -112,7 +113,7 @@ class Screen:
 
     def show(self) -> None:
         """Print the rows."""
-        rows = [row for row in self._rows if self.verbose or row.shown is Shown.ALWAYS]
+        rows = [row for row in self._rows if self.verbose or row.shown is not Shown.VERBOSE]
         rows.sort(key=lambda row: row in self._retests)
         for text in _rendered(rows, self.page.width):
             self.page.console.print(text)

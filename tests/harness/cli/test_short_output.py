@@ -65,7 +65,7 @@ def test_generated_settings_and_skipped_faults_need_verbose(lines):
 
 def test_a_valid_campaign(lines):
     short, whole = (lines(0, "campaign", "--mode", "zk", *ONE_SEED, *more) for more in ((), ("--verbose",)))
-    assert re.search(r"acknowledged records \D*[1-9].* simulated Kafka 3.9.* details store/", short)
+    assert re.search(r"acknowledged records \D*[1-9].* engine the model of Kafka 3.9.* details store/", short)
     for words in (" comparisons", " read back", " untested ", " replicated logs "):
         assert (words in short, words in whole) == (False, True)
 

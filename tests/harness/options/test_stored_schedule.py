@@ -85,7 +85,7 @@ def test_help_and_header_state_the_values_that_are_used(fencepost: Command) -> N
     assert f"follows. [default: {GENERATED_DURATION_US // 1_000_000}s;" in text
     assert "Number of brokers. [default: 3 to 6" in text
     header = fencepost("campaign", "--verbose", "--runs", 1, "--jobs", 1, "--duration", "2s", "--clients", 2)[1]
-    assert re.search(r"Kafka 4\.4 \(KRaft\), \d replicas", header)
+    assert re.search(r"Kafka 4\.4 \(KRaft\), .*\d brokers", header)
 
 
 def test_an_example_runs_with_its_own_workload() -> None:

@@ -239,7 +239,7 @@ def test_the_text_of_a_campaign(config, capsys):
         "  replay   fencepost replay store/kraft-21",
         "  unknown  seed 5: its worker process died (killed by SIGKILL)",
         "  replay   fencepost run --mode kraft --seed 5",
-        "  engine   the model of Kafka 4.0, with a tenth of Kafka's timeouts",
+        "  engine   the model of Kafka 4.0 (KRaft), 3 controllers, 3 brokers, without most known bugs; short timeouts",
         "2 workers died; new ones took over, and tried seed 5 again",
         "To continue, repeat the command with --resume.",
         "  note     nothing of yours is in this run, so this is either a new flaw of Kafka or a mistake in Fencepost; "

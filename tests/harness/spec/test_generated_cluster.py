@@ -138,7 +138,7 @@ def test_a_failure_of_a_campaign_names_its_release_and_generated_settings(fencep
         page, settings = report.read_text(), json.loads(report.with_name("spec.json").read_text())["properties"]
         release = settings.get(KAFKA_VERSION, "4.0")
         releases.add(release)
-        assert f"Kafka {release}, " in page
+        assert f"Kafka {release} (" in page
         generated = settings.keys() & SERVER_RANGES["kraft"]
         assert generated
         assert all(f"{name}={settings[name]}" in page for name in generated)

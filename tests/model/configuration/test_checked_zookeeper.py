@@ -170,7 +170,7 @@ def test_a_file_says_how_many_servers_there_are_and_is_not_contradicted(tmp_path
     )
     assert command(*arguments, "--mode", "kraft")[2] == "fencepost: --zookeeper-properties: use it with --mode zk\n"
     output = command(*arguments, "--verbose")[1]
-    assert "3 ZooKeeper servers, 3 brokers; all times divided by 10" in output, "the brokers' and the ensemble's alike"
+    assert "3 ZooKeeper servers, 3 brokers, without most known bugs; a tenth of your timeouts" in output
 
 
 def test_a_spec_keeps_and_applies_zookeeper_properties() -> None:

@@ -195,8 +195,8 @@ def test_the_command_prints_the_configuration_below_the_verdict(command: Command
     assert "warning group.max.size: a group that is full refuses members" in caveats
     assert "left out (not modelled): group.max.size, num.io.threads" in caveats
     assert "note min.insync.replicas=2 does not help" in caveats
-    config = "config Kafka 4.0 (KRaft), 3 combined nodes server.properties: min.insync.replicas=2"
-    assert config in " ".join(command(*run, "--verbose")[1].split())
+    assert "engine the model of Kafka 4.0 (KRaft), 3 combined nodes" in caveats
+    assert "config server.properties: min.insync.replicas=2" in caveats
 
 
 @pytest.mark.parametrize(

@@ -86,7 +86,6 @@ def run_seeds(options: CampaignOptions) -> int:
     from fencepost.harness.cli.commands.common import shrink_output
     from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
     from fencepost.harness.judging.acceptance import accepted_comparisons, accepted_flaws
-    from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.junit import write_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
@@ -111,8 +110,6 @@ def run_seeds(options: CampaignOptions) -> int:
         accepted=accepted_flaws(options.accept, run_options.spec),
         waived=accepted_comparisons(options.accept),
     )
-    # A description of the simulated cluster, for the notes of the JUnit report.
-    cluster = cluster_under_test(run_options.spec)
     done = run_with_progress(config, options)
     shrunk = {}
     try:
@@ -136,7 +133,7 @@ def run_seeds(options: CampaignOptions) -> int:
     write_junit(
         options.junit,
         "campaign",
-        lambda: campaign_export.junit_cases(done, minimal, run_options.all_notes(cluster)),
+        lambda: campaign_export.junit_cases(done, minimal, run_options.all_notes(done.cluster)),
         campaign_output.summary_of(done),
     )
     return EXIT_CODES[done.verdict]

@@ -13,7 +13,6 @@ from fencepost.harness.cli.options import (
 )
 from fencepost.harness.results.analysis.baseline.words import worse_by_rule
 from fencepost.harness.results.analysis.coverage import never_reached
-from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal import junit, output
 from fencepost.harness.results.violations.order import rules
@@ -39,7 +38,7 @@ def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
         "broken": broken_data(campaign, partial(replay_of, campaign)),
         "away": campaign.downtime.to_data(),
         "never": never_reached(campaign.coverage.to_data(), *coverable(campaign)) | untested(campaign)._asdict(),
-        "judged": cluster_under_test(config.spec).to_data(),
+        "judged": campaign.cluster.to_data(),
         "not_modelled": list(config.not_modelled),
         "may_decide": config.may_decide,
         "branches": campaign.branches.to_data(),

@@ -141,11 +141,11 @@ def print_campaign(
     if output.is_brief(screen, _layout_of(campaign), campaign.conclusion().claims):
         if has_written_faults or campaign.config.spec.procedure:
             output.add_downtime_in_use(screen, campaign.downtime, cluster.times_divided_by)
-        _add_branches_and_migrations(screen, campaign)
+        _add_branches(screen, campaign)
         screen.listed("runs", [runs_words(campaign)] if campaign.resumed or campaign.workers else [])
-        output.add_simulated(screen, cluster, cluster.nodes, campaign.config.spec)
     else:
         _add_coverage(screen, campaign)
+    output.add_header(screen, cluster)
     add_last_details(screen, campaign)
     crashed = [one for one in campaign.outcomes.values() if has_crashed(one.gaps)]
     if (campaign.verdict == "invalid" or crashed) and cluster.model and is_all_generated(campaign.config.spec, cluster):
@@ -167,21 +167,17 @@ def _add_coverage(screen: Screen, campaign: Campaign) -> None:
         )
         screen.listed("faults", totals.fault_lines(campaign.coverage.faults))
         screen.listed("runs", [runs_words(campaign)])
-        _add_branches_and_migrations(screen, campaign)
-        output.add_cluster(screen, cluster)
+        _add_branches(screen, campaign)
         first, *others = coverage_words(campaign.coverage.to_data(), *coverable(campaign))
         screen.listed("coverage", [first], Shown.VERBOSE)
         screen.listed("coverage", others, Shown.VERBOSE)
         if cluster.model is not None:  # it counts the parts of the model
             _add_untested(screen, campaign)
         output.add_downtime(screen, campaign.downtime.summary(), cluster.times_divided_by)
-    output.add_model(screen, cluster, campaign.verdict)
 
 
-def _add_branches_and_migrations(screen: Screen, campaign: Campaign) -> None:
+def _add_branches(screen: Screen, campaign: Campaign) -> None:
     screen.listed("branches", [campaign.branches.words()] if campaign.config.subject.options()["guided"] else [])
-    ends = ", ".join(f"{runs:,} {end}" for end, runs in sorted(campaign.coverage.migrations.items()))
-    screen.listed("migration", [ends] if ends else [])
 
 
 def _add_untested(screen: Screen, campaign: Campaign) -> None:
@@ -465,6 +461,8 @@ def _add_next(screen: Screen, campaign: Campaign) -> None:
         return
     if not config.seeds or ((config.plugins or config.kafka_code) and not config.spec.bugs):
         return
+    if not config.spec.bugs and campaign.cluster.permitted_losses:
+        return  # The row `risk` has the next step.
     if not config.spec.bugs:
         command = f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"
         screen.command("try next", command)

@@ -16,6 +16,7 @@ from fencepost.harness.results.report.campaign.summary import (
     SeedResult,
     run_name,
 )
+from fencepost.harness.results.runs.header_rows import header_lines
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.runtime.text.words import joined
@@ -81,10 +82,8 @@ def _notes(campaign: Campaign) -> list[str]:
 def _add_simulation(overview: Overview, campaign: Campaign) -> None:
     spec = campaign.config.spec
     cluster = campaign.cluster
-    overview.setup += [campaign_output.runs_words(campaign), *cluster.lines(with_generated=False)]
-    overview.setup.append(f"Engine: {cluster.about}")
-    if cluster.model is not None:
-        overview.setup.append(f"{'In these runs,' if spec.kafka_code else 'The model is'} {cluster.model.words()}")
+    overview.setup.append(campaign_output.runs_words(campaign))
+    overview.setup += [line[:1].upper() + line[1:] for line in header_lines(cluster)]
     overview.setup += [f"{label.capitalize()}: {' '.join(lines)}" for label, lines in campaign.patch.rows()]
     if spec.plugins:
         files = joined(plugin.file for plugin in spec.plugins)

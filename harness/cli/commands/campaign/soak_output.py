@@ -7,6 +7,7 @@ from functools import partial
 from fencepost.harness.cli.commands.campaign.output import print_campaign, replay_of
 from fencepost.harness.cli.commands.common.flaw_output import flaw_rows
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.results.runs.header_rows import header_lines
 from fencepost.harness.results.terminal import output
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.search.results import Campaign
@@ -34,7 +35,8 @@ def print_soak(campaign: Campaign, unlogged: SeedRange | None, totals: Sequence[
     if campaign.done and (unlogged is not None or campaign.verdict != "valid"):
         print_campaign(campaign)
     elif config.spec.release is not None:
-        page.line(cluster.model.words() if cluster.model else cluster.about)
+        for line in header_lines(cluster):
+            page.line(line, hang=2)
     for total in totals:
         page.line(total.words(), hang=7)
     if logged < config.seeds:

@@ -113,7 +113,8 @@ def run_and_print(
     except StoreError as error:
         report.stored_at = StoredAt(None, replay := typed_command(), str(error))
     generated = result.spec if spec.abilities.has_real_servers else with_generated_cluster(spec)
-    cluster, figures = cluster_under_test(replace(generated, draws_cluster=False)), engine_of(spec).figures(result)
+    cluster = cluster_under_test(replace(generated, draws_cluster=False)).after(result.coverage)
+    figures = engine_of(spec).figures(result)
     if options.as_json:
         own: dict[str, Any] = {
             "may_decide": run_options.may_decide,

@@ -25,7 +25,7 @@ class RealRunResult(RunResult):
         return list(dict.fromkeys(str(violation.rule) for one in self.results for violation in one.violations))
 
     def _cluster(self) -> ServersUnderTest:
-        return ServersUnderTest(self.header.release)
+        return ServersUnderTest(self.header.release, upgrade_to=self.header.upgrade_to, upgrades=self.coverage.upgrades)
 
 
 def check_run(cluster: RealCluster, spec: RealRunSpec, header: Header, watch: ProgressListener) -> RealRunResult:
