@@ -21,13 +21,13 @@ from benchmarks.mutants.search import Outcome, baselines, try_mutants
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.judging.explanation import explain
 from fencepost.harness.judging.run import judge, run
+from fencepost.harness.judging.shrinking.passes import shrink
+from fencepost.harness.judging.shrinking.shrinker import CandidateRunner, Shrinker, begin
 from fencepost.harness.results.runs.report import StoredAt
 from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal.output import print_run
-from fencepost.harness.search.shrinking.passes import shrink
-from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, begin
 from fencepost.harness.simulation.crash import drive
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.run_spec import RunSpec

@@ -5,11 +5,14 @@ that engine's run, for a single run, a campaign and a test alike.
 `run` is the public function around it.
 """
 
-from typing import TYPE_CHECKING
+from collections.abc import Collection, Sequence
+from typing import TYPE_CHECKING, NamedTuple
 
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.engine import EngineRun
+from fencepost.harness.judging.acceptance import acceptance_of
+from fencepost.harness.judging.attribution import Attribution, name_flaws
 from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.explanation import explain_by_messages
 from fencepost.harness.judging.extra_runs import ExtraRuns
@@ -24,14 +27,28 @@ from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.crash import drive
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec.plugins.interrupts import ignoring_breakpoints
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Container
+    from collections.abc import Container
 
     from fencepost.harness.spec.run_spec import RunSpec
 
 #: The interval, in virtual time, at which `injects_no_fault` inspects the history.
 _STEP_US = 500_000
+
+
+class Triage(NamedTuple):
+    """Asks `judge` to name the known flaws behind a failure. In the model, that can take many extra runs.
+
+    accepted: the flaws that `--accept` stands for.
+    first_rule: the broken rule to examine first.
+    earlier: what a campaign's earlier runs have shown. None if a verdict depends on the answer.
+    """
+
+    accepted: Collection[str] = ()
+    first_rule: str | None = None
+    earlier: Sequence[Attribution] | None = None
 
 
 def run(
@@ -51,9 +68,21 @@ def run(
     Raises InputError if the spec cannot be run, and FencepostError if whole Kafka does not start.
     An exception in the model is returned in `crash`, not raised.
     """
+    stops_at = until_rules if until_failure or until_rules else None
+    return run_with_triage(spec, None, stops_at, watch, is_one_of_many)
+
+
+def run_with_triage(
+    spec: RunSpec,
+    triage: Triage | None,
+    stops_at: Collection[str] | None = None,
+    watch: ProgressListener = NO_PROGRESS,
+    is_one_of_many: bool = False,
+) -> RunResult:
+    """Like `run`, for the commands and fixtures, which name known flaws. stops_at: rules; empty stands for any."""
     with infrequent_gc():
-        stops_at = until_rules if until_failure or until_rules else None
-        return judge(engine_of(spec).begin(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch), watch=watch)
+        performed = engine_of(spec).begin(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch)
+        return judge(performed, watch=watch, triage=triage)
 
 
 def judge(
@@ -62,12 +91,14 @@ def judge(
     watch: ProgressListener = NO_PROGRESS,
     confirmed_rules: Container[str] = (),
     has_few_seeds: bool = False,
+    triage: Triage | None = None,
 ) -> RunResult:
     """Run to the end, ask each question that applies, and return the result. Call it once.
 
     position: the run's number in its campaign, from 0. A campaign checks determinism only in a sample.
     confirmed_rules: earlier runs of the campaign have broken these without a known flaw, so that needs no repetition.
     has_few_seeds: its campaign is too short for the sign test, so the run is compared in several timings, as one alone.
+    triage: without it, the result names no flaw, and nothing is accepted.
     """
     performed.advance()
     run, extra_runs = Examination(performed), ExtraRuns(performed.events, watch=watch)
@@ -85,6 +116,10 @@ def judge(
     result.controller_flaws = controller_flaws
     add_baseline(result, baseline)
     extra_runs.hand_over(performed, result)
+    if triage is not None:
+        with ignoring_breakpoints():
+            name_flaws(result, triage.first_rule, watch, triage.earlier)
+            result.acceptance = acceptance_of(result, triage.accepted)
     if not run.spec.abilities.sees_memory:
         explain_by_messages(result, performed.trace_for)
     return result

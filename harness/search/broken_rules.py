@@ -6,12 +6,11 @@ from fencepost.checkers.core.rule import RuleKind
 from fencepost.checkers.core.verdict import INVALID
 from fencepost.checkers.suite.registry import kind_of
 from fencepost.checkers.suite.severity import severity_rank
+from fencepost.harness.judging.attribution import Attribution
 from fencepost.harness.results.violations.order import is_guarantee, worst_first
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.outcome import SeedOutcome
 
-#: A rule, and the flaws that were found to break it.
-Attribution = tuple[str, tuple[str, ...]]
 _KEPT_SEEDS = 100
 
 

@@ -16,11 +16,11 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
+from fencepost.harness.judging.shrinking.shrinker import Shrinker, Shrunk
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.search.campaign import CampaignListener, run_campaign
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_failures
-from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.modes import Mode

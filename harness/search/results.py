@@ -21,6 +21,7 @@ from fencepost.checkers.core.notes import shared_notes
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, OF_SCENARIOS, Series
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.harness.java.kafka_code.choice import KafkaCode
+from fencepost.harness.judging.attribution import Attribution
 from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.baseline.measures import CLAIM_OF_LOSS, NO_MORE_LOSS
 from fencepost.harness.results.analysis.baseline.patch import PatchTotals
@@ -31,7 +32,7 @@ from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, 
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.branching.counts import BranchCounts
-from fencepost.harness.search.broken_rules import Attribution, Breach, BrokenRules
+from fencepost.harness.search.broken_rules import Breach, BrokenRules
 from fencepost.harness.search.cases import AnnouncedFailure, Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.journal import Journal
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome

@@ -20,8 +20,8 @@ from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.java.kafka_code.findings import CodeFindings
-from fencepost.harness.judging.acceptance import acceptance_of
-from fencepost.harness.judging.run import judge
+from fencepost.harness.judging.attribution import Attribution
+from fencepost.harness.judging.run import Triage, judge
 from fencepost.harness.results.analysis.baseline.comparison import FEWEST_SEEDS
 from fencepost.harness.results.report.writing import report_failure
 from fencepost.harness.results.runs.result import RunResult
@@ -29,10 +29,8 @@ from fencepost.harness.results.runs.run_report import report_of, store_with_repo
 from fencepost.harness.results.terminal.notes import checker_notes
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.search.branching.cases import branch_cases
-from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
-from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.errors import StoreError
 
@@ -61,8 +59,8 @@ def simulate_seed(
             position=seed - config.first,
             confirmed_rules=confirmed_rules,
             has_few_seeds=config.seeds < FEWEST_SEEDS and not config.search_only,
+            triage=Triage(config.accepted, earlier=earlier_flaws),
         )
-        name_flaws(result, earlier=earlier_flaws)
         outcome = outcome_of(config, result)
         outcome.refusals = run.refusals
         if config.spec.abilities.is_costly:
@@ -90,7 +88,7 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     outcome.figures, outcome.much_worse = result.figures, dict(result.header.much_worse)
     outcome.kafka_findings = CodeFindings.from_data(result.header.kafka_findings)
     outcome.kafka_probes = dict(result.header.kafka_probes)
-    outcome = _unless_accepted(config, result, outcome)
+    outcome = _unless_accepted(result, outcome)
     outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
     if not config.search_only or result.verdict != "valid":
         report = report_of(result, config.not_modelled)
@@ -106,17 +104,16 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     return outcome
 
 
-def _unless_accepted(config: CampaignConfig, result: RunResult, outcome: SeedOutcome) -> SeedOutcome:
+def _unless_accepted(result: RunResult, outcome: SeedOutcome) -> SeedOutcome:
     """Return the outcome, set aside if accepted flaws explain the run's failure. The stored run stays INVALID."""
-    gap = acceptance_of(result, config.accepted)
-    return outcome if gap is None else outcome.undecided([gap])
+    return outcome if result.acceptance is None else outcome.undecided([result.acceptance])
 
 
 def _with_branches(config: CampaignConfig, outcome: SeedOutcome, own: Execution, number: int) -> SeedOutcome:
     """Return the outcome of a seed and its branches. If one has failed, the verdict and the claims are its own."""
     for case, spec in branch_cases(own, number):
         run = CheckedExecution(spec, config.sought if config.search_only else None, is_search=True)
-        result = judge(run)
+        result = judge(run, triage=Triage(config.accepted))
         outcome.refusals.update(run.execution.refusals)
         outcome.branches.handovers[case.failover.handover.value] += 1
         if len(own.spec.schedule) in injected_faults(result.events):
@@ -128,10 +125,9 @@ def _with_branches(config: CampaignConfig, outcome: SeedOutcome, own: Execution,
 
 
 def _with_failed_branch(config: CampaignConfig, outcome: SeedOutcome, failure: RunResult) -> SeedOutcome:
-    name_flaws(failure)
     failed = replace(outcome, verdict=failure.verdict, gaps=list(failure.gaps), claims=list(failure.claims))
     failed.violations, failed.branch = report_of(failure, config.not_modelled).violations, failure
-    return _unless_accepted(config, failure, failed)
+    return _unless_accepted(failure, failed)
 
 
 def store_runs(config: CampaignConfig, outcome: SeedOutcome, own_suffix: str = "") -> None:

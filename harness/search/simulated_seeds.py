@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.harness.judging.attribution import Attribution
 from fencepost.harness.runtime.pool import NotYet, set_deadline
-from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.cases import Case, Round, StorePolicy, SystemInfo
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig, SystemUnderTest

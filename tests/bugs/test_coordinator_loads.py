@@ -8,9 +8,9 @@ from model_parts.group_broker import A_WHILE_US, CONFIG, ORDERS, GroupBroker, gr
 from model_parts.live_cluster import MS, SECOND, LiveCluster
 from model_parts.transactional_cluster import STATE_PARTITION, TransactionalCluster
 
+from fencepost.harness.judging.attribution import name_flaws
 from fencepost.harness.judging.run import run
 from fencepost.harness.judging.variants import without_flaws
-from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.spec.as_released import as_released
 from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.histories.group_partitions import SHARE_TOPIC, TRANSACTIONS_TOPIC

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from fencepost.harness.judging.attribution import name_flaws
 from fencepost.harness.judging.run import run
-from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.as_released import as_released
 from fencepost.harness.spec.run_spec import RunSpec

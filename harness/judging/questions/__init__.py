@@ -10,6 +10,6 @@ verdict goes into the header, so `check` agrees with the run.
     known_flaws     Is it KAFKA-17754, or a flaw that only the model has shown?
     blame           Which override of a change does the failure need?
 
-`experiments.py` asks which faults it needs. `search/shrinking` asks which flaw it is (`attribution`), and whether that
-is its only cause (`acceptance`). `triggers` recognises flaws without an extra run.
+`experiments.py` asks which faults it needs. `attribution.py` asks which flaw it is, and `acceptance.py` whether that
+is its only cause. `triggers` recognises flaws without an extra run.
 """

@@ -18,7 +18,6 @@ from fencepost.harness.results.report.writing import CheckedRun, write_report
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.runtime.frameworks.of_hypothesis import current_example, is_final
-from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.histories.errors import FencepostError
 
 if TYPE_CHECKING:
@@ -35,7 +34,6 @@ def store_failed_run(result: RunResult, test: str) -> Path:
     """
     owner, name = stored_name(test, result.digest)
     if is_shown():
-        name_flaws(result)
         explain(result)
     directory = store_run(result, context.folder / context.store, name=name, test=owner)
     if is_shown():

@@ -28,7 +28,7 @@ from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, is_by_chance
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
 from fencepost.harness.engines.choice import engine_of
-from fencepost.harness.judging.run import run
+from fencepost.harness.judging.run import Triage, run_with_triage
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults
 from fencepost.harness.property.cluster.marker import OPTIONS
@@ -264,11 +264,7 @@ class ClusterRun:
             return str(error), False
 
     def _about(self) -> dict[str, list[str]]:
-        """Find the flaws behind a failure that the user will see, and describe the run, by labels."""
-        from fencepost.harness.search.shrinking.attribution import name_flaws
-
-        if is_shown():
-            name_flaws(self.result)
+        """Describe the run, by labels."""
         spec = self.result.spec
         bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
         sizes = f"{count(len(spec.schedule), 'fault')}, {count(len(spec.workload or ()), 'operation')}"
@@ -434,7 +430,7 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
     is_one_of_many = has_code and (has_other_examples or _has_tested_changes(spec))
     with untraced():
         if not spec.abilities.is_costly or spec.has_patch or is_shown():
-            result = run(spec, is_one_of_many=is_one_of_many)
+            result = run_with_triage(spec, Triage() if is_shown() else None, is_one_of_many=is_one_of_many)
         else:  # only a run that the user will see is worth its repetition in a fresh JVM
             result = engine_of(spec).begin(spec, is_one_of_many=is_one_of_many).concluded()
     for subject, gap in plugin_gaps(result.claims).items():

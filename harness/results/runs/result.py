@@ -84,6 +84,7 @@ class RunResult:
     controller_flaws: with Kafka's own code, the known flaws of that code behind each (rule, key).
     inherited: with a patch, each (rule, key) that broke before its first difference, and breaks in its baseline too.
     flaws_by_subject: the flaws behind each (rule, key) that was traced; empty if none explains it, and None if open.
+    acceptance: what a campaign or a test counts in place of a failure that `--accept` covers, or may cover.
     logs: what each real server has logged, and its threads, by the names of their files.
     fingerprint: identifies the code that has decided a run of whole Kafka.
     """
@@ -115,6 +116,7 @@ class RunResult:
     inherited: set[Subject] = field(default_factory=set)
     logs: dict[str, str] = field(default_factory=dict, repr=False)
     fingerprint: str | None = None
+    acceptance: Gap | None = None
     _extra_runs: list[ExtraRun] = field(default_factory=list, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:

@@ -14,17 +14,17 @@ from pathlib import Path
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.java.kafka_code.choice import KafkaCode
 from fencepost.harness.judging.explanation import explain
-from fencepost.harness.judging.run import run
+from fencepost.harness.judging.run import Triage, run_with_triage
+from fencepost.harness.judging.shrinking.passes import shrink
+from fencepost.harness.judging.shrinking.shrinker import CandidateRunner, Shrinker, Shrunk, begin
 from fencepost.harness.results.report.writing import SHRUNK, report_failure, stored_run, write_report
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import SAME, SINCE, is_of_whole_kafka, model_of, stored_spec
 from fencepost.harness.results.runs.report import RunReport
+from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.shrinking.attribution import name_flaws
-from fencepost.harness.search.shrinking.passes import shrink
-from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, Shrunk, begin
 from fencepost.harness.simulation.plugin_use import check_plugins
 from fencepost.harness.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.spec.plugins.plugin import Plugin, changes_in
@@ -115,16 +115,13 @@ def shrink_spec(
         except KeyboardInterrupt:
             interrupted = True
     finished = not interrupted and shrinker.seconds_left > 0
-    whole = run(shrinker.spec)
-    if not any(violation.rule == shrinker.rule for result in whole.results for violation in result.violations):
-        # Later events cancelled the violation, so stop the run at the violation.
-        whole = run(shrinker.spec, until_rules=(shrinker.rule,))
-    if not interrupted:
+    triage = None if interrupted else Triage(first_rule=shrinker.rule)
+    if triage is not None and shrinker.spec.flaws is not None:
         # To trace a flaw can take longer than the budget. Whatever ends the command then, the run is stored.
-        if whole.spec.flaws is not None:
-            with contextlib.suppress(StoreError):
-                store_run(whole, store, name=name + SHRUNK, shrunk_from=digest)
-        name_flaws(whole, shrinker.rule)
+        with contextlib.suppress(StoreError):
+            store_run(_smallest_run(shrinker, None), store, name=name + SHRUNK, shrunk_from=digest)
+    whole = _smallest_run(shrinker, triage)
+    if not interrupted:
         explain(whole, shrinker.rule)
     try:
         directory = store_run(whole, store, name=name + SHRUNK, shrunk_from=digest)
@@ -144,6 +141,14 @@ def shrink_spec(
         interrupted=interrupted,
         unstored=unstored,
     )
+
+
+def _smallest_run(shrinker: Shrinker, triage: Triage | None) -> RunResult:
+    whole = run_with_triage(shrinker.spec, triage)
+    if any(violation.rule == shrinker.rule for result in whole.results for violation in result.violations):
+        return whole
+    # Later events cancelled the violation, so stop the run at the violation.
+    return run_with_triage(shrinker.spec, triage, stops_at=(shrinker.rule,))
 
 
 def shrink_failures(

@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from fencepost.harness.judging.shrinking.minimise import minimise
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
-from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.reduced import Reduced
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.text.plurals import count

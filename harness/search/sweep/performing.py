@@ -14,17 +14,16 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.judging.run import judge
+from fencepost.harness.judging.attribution import Attribution
+from fencepost.harness.judging.run import Triage, judge
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime import forking
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.pool import set_deadline
-from fencepost.harness.search.broken_rules import Attribution
 from fencepost.harness.search.cases import StorePolicy
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.search.seed import cpu_seconds, outcome_of, store_runs
-from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import deadline_s
 from fencepost.harness.simulation.crash import drive
 from fencepost.harness.spec.early_heal import healed_at
@@ -90,8 +89,8 @@ class CaseRun:
         spec = self.beginning.spec if self.heal_us is None else healed_at(self.beginning.spec, self.heal_us)
         spec = spec if self.fault is None else spec.with_schedule([*spec.schedule, self.fault])
         run = CheckedExecution(spec, self.config.sought if self.config.search_only else None, is_search=True)
-        result = judge(run, position=0 if self.fault is None else 1)  # The case without a fault comes first.
-        name_flaws(result, earlier=self.earlier_flaws)
+        position = 0 if self.fault is None else 1  # The case without a fault comes first.
+        result = judge(run, position, triage=Triage(self.config.accepted, earlier=self.earlier_flaws))
         outcome = self._concluded(run, result)
         if copied is not None and not policy.stores(outcome):
             why = "a copy of the run did not pass, and its replay took another course"

@@ -10,6 +10,7 @@ from suite.command_line import Command, in_process
 
 from fencepost.checkers.core.decision import verdict_of
 from fencepost.harness.cli.commands.common.flaw_output import flaw_rows
+from fencepost.harness.judging.attribution import name_flaws
 from fencepost.harness.judging.run import run
 from fencepost.harness.property.cluster.marker import specs_of
 from fencepost.harness.results.runs.loading import load_run
@@ -18,7 +19,6 @@ from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.run_report import report_of, store_run
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
-from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.spec.as_released import as_released
 from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction

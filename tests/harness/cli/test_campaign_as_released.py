@@ -11,15 +11,14 @@ from suite.command_line import Command, in_process
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, Series
 from fencepost.harness.cli.commands.campaign.broken_rules import doubtful_runs
-from fencepost.harness.judging import acceptance
+from fencepost.harness.judging import acceptance, attribution
 from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
+from fencepost.harness.judging.attribution import name_flaws
 from fencepost.harness.judging.run import run
 from fencepost.harness.results.violations.order import is_guarantee
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
-from fencepost.harness.search.shrinking import attribution
-from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.spec.as_released import as_released
 from fencepost.harness.spec.run_spec import SHARE, TIERED, TRANSACTIONS, RunSpec

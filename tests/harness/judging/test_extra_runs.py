@@ -15,7 +15,9 @@ from fencepost import RunResult, RunSpec, run
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.engines.model import checked_execution, engine
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
+from fencepost.harness.judging import attribution
 from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
+from fencepost.harness.judging.attribution import name_flaws
 from fencepost.harness.judging.explanation import explain
 from fencepost.harness.judging.extra_runs import ExtraRuns, fewest
 from fencepost.harness.judging.run import judge
@@ -27,8 +29,6 @@ from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.seed import simulate_seed
-from fencepost.harness.search.shrinking import attribution
-from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.as_released import as_released

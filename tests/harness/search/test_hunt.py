@@ -10,12 +10,12 @@ from suite.command_line import in_process
 from workers import pool_tasks
 
 from fencepost.harness.cli.commands.bugs import output as bug_output
+from fencepost.harness.judging.shrinking.shrinker import Shrunk, Size
 from fencepost.harness.search import hunt as hunts
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking import shrink_failures
-from fencepost.harness.search.shrinking.shrinker import Shrunk, Size
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.model.bugs.catalogue import all_bugs
 

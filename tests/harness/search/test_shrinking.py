@@ -11,15 +11,9 @@ from suite.command_line import in_process
 
 from fencepost.harness.cli.commands.common import shrink_output
 from fencepost.harness.judging import run as runs
-from fencepost.harness.results.runs.replay import replay, stored_spec
-from fencepost.harness.results.runs.run_report import store_run
-from fencepost.harness.search import shrinking
-from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.results import Campaign, CampaignConfig
-from fencepost.harness.search.shrinking import shrink_run
-from fencepost.harness.search.shrinking.harm import CHANGED_STATE
-from fencepost.harness.search.shrinking.minimise import minimise
-from fencepost.harness.search.shrinking.passes import (
+from fencepost.harness.judging.shrinking.harm import CHANGED_STATE
+from fencepost.harness.judging.shrinking.minimise import minimise
+from fencepost.harness.judging.shrinking.passes import (
     drop_generated_settings,
     drop_nodes,
     drop_the_beginning,
@@ -28,7 +22,13 @@ from fencepost.harness.search.shrinking.passes import (
     shrink,
     simplify_faults,
 )
-from fencepost.harness.search.shrinking.shrinker import CandidateRunner, CandidateSpec, FailedRun, attempt, begin
+from fencepost.harness.judging.shrinking.shrinker import CandidateRunner, CandidateSpec, FailedRun, attempt, begin
+from fencepost.harness.results.runs.replay import replay, stored_spec
+from fencepost.harness.results.runs.run_report import store_run
+from fencepost.harness.search import shrinking
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign, CampaignConfig
+from fencepost.harness.search.shrinking import shrink_run
 from fencepost.harness.search.simulated_seeds import SimulatedSeeds
 from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.generators.clients import new_topic, one_write

@@ -13,10 +13,10 @@ from small_runs.written_procedures import assert_valid, findings, spec_of, step,
 from suite.command_line import in_process
 from suite.soak_cases import soak_after
 
+from fencepost.harness.judging.attribution import name_flaws
 from fencepost.harness.judging.run import run
 from fencepost.harness.options.given import SimulationOptions
 from fencepost.harness.options.planning import plan_run
-from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.reading import spec_from_data
 from fencepost.harness.spec.run_spec import RunSpec

@@ -11,6 +11,7 @@ from fencepost.harness.cli.commands.common.flaw_output import flaw_rows
 from fencepost.harness.cli.options import (
     typed_command,
 )
+from fencepost.harness.judging.shrinking.shrinker import Shrunk
 from fencepost.harness.results.analysis.baseline.words import worse_by_rule
 from fencepost.harness.results.analysis.coverage import never_reached
 from fencepost.harness.results.runs.report import RunReport
@@ -18,7 +19,6 @@ from fencepost.harness.results.terminal import junit, output
 from fencepost.harness.results.violations.order import rules
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import TIME_IS_UP, Campaign
-from fencepost.harness.search.shrinking.shrinker import Shrunk
 from fencepost.harness.search.sweep.subject import grid_of
 from fencepost.harness.search.untested import untested
 from fencepost.harness.spec.plugins.plugin import changed_words

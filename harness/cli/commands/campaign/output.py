@@ -26,6 +26,7 @@ from fencepost.harness.cli.options import (
     typed_command,
     typed_options,
 )
+from fencepost.harness.judging.shrinking.shrinker import Shrunk
 from fencepost.harness.options.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.results.analysis.baseline.words import waiver_advice, worse_by_rule
 from fencepost.harness.results.analysis.coverage import checked_words, coverage_words
@@ -46,7 +47,6 @@ from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.search.cases import Round
 from fencepost.harness.search.outcome import ReasonKind, SeedOutcome
 from fencepost.harness.search.results import UNLIMITED, Campaign, CampaignConfig
-from fencepost.harness.search.shrinking.shrinker import Shrunk
 from fencepost.harness.search.sweep.subject import grid_of
 from fencepost.harness.search.untested import possible_faults, untested
 from fencepost.harness.spec.plugins.plugin import changed_words

@@ -7,6 +7,7 @@ A *shrinker* repeats a failing run with fewer faults, operations and nodes, for 
 from collections.abc import Callable, Mapping
 from functools import partial
 
+from fencepost.harness.judging.shrinking.shrinker import Shrinker, Shrunk, Size
 from fencepost.harness.results.analysis.baseline.patch import finding_rows
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal import output
@@ -16,7 +17,6 @@ from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.text.fault_words import schedule_lines
 from fencepost.harness.runtime.text.words import shape_words
-from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, Size
 from fencepost.harness.spec.plugins.plugin import changed_words
 from fencepost.histories.text.durations import clock, duration, rounded_duration
 from fencepost.histories.text.plurals import count

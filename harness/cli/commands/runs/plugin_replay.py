@@ -15,7 +15,7 @@ from fencepost.checkers.core.verdict import VALID
 from fencepost.harness.java.kafka_code.choice import KafkaCode, other_build
 from fencepost.harness.judging.explanation import explain
 from fencepost.harness.judging.replay import with_kept_logs
-from fencepost.harness.judging.run import run
+from fencepost.harness.judging.run import Triage, run_with_triage
 from fencepost.harness.results.runs.loading import stored_report
 from fencepost.harness.results.runs.replay import CHANGED, replay, stored_spec
 from fencepost.harness.results.runs.report_json import report_to_data
@@ -27,7 +27,6 @@ from fencepost.harness.results.terminal.replay_output import replay_data
 from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.text.plain import remark
-from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.spec.plugins.plugin import (
     Plugin,
     functions_in,
@@ -68,17 +67,17 @@ def replay_edited(
     require_code(spec.user_rules, str(run_directory))
     stored_rules = {violation.rule for violation in stored_report(run_directory).violations}
     with ProgressDisplay() as watch:
-        result = run(inspected(spec, inspection), watch=watch)
+        result = run_with_triage(inspected(spec, inspection), Triage(), watch=watch)
         # The reads change the history, so they are added only before a failure is called gone.
         if _outcome(stored_rules, result)[0] is False:
             with_reads, notes = with_missing_reads(spec, str(run_directory))
             if notes:
                 remark(*notes)
-                result = run(inspected(with_reads, inspection._replace(debug_port=None)), watch=watch)
+                with_reads = inspected(with_reads, inspection._replace(debug_port=None))
+                result = run_with_triage(with_reads, Triage(), watch=watch)
         if code is not None:  # the explanation repeats the run, and must not stop at breakpoints again
             result.spec = replace(result.spec, kafka_code=replace(code, debug_port=None))
         result.spec = inspected(result.spec, Inspection())
-        name_flaws(result, watch=watch)
         explain(result, watch=watch)
         compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
     compared = with_kept_logs(compared, run_directory, inspection.log_levels, result.logs)

@@ -155,14 +155,15 @@ def _explained_run(spec: RunSpec, made: EngineRun | None, announces: bool) -> tu
     from fencepost.harness.results.runs.run_report import bare_report
     from fencepost.harness.results.terminal import output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
-    from fencepost.harness.search.shrinking.attribution import name_flaws
     from fencepost.harness.spec.plugins.interrupts import ignoring_breakpoints
 
     with interruptible() if spec.abilities.is_costly else nullcontext():
         with ProgressDisplay() as watch:
-            result = runs.run(spec, watch=watch) if made is None else runs.judge(made, watch=watch)
+            if made is None:
+                result = runs.run_with_triage(spec, runs.Triage(), watch=watch)
+            else:
+                result = runs.judge(made, watch=watch, triage=runs.Triage())
             click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
-            name_flaws(result, watch=watch)
         # No experiment changes the verdict.
         if is_announced := announces and result.verdict == "invalid":
             output.print_headline(bare_report(result))

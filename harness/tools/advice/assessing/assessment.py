@@ -16,12 +16,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from fencepost.checkers.core.verdict import Verdict
+from fencepost.harness.judging.shrinking.shrinker import Shrinker, Shrunk
 from fencepost.harness.options.cluster_files.described.facts import FactName
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.shrinking import shrink_spec
-from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
 from fencepost.harness.spec.release_defaults import Release
 from fencepost.harness.tools.advice.assessing.changes import BROKERS, FACTORS, SettingChange, changed
 from fencepost.harness.tools.advice.assessing.improvements import Improvement, Search

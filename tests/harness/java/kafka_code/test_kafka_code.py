@@ -26,6 +26,7 @@ from fencepost.harness.java.kafka_code.measurement import Measurement
 from fencepost.harness.java.kafka_code.part import Act
 from fencepost.harness.java.programs import compile_java
 from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
+from fencepost.harness.judging.attribution import name_flaws
 from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.questions.controller_flaws import FlawSearch
@@ -35,7 +36,6 @@ from fencepost.harness.options.planning import Purpose, plan_run
 from fencepost.harness.results.debugger.checkpoints import Checkpoints
 from fencepost.harness.results.runs.extra_run import ExtraRun
 from fencepost.harness.results.violations.reported import violations_of
-from fencepost.harness.search.shrinking.attribution import name_flaws
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.histories.errors import InputError

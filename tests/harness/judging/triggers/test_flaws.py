@@ -17,6 +17,7 @@ from fencepost.checkers.core.findings import Result, Violation
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
 from fencepost.checkers.suite.registry import RULES
+from fencepost.harness.judging import attribution
 from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
 from fencepost.harness.judging.run import run
 from fencepost.harness.judging.triggers import flaws_in_run
@@ -25,7 +26,6 @@ from fencepost.harness.results.analysis.flaw_lines import flaw_lines
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import add_known_causes
 from fencepost.harness.results.violations.reported import violations_of
-from fencepost.harness.search.shrinking import attribution
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 from fencepost.harness.spec.whole_kafka import WholeKafka

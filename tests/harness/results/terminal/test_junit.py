@@ -111,7 +111,7 @@ def test_a_refused_command_changes_no_file(fencepost: Command, arguments: tuple[
 
 
 @pytest.mark.parametrize(
-    ("command", "work"), [("run", "judging.run.run"), ("campaign", "search.campaign.run_campaign")]
+    ("command", "work"), [("run", "judging.run.run_with_triage"), ("campaign", "search.campaign.run_campaign")]
 )
 def test_a_command_that_crashes_leaves_no_earlier_results(
     fencepost: Command, monkeypatch: pytest.MonkeyPatch, command: str, work: str

@@ -9,7 +9,7 @@ from collections.abc import Collection
 from dataclasses import replace
 from itertools import chain
 
-from fencepost.harness.search.shrinking.shrinker import CandidateSpec, Shrinker, attempt
+from fencepost.harness.judging.shrinking.shrinker import CandidateSpec, Shrinker, attempt
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.procedures.steps import Action
 from fencepost.nemesis.core.events import STEP

@@ -14,9 +14,9 @@ from itertools import pairwise, takewhile
 from operator import attrgetter
 from typing import Any
 
-from fencepost.harness.search.shrinking.minimise import minimise
-from fencepost.harness.search.shrinking.shrinker import Shrinker
-from fencepost.harness.search.shrinking.steps import drop_steps
+from fencepost.harness.judging.shrinking.minimise import minimise
+from fencepost.harness.judging.shrinking.shrinker import Shrinker
+from fencepost.harness.judging.shrinking.steps import drop_steps
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.shape_checks import reports_rebalances

@@ -16,6 +16,7 @@ from typing import Any
 from fencepost.checkers.suite.checker_set import is_found_on_the_way
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.judging import extra_runs
+from fencepost.harness.judging.shrinking.harm import harm_of, with_topics
 from fencepost.harness.judging.variants import without_patch
 from fencepost.harness.results.analysis.causes import Causes
 from fencepost.harness.results.analysis.causes.in_force import faults_in_force
@@ -25,7 +26,6 @@ from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.workers import Workers
-from fencepost.harness.search.shrinking.harm import harm_of, with_topics
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import FencepostError, InputError

@@ -22,16 +22,15 @@ from typing import NamedTuple
 from fencepost.checkers.core.verdict import INVALID, VALID
 from fencepost.harness.judging.extra_runs import ExtraRuns, fewest
 from fencepost.harness.judging.questions.known_flaws import recognised_in
+from fencepost.harness.judging.shrinking.passes import shrink
+from fencepost.harness.judging.shrinking.shrinker import CandidateRunner, begin
 from fencepost.harness.judging.triggers import flaws_in_run, triggered_flaws
-from fencepost.harness.judging.variants import with_flaws, without_flaws
+from fencepost.harness.judging.variants import as_extra_run, with_flaws, without_flaws
 from fencepost.harness.results.runs.extra_run import Answer, ExtraRun
 from fencepost.harness.results.runs.result import FlawsBySubject, RunResult
 from fencepost.harness.results.violations.order import worst_first
 from fencepost.harness.results.violations.reported import Subject, subjects_of, violations_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.search.broken_rules import Attribution
-from fencepost.harness.search.shrinking.passes import shrink
-from fencepost.harness.search.shrinking.shrinker import CandidateRunner, begin
 from fencepost.harness.spec.plugins.plugin import change_names
 from fencepost.harness.spec.run_spec import RunSpec, is_own_build
 from fencepost.histories.errors import FencepostError
@@ -47,6 +46,8 @@ _MOST_SHRINKINGS = 3
 _LATE_END_TXN = "KAFKA-17754"
 
 Flaws = tuple[str, ...]
+#: A rule, and the flaws that were found to break it.
+Attribution = tuple[str, Flaws]
 #: `ExtraRuns.answer`, or `ExtraRuns.in_any_timing`.
 _Ask = Callable[[RunSpec, str | Subject], Answer]
 
@@ -170,7 +171,7 @@ def _flaws_behind(reruns: _Reruns, rule: str) -> Flaws | None:
         return needed
     with CandidateRunner() as runner:
         try:
-            shrinker = begin(with_flaws(reruns.spec, needed), rule, math.inf, lambda _: None, runner)
+            shrinker = begin(as_extra_run(with_flaws(reruns.spec, needed)), rule, math.inf, lambda _: None, runner)
         except FencepostError:  # the model crashes before the rule is checked
             return None
         for most_runs in _SHRINKING_RUNS:
