@@ -174,8 +174,17 @@ class Engine(Protocol):
         is_search: it is one of a campaign's, which count the refusals of each fencing check.
         """
 
-    def repeat(self, spec: RunSpec, until_us: int | None = None, watch: ProgressListener = NO_PROGRESS) -> Repetition:
-        """Perform a complete spec with nothing that an earlier run has left behind. Raises InputError."""
+    def repeat(
+        self,
+        spec: RunSpec,
+        until_us: int | None = None,
+        watch: ProgressListener = NO_PROGRESS,
+        events: int | None = None,
+    ) -> Repetition:
+        """Perform a complete spec with nothing that an earlier run has left behind. Raises InputError.
+
+        until_us, events: an engine that can do so stops at this time, or when the history has so many events.
+        """
 
 
 def downtime_of(header: Header, events: Sequence[Event]) -> partial[OutageStats]:

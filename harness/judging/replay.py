@@ -1,32 +1,77 @@
-"""Replays a stored run of whole Kafka. The model's replay is in `results.runs.replay`, beside the debugger's."""
+"""Replays a stored run on its engine, and compares the two histories."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from fencepost.harness.engines.choice import engine_of
-from fencepost.harness.results.runs.replay import CHANGED, SAME, Replay, replay
-from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.spec.run_spec import RunSpec, inspected
+from fencepost.harness.engines.engine import Repetition
+from fencepost.harness.engines.model.engine import repetition_of
+from fencepost.harness.java.kafka_code.choice import KafkaCode
+from fencepost.harness.results.runs.loading import stored_report
+from fencepost.harness.results.runs.replay import (
+    CHANGED,
+    SAME,
+    UNREPEATABLE,
+    Replay,
+    comparison,
+    model_of,
+    stored_execution,
+    stored_spec,
+)
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.plugin_use import acts_during_run
+from fencepost.harness.spec.plugins.plugin import Plugin
+from fencepost.harness.spec.run_spec import inspected
 from fencepost.harness.spec.whole_kafka import Inspection
-from fencepost.histories.store import store_replay_logs
+from fencepost.histories.errors import FencepostError
+from fencepost.histories.store import SPEC, read_json, run_file, store_replay_logs
 
 _CHANGED = "Fencepost, the JDK or the build of Kafka has changed since this run was stored"
+_AS_STORED = Inspection()
 
 
-def replay_in_fresh_jvm(run_directory: Path, spec: RunSpec, inspection: Inspection, watch: ProgressListener) -> Replay:
-    """Perform the run's spec again, and compare the histories. Raises FencepostError if it cannot start."""
-    engine = engine_of(spec)
-    again = engine.repeat(inspected(spec, inspection), watch=watch)
-    result = with_kept_logs(
-        replay(run_directory, watch, repeated=again.events), run_directory, inspection.log_levels, again.logs
-    )
-    writer = result.report.written_by
-    if result.is_identical or (writer is not None and writer.model == engine.fingerprint(spec) and not again.crash):
-        return replace(result, model=SAME)
-    if again.crash:  # that shows nothing about the stored run
-        return replace(result, model=CHANGED, refused=again.crash)
-    return replace(result, model=CHANGED, notes=(*result.notes, _CHANGED))
+def replay(
+    run_directory: Path,
+    watch: ProgressListener = NO_PROGRESS,
+    plugins: Sequence[Plugin] = (),
+    kafka_code: KafkaCode | None = None,
+    home: Path | None = None,
+    inspection: Inspection = _AS_STORED,
+) -> Replay:
+    """Perform a stored run again, and compare the histories. An application's run uses its recorded requests.
+
+    home: the folder of --kafka-home.
+    Raises InputError if the directory has no complete run, and FencepostError if its servers cannot start.
+    """
+    read_json(run_file(run_directory, SPEC))
+    report, spec = stored_report(run_directory), None
+    model = model_of(report)
+    try:
+        if report.application is None:
+            spec = stored_spec(run_directory).with_kafka_home(home).with_plugins(plugins).with_kafka_code(kafka_code)
+            model = model_of(report, engine_of(spec).fingerprint(spec))
+            again = engine_of(spec).repeat(inspected(spec, inspection), watch=watch, events=report.stopped_at)
+        else:
+            execution = stored_execution(run_directory, report, plugins, kafka_code)
+            again = repetition_of(execution.with_progress(watch), events=report.stopped_at)
+    except Exception as error:
+        if model == SAME or (spec is not None and spec.abilities.has_real_servers):
+            raise
+        # A later model may refuse the spec. The stored verdict is shown then.
+        again = Repetition((), str(error) if isinstance(error, FencepostError) else f"{type(error).__name__}: {error}")
+    result = replace(comparison(run_directory, again.events, watch), model=model)
+    result = with_kept_logs(result, run_directory, inspection.log_levels, again.logs)
+    if result.is_identical:
+        return result
+    if again.crash and (report.crash is None or not again.events):  # that shows nothing about the stored run
+        unreplayed = replace(result, digest=None, difference=None, stored=None, replayed=None)
+        return replace(unreplayed, model=CHANGED if model == SAME else model, refused=again.crash)
+    if spec is not None and model == SAME and acts_during_run(spec):
+        return replace(result, notes=(*result.notes, UNREPEATABLE))
+    if spec is not None and model != SAME and spec.abilities.has_real_servers:
+        return replace(result, notes=(*result.notes, _CHANGED))
+    return result
 
 
 def with_kept_logs(result: Replay, run_directory: Path, levels: Sequence[str], logs: Mapping[str, str]) -> Replay:

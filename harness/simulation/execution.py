@@ -55,6 +55,7 @@ from fencepost.harness.spec.timing import (
 )
 from fencepost.harness.spec.validation import in_stored_form
 from fencepost.histories.errors import InputError
+from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.modes import Mode
 from fencepost.histories.recorder import Recorder
@@ -420,6 +421,16 @@ class Execution:
     def stop(self) -> None:
         """End the run after the simulator's current event."""
         self.cluster.simulation.scheduler.stopped = True
+
+    def stop_after(self, events: int | None) -> None:
+        """End the run when its history has so many events, as a stored run that a violation has stopped."""
+
+        def count(event: Event) -> None:
+            if events is not None and event.index + 1 >= events:
+                self.stop()
+
+        if events is not None:
+            self.recorder.subscribe(count)
 
     @property
     def is_over(self) -> bool:

@@ -46,7 +46,13 @@ class KafkaEngine:
     ) -> KafkaRun:
         return KafkaRun(completed(spec), spec, is_one_of_many or is_search, watch)
 
-    def repeat(self, spec: RunSpec, until_us: int | None = None, watch: ProgressListener = NO_PROGRESS) -> Repetition:
+    def repeat(
+        self,
+        spec: RunSpec,
+        until_us: int | None = None,
+        watch: ProgressListener = NO_PROGRESS,
+        events: int | None = None,
+    ) -> Repetition:
         run = KafkaRun(completed(spec), spec, watch=watch, is_fresh=True)
         run.advance()
         return Repetition(run.events, next(iter(run.header.doubts), None), logs=run.logs, messages=run.messages)

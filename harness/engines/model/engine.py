@@ -38,10 +38,19 @@ class ModelEngine:
     def fingerprint(self, spec: RunSpec) -> str:
         return written_by().model
 
-    def repeat(self, spec: RunSpec, until_us: int | None = None, watch: ProgressListener = NO_PROGRESS) -> Repetition:
-        again = Execution(spec).with_progress(watch)
-        crash = drive(again, until_us)
-        events, again.recorder.events = again.recorder.events, []
-        return Repetition(
-            events, crash.words() if crash else None, again.code_activity.acts if again.code_activity else ()
-        )
+    def repeat(
+        self,
+        spec: RunSpec,
+        until_us: int | None = None,
+        watch: ProgressListener = NO_PROGRESS,
+        events: int | None = None,
+    ) -> Repetition:
+        return repetition_of(Execution(spec).with_progress(watch), until_us, events)
+
+
+def repetition_of(execution: Execution, until_us: int | None = None, events: int | None = None) -> Repetition:
+    """Perform an execution without checkers. The arguments are those of `Engine.repeat`."""
+    execution.stop_after(events)
+    crash, activity = drive(execution, until_us), execution.code_activity
+    history, execution.recorder.events = execution.recorder.events, []
+    return Repetition(history, crash.words() if crash else None, activity.acts if activity else ())

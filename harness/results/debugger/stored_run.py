@@ -23,7 +23,6 @@ from fencepost.harness.results.runs.replay import (
     UNREPEATABLE,
     first_difference,
     model_of,
-    stop_as_stored,
     stored_execution,
     stored_spec,
 )
@@ -125,7 +124,7 @@ class StoredRun(RecordedRun):
             raise InputError(f"{self.run_directory}: the replay differs; {UNREPEATABLE}")
 
     def _run_whole(self, execution: Execution, report: RunReport, watch: ProgressListener) -> None:
-        stop_as_stored(execution, report)
+        execution.stop_after(report.stopped_at)
         execution.with_progress(watch)
         self.checkpoints.offer(execution)
         try:

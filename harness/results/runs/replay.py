@@ -1,4 +1,4 @@
-"""Replay a stored run: compare it event by event, or show the cluster at one moment.
+"""Compare a stored run with its repetition event by event, or show the cluster at one moment.
 
 The model changes between versions, and runs change with it. Such a difference is not a failure of determinism, so the
 stored violations and history are shown instead.
@@ -8,7 +8,6 @@ import contextlib
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 
@@ -29,12 +28,11 @@ from fencepost.harness.results.violations.reported import (
 )
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.execution import Execution
-from fencepost.harness.simulation.plugin_use import acts_during_run
 from fencepost.harness.spec.plugins.plugin import Plugin, change_names, changed_words
 from fencepost.harness.spec.reading import spec_from_data
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.virtual_time_format import in_current_format
-from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.errors import InputError
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.history import read_history
@@ -58,7 +56,6 @@ SINCE = {
 class Replay:
     """The comparison of a stored run with its repetition.
 
-    spec: the complete spec, or None if the current model rejects it.
     difference: the index of the first event that differs, or None.
     stored, replayed: the two events at that index, as lines; None where a history has ended.
     notes: irregularities in the stored history.
@@ -71,7 +68,6 @@ class Replay:
     logs: the folder in which `--log` has kept the new run's logs.
     """
 
-    spec: RunSpec | None
     events: int
     digest: str | None
     stored_digest: str
@@ -80,10 +76,10 @@ class Replay:
     replayed: str | None
     notes: tuple[str, ...]
     model: str
-    refused: str | None
     report: RunReport
     header: Header
     breaking: list[Event]
+    refused: str | None = None
     again: RunResult | None = None
     gaps: Sequence[Gap] = ()
     logs: Path | None = None
@@ -187,68 +183,40 @@ def is_virtual(run_directory: Path) -> bool:
     return about is not None and about.virtual_time is True
 
 
-def model_of(report: RunReport) -> str:
-    """Compare the model that wrote the results with the current one: `same`, `changed` or `unknown`."""
+def model_of(report: RunReport, fingerprint: str | None = None) -> str:
+    """Compare the code that wrote the results with the current one: `same`, `changed` or `unknown`.
+
+    fingerprint: that of the run's engine. The default is the model's.
+    """
     if report.written_by is None or not report.written_by.model:
         return UNKNOWN_MODEL
-    return SAME if report.written_by.model == written_by().model else CHANGED
+    return SAME if report.written_by.model == (fingerprint or written_by().model) else CHANGED
 
 
-def replay(
-    run_directory: Path,
-    watch: ProgressListener = NO_PROGRESS,
-    again: RunResult | None = None,
-    plugins: Sequence[Plugin] = (),
-    kafka_code: KafkaCode | None = None,
-    repeated: Sequence[Event] | None = None,
+def comparison(
+    run_directory: Path, events: Sequence[Event], watch: ProgressListener = NO_PROGRESS, again: RunResult | None = None
 ) -> Replay:
-    """Run a stored spec again and compare the histories. Raises InputError if the directory has no complete run.
+    """Compare a stored history with the events of its repetition. Raises InputError without a complete run.
 
-    again: the run to compare it with instead. repeated: the same for a run that was not checked.
+    again: the repetition, if it was checked.
     """
-    read_json(run_file(run_directory, SPEC))
     watch.begin(f"reading {run_directory}")
     report, history = load_run(run_directory)
-    model = model_of(report)
-    events: list[Event] = []
-    spec = refused = difference = stored = replayed = None
-    try:
-        if repeated is not None:
-            events = list(repeated)
-        elif again is None:
-            execution = stored_execution(run_directory, report, plugins, kafka_code).with_progress(watch)
-            spec, events = execution.spec, _run(execution, report)
-        else:
-            spec, events = again.spec, list(again.events)
-    except Exception as error:
-        if model == SAME:
-            raise
-        refused = str(error) if isinstance(error, FencepostError) else f"{type(error).__name__}: {error}"
-    else:
-        watch.begin("comparing")
-        difference = first_difference(history.events, events)
-    if difference is not None:
-        stored = _line(history.events, difference)
-        replayed = _line(events, difference)
-    notes = [*history.notes, *_rule_notes(run_directory, history.header)]
-    if difference is not None and model == SAME and spec is not None and acts_during_run(spec):
-        notes.append(UNREPEATABLE)
+    watch.begin("comparing")
+    difference = first_difference(history.events, events)
     broken = next((violation.events for violation in report.violations), ())
-    breaking = [event for event in history.events if event.index in broken]
     return Replay(
-        spec=spec,
         events=len(events),
-        digest=digest(events) if refused is None else None,
+        digest=digest(events),
         stored_digest=history.digest,
         difference=difference,
-        stored=stored,
-        replayed=replayed,
-        notes=tuple(notes),
-        model=model,
-        refused=refused,
+        stored=_line(history.events, difference),
+        replayed=_line(events, difference),
+        notes=(*history.notes, *_rule_notes(run_directory, history.header)),
+        model=model_of(report),
         report=report,
         header=history.header,
-        breaking=breaking[-LAST_EVENTS:],
+        breaking=[event for event in history.events if event.index in broken][-LAST_EVENTS:],
         again=again,
     )
 
@@ -261,7 +229,7 @@ def _rule_notes(run_directory: Path, header: Header) -> list[str]:
     return [f"a replay runs no rule of yours; `{command}` does" for command in commands]
 
 
-def first_difference(stored: list[Event], replayed: list[Event]) -> int | None:
+def first_difference(stored: Sequence[Event], replayed: Sequence[Event]) -> int | None:
     """Return the position of the first event that differs between the histories, or None."""
     for position, (event, other) in enumerate(zip(stored, replayed, strict=False)):
         if event != other and event_line(event) != event_line(other):
@@ -316,28 +284,5 @@ def _replayed_moment(execution: Execution, time_us: int, why: str) -> Moment:
     return Moment(cluster.now_us, why, cluster.describe(), execution.header, execution.recorder.events[-LAST_EVENTS:])
 
 
-def stop_as_stored(execution: Execution, report: RunReport) -> None:
-    """If the stored run was stopped early, make the execution stop at the same event."""
-    if report.stopped_at is not None:
-        execution.recorder.subscribe(partial(_stop_after, execution, report.stopped_at))
-
-
-def _stop_after(execution: Execution, events: int, event: Event) -> None:
-    if event.index + 1 >= events:
-        execution.stop()
-
-
-def _run(execution: Execution, report: RunReport) -> list[Event]:
-    """Run up to the point where the stored run ended, also if it crashed or was stopped early."""
-    events = execution.recorder.events
-    stop_as_stored(execution, report)
-    try:
-        execution.run_to_end()
-    except Exception:
-        if report.crash is None:
-            raise
-    return events
-
-
-def _line(events: list[Event], position: int) -> str | None:
-    return event_line(events[position]) if position < len(events) else None
+def _line(events: Sequence[Event], position: int | None) -> str | None:
+    return event_line(events[position]) if position is not None and position < len(events) else None

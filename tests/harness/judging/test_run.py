@@ -12,10 +12,12 @@ from suite.locations import ROOT
 
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.harness.judging import run as runs
+from fencepost.harness.judging.replay import replay
 from fencepost.harness.results.analysis.coverage import coverage
 from fencepost.harness.results.analysis.outages.measurement import outages
 from fencepost.harness.results.analysis.outages.totals import OutageStats
-from fencepost.harness.results.runs import recheck, replay
+from fencepost.harness.results.runs import recheck
+from fencepost.harness.results.runs.replay import moment as moment_of
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.reading import spec_from_data
@@ -129,7 +131,7 @@ def test_an_unfinished_history_is_never_valid(stored, tmp_path):
 
 
 def test_a_replay_is_identical(stored, result):
-    again = replay.replay(stored)
+    again = replay(stored)
     assert again.difference is None
     assert again.digest == again.stored_digest == result.digest
 
@@ -144,13 +146,13 @@ def test_a_replay_shows_the_first_difference(stored, tmp_path, result):
     event["time_us"] += 1
     lines[101] = json.dumps(event) + "\n"
     (changed / HISTORY).write_text("".join(lines))
-    again = replay.replay(changed)
+    again = replay(changed)
     assert again.difference == 100
     assert json.loads(again.stored)["time_us"] == json.loads(again.replayed)["time_us"] + 1
 
 
 def test_a_moment_shows_every_node(stored):
-    moment = replay.moment(stored, "2s", 2_000_000)
+    moment = moment_of(stored, "2s", 2_000_000)
     assert moment.time_us == 2_000_000
     assert list(moment.state["nodes"]) == ["1", "2", "3", "101", "102", "103"]
     assert moment.last_events[-1].time_us <= 2_000_000
@@ -158,7 +160,7 @@ def test_a_moment_shows_every_node(stored):
 
 def test_there_is_no_moment_of_a_violation_in_a_valid_run(stored):
     with pytest.raises(InputError, match="this run has no violation; give --at a time"):
-        replay.moment(stored, "violation", None)
+        moment_of(stored, "violation", None)
 
 
 def test_a_crash_of_the_model_is_unknown_and_stored(monkeypatch, tmp_path):

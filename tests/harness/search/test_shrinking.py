@@ -11,6 +11,7 @@ from suite.command_line import in_process
 
 from fencepost.harness.cli.commands.common import shrink_output
 from fencepost.harness.judging import run as runs
+from fencepost.harness.judging.replay import replay
 from fencepost.harness.judging.shrinking.harm import CHANGED_STATE
 from fencepost.harness.judging.shrinking.minimise import minimise
 from fencepost.harness.judging.shrinking.passes import (
@@ -23,7 +24,7 @@ from fencepost.harness.judging.shrinking.passes import (
     simplify_faults,
 )
 from fencepost.harness.judging.shrinking.shrinker import CandidateRunner, CandidateSpec, FailedRun, attempt, begin
-from fencepost.harness.results.runs.replay import replay, stored_spec
+from fencepost.harness.results.runs.replay import stored_spec
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.search import shrinking
 from fencepost.harness.search.outcome import SeedOutcome

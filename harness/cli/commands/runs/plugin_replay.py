@@ -17,7 +17,7 @@ from fencepost.harness.judging.explanation import explain
 from fencepost.harness.judging.replay import with_kept_logs
 from fencepost.harness.judging.run import Triage, run_with_triage
 from fencepost.harness.results.runs.loading import stored_report
-from fencepost.harness.results.runs.replay import CHANGED, replay, stored_spec
+from fencepost.harness.results.runs.replay import CHANGED, comparison, stored_spec
 from fencepost.harness.results.runs.report_json import report_to_data
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.runs.run_report import report_of
@@ -79,7 +79,7 @@ def replay_edited(
             result.spec = replace(result.spec, kafka_code=replace(code, debug_port=None))
         result.spec = inspected(result.spec, Inspection())
         explain(result, watch=watch)
-        compared = replace(replay(run_directory, watch, again=result), model=CHANGED, notes=tuple(edits))
+        compared = replace(comparison(run_directory, result.events, watch, result), model=CHANGED, notes=tuple(edits))
     compared = with_kept_logs(compared, run_directory, inspection.log_levels, result.logs)
     remains, outcome = _outcome(stored_rules, result)
     compared = replace(compared, gaps=_new_problems(stored_rules, result, remains))

@@ -99,6 +99,7 @@ def replay(options: ReplayOptions) -> int:
             shown = options.as_json, options.verbose
             return replay_edited(run_dir, options.plugins, kafka_code, *shown, home, inspection)
         remark(*(f"{edit}; this is the state with the new code" for edit in edits))
+    from fencepost.harness.judging.replay import replay as replay_run
     from fencepost.harness.results.terminal import output, replay_output
     from fencepost.harness.results.terminal.progress import ProgressDisplay
 
@@ -124,13 +125,7 @@ def replay(options: ReplayOptions) -> int:
             replay_output.print_moment(moment)
         return EXIT_VALID
     with ProgressDisplay() as watch:
-        if is_whole:
-            from fencepost.harness.judging.replay import replay_in_fresh_jvm
-
-            spec = replays.stored_spec(run_dir).with_kafka_home(home).with_kafka_code(kafka_code)
-            result = replay_in_fresh_jvm(run_dir, spec, inspection, watch)
-        else:
-            result = replays.replay(run_dir, watch, plugins=options.plugins, kafka_code=kafka_code)
+        result = replay_run(run_dir, watch, options.plugins, kafka_code, home, inspection)
     if options.as_json:
         output.print_json(replay_output.replay_data(result))
     else:

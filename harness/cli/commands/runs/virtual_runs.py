@@ -175,7 +175,7 @@ def _compare(
     """
     with ProgressDisplay() as watch:
         result = plan.run(command.run._replace(is_quiet=True), watch)
-        compared = replays.replay(run_dir, watch, result.run)
+        compared = replays.comparison(run_dir, result.run.events, watch, result.run)
         where = time.difference(run_dir, result)
     code = _compare_code(time, command, compared.model)
     verdict = replays.conclusion_of_replay(where is None, code == compared.model == replays.SAME).verdict

@@ -7,11 +7,11 @@ import shutil
 import pytest
 
 from fencepost.checkers.core.claims import INVARIANTS
+from fencepost.harness.judging.replay import replay
 from fencepost.harness.judging.run import run
 from fencepost.harness.results.report.store_server import store_page
 from fencepost.harness.results.report.writing import report_page, stored_run
 from fencepost.harness.results.runs.loading import load_run
-from fencepost.harness.results.runs.replay import replay
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.results.terminal.guarantees import invariant_lines
 from fencepost.harness.spec.run_spec import RunSpec
