@@ -169,6 +169,8 @@ class Header(_TypedObject):
     properties: Mapping[str, str] = _NOTHING
     topic_config: Mapping[str, str] = _NOTHING
     zookeeper_properties: Mapping[str, str] = _NOTHING
+    #: The fields of each `OverriddenSetting`.
+    overridden_settings: Sequence[Sequence[Any]] = ()
     #: The timeouts of `properties`, by the names of the model's configuration.
     timing: Mapping[TimingName, int] = _NOTHING
     #: The factor by which the times in `properties` and `timing` were shortened.

@@ -25,6 +25,7 @@ from fencepost.checkers.suite.requested import requested_claims
 from fencepost.checkers.suite.user_checker import USER_CHECKER
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.overridden_settings import OverriddenSetting
 
 #: The checkers of the user's program. Their gaps speak of it, and so need no checker's name before them.
 OWN_CHECKERS = (Application.name, ClientLibrary.name)
@@ -74,6 +75,9 @@ def conclude(
         audit(header, grouped, claims)
         for sentence in header.untested_input:
             claims[ClaimId(ClaimKind.INPUT)].leave_open(Gap(GapKind.NOT_CHECKED, sentence))
+        for setting in map(OverriddenSetting._make, header.overridden_settings):
+            if setting.decides:
+                whole.leave_open(Gap(GapKind.NOT_CHECKED, f"{setting.words()}; take one of the two out"))
         if header.plugins or header.kafka_code:
             claims.add(plugin_claims(header, injected_faults(events)))
         _close(header, requested, claims)

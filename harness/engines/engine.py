@@ -149,6 +149,9 @@ class Engine(Protocol):
     def plan(self, request: Request) -> Plan:
         """Return the spec of a request, with this engine's defaults. Raises InputError if it cannot follow that."""
 
+    def check_memory(self, spec: RunSpec) -> None:
+        """Raise InputError if one run would not fit into this machine's memory."""
+
     def fates(self, spec: RunSpec) -> list[Fate]:
         """Return which of the user's settings it replaces, and which it leaves out."""
 

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.engines.engine import EngineRun
+from fencepost.harness.spec.used_settings import overridden_settings
 from fencepost.histories.event import Event
 
 
@@ -18,6 +19,8 @@ class Examination:
     def __init__(self, performed: EngineRun) -> None:
         self.performed, self.spec, self.crash = performed, performed.spec, performed.crash
         self.header = performed.header.updated(performed.code_activity())
+        if overridden := overridden_settings(self.spec, self.header, performed.events):
+            self.header.overridden_settings = list(map(list, overridden))
 
     @property
     def events(self) -> Sequence[Event]:

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self, dataclass_transform
+from typing import TYPE_CHECKING, Any, Literal, Self, dataclass_transform
 
 from fencepost.histories.modes import Mode
 
@@ -87,7 +87,7 @@ class ClusterOptions(Options):
     producer_property: tuple[str, ...] = ()
     consumer_properties: Path | None = None
     consumer_property: tuple[str, ...] = ()
-    client_library: str | None = None
+    client_library: Literal["java", "librdkafka"] | None = None
     spring_profile: tuple[str, ...] = ()
 
     @property
@@ -134,10 +134,10 @@ class SimulationOptions(WorkloadOptions, ClusterOptions, ModelOptions, CodeOptio
 
     kafka_coverage: Path | None = None
     fault: tuple[str, ...] = ()
-    assume: tuple[str, ...] = ()
+    assume: tuple[Literal["all-input-read"], ...] = ()
     stays_writable: bool = False
     profile: str | None = None
-    transaction_version: str | None = None
+    transaction_version: Literal["1", "2"] | None = None
     real_kafka: bool = False
     rate: int | None = None
     upgrade_to: str | None = None

@@ -35,6 +35,7 @@ from fencepost.harness.spec.schedules.schedule_file import (
     own_simulation,
     with_own_workload,
 )
+from fencepost.harness.spec.used_settings import OF_SCHEDULE
 from fencepost.harness.spec.validation import check_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -257,7 +258,7 @@ def _with_simulation(
     if (simulation.properties or simulation.zookeeper_properties) and (options.has_own_cluster or options.profile):
         others.append("set of timeouts")
     else:
-        sources = dict.fromkeys(simulation.properties, "the schedule") | spec.sources
+        sources = dict.fromkeys(simulation.properties, OF_SCHEDULE) | spec.sources
         spec = replace(spec, properties=simulation.properties | spec.properties, sources=sources)
         spec = replace(spec, zookeeper_properties=simulation.zookeeper_properties | spec.zookeeper_properties)
     if simulation.brokers and not options.brokers and not options.has_own_cluster:

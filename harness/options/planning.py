@@ -24,6 +24,7 @@ from fencepost.harness.options.plugin_option import read_schedule_option
 from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.results.runs.header_rows import header_lines
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.spec.as_released import unknown_releases
 from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.generators.own_workload import with_workload_file
 from fencepost.harness.spec.plugins.faults import with_prefixes
@@ -186,11 +187,13 @@ def _planned(
     answer = _with_files(request, given, purpose)
     request = replace(request, spec=_with_topics(answer.spec, answer.topics, schedule))
     plan = request.checked(request.spec) if purpose in _WITHOUT_ENGINE else engine.plan(request)
+    if purpose not in _WITHOUT_ENGINE:
+        engine_of(plan.spec).check_memory(plan.spec)
     notes = [*answer.notes, *(() if purpose is Purpose.TOPICS else _about_weakest_topic(answer))]
     if plan.spec.abilities.has_real_servers:
         refuse_missing_classes(given.configuration, answer.further)
         notes = [note for note in notes if not isinstance(note, AboutOneValue)]  # each node has its own
-    notes += [*given.notes, *plan.notes]
+    notes += [*given.notes, *plan.notes, *([] if purpose in _WITHOUT_ENGINE else unknown_releases(plan.spec))]
     notes += [] if purpose in _WITHOUT_ENGINE else shortened_client_times(request.spec, given.options)
     notes += [*check_effects(request.spec, given.options, request.source), *bug_notes(request.spec)]
     is_users = schedule is not None and schedule.is_written and (not schedule.is_example or bool(options.fault))

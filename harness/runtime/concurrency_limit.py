@@ -24,6 +24,16 @@ def available_bytes() -> int:
     return free
 
 
+def total_bytes() -> int:
+    """Return the memory of the machine, or the lower limit of this container. It works on macOS too."""
+    limits = [os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")]
+    with contextlib.suppress(OSError, ValueError):
+        limits.append(int((_CGROUP / "memory.max").read_text()))
+    with contextlib.suppress(OSError, ValueError):  # cgroups of version 1
+        limits.append(_statistic("memory/memory.stat", "hierarchical_memory_limit"))
+    return min(limits)
+
+
 def cpu_quota() -> float:
     """Return the number of CPUs to which a container is limited, or infinity."""
     with contextlib.suppress(OSError, ValueError):

@@ -4,16 +4,22 @@ from dataclasses import dataclass, replace
 
 from fencepost.harness.java.kafka_code.choice import part_words
 from fencepost.harness.spec.generated_cluster import release_of
-from fencepost.harness.spec.run_spec import SHARE, RunSpec
+from fencepost.harness.spec.run_spec import SHARE, RunSpec, real_releases
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.plurals import count
-from fencepost.model.bugs.affected import Evidence
+from fencepost.model.bugs.affected import Evidence, unknown_release_note
 from fencepost.model.bugs.released import flaws_of
 
 
 def exact_release(spec: RunSpec) -> str:
     """Return the release with its patch number, such as "4.3.0". If seeds choose between two, it is the older."""
     return f"{release_of(replace(spec, draws_cluster=False))}.{spec.kafka_patch}"
+
+
+def unknown_releases(spec: RunSpec) -> list[str]:
+    """Return a note on each release of the spec that the catalogue does not know."""
+    releases = real_releases(spec) or ([exact_release(spec)] if spec.release else [])
+    return list(filter(None, map(unknown_release_note, releases)))
 
 
 def as_released(spec: RunSpec, doubts_model: bool = False) -> RunSpec:

@@ -63,6 +63,19 @@ class Condition(StrEnum):
     TIERED_STORAGE = "tiered storage"
 
 
+#: The last patch release of each branch whose changes the catalogue has.
+KNOWN_RELEASES = ("3.9.2", "4.0.2", "4.1.2", "4.2.2", "4.3.2", "4.4.0")
+
+
+def unknown_release_note(release: str) -> str | None:
+    """Return a sentence if a release is later than all known ones of its branch, or is of a later branch."""
+    own = _padded(release)
+    earlier = [known for known in KNOWN_RELEASES if _padded(known)[:2] <= own[:2]]
+    if not earlier or own <= _padded(earlier[-1]):
+        return None
+    return f"Kafka {release} is unknown to Fencepost, which assumes the flaws and settings of {earlier[-1]}"
+
+
 def numbers_of(release: str) -> Numbers:
     """Return the numbers with which a release such as "4.3.1" or "v3.9-IV0" begins."""
     match = re.match(r"\s*[vV]?(\d{1,4}(?:\.\d{1,4}){0,3})", release, re.ASCII)
@@ -84,6 +97,7 @@ class Affected:
 
     first: the first that can have it; empty if that is unknown.
     fixed: the first release with the fix on each branch, in ascending order. Without any, all later ones count.
+    backported: patch releases of older branches with a fix that the newest release still lacks.
     seen: those in which real servers have shown it, in ascending order.
     caveat: a clause with what limits that evidence, such as a step that was done by hand.
     read: those whose source has it, or for which it was reported, in ascending order.
@@ -94,6 +108,7 @@ class Affected:
 
     first: str = ""
     fixed: tuple[str, ...] = ()
+    backported: tuple[str, ...] = ()
     seen: tuple[str, ...] = ()
     caveat: str = ""
     read: tuple[str, ...] = ()
@@ -125,6 +140,8 @@ class Affected:
         """Return whether the servers or the Java clients of a release of Kafka have the bug."""
         release = self._own(kafka)
         if not self.was_released or release < _padded(self.first):
+            return False
+        if any(release >= fix and release[:2] == fix[:2] for fix in map(numbers_of, self.backported)):
             return False
         fixes = list(map(numbers_of, self.fixed))
         return not any(release >= fix and (fix == fixes[-1] or release[: len(fix) - 1] == fix[:-1]) for fix in fixes)
@@ -158,6 +175,7 @@ class Affected:
         if not self.was_released:
             return "no known release"
         end = f"fixed in {', '.join(self.fixed)}" if self.fixed else "no known fix"
+        end = f"fixed only in {', '.join(self.backported)}" if self.backported else end
         return self._named(f"from {self.first}, {end}" if self.first else end)
 
     def evidence_words(self) -> str:

@@ -208,7 +208,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("CommittedOffsetReadable", "NoAckedRecordLost"),
         (CompleteByOffsetOnly,),
         kafka_config=(("offsets.commit.timeout.ms", "5000"),),
-        releases=Affected(first="4.0", fixed=("4.3.1",)),
+        releases=Affected(first="4.0", fixed=("4.2.2", "4.3.1")),
         condition=Condition.REPLICATED_OFFSETS,
         harm="a deposed coordinator acknowledges a commit that is lost",
         stake=Stake.DELIVERY,

@@ -45,7 +45,7 @@ _COORDINATOR = (
     _fix("KAFKA-19760", "4.0.2 4.1.1 4.2.0", "with compression, a coordinator's large writes fail", first="4.0"),
     _fix(
         "KAFKA-20845",
-        "4.4.0",
+        "4.2.2 4.3.2 4.4.0",
         "a large write can make a coordinator forget what it has written",
         first="4.0.2",
         stake=Stake.DELIVERY,

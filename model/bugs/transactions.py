@@ -417,7 +417,9 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#23204; TransactionCoordinator.endTransaction",
         (_SPURIOUS,),
         (TakesCommitForRetry,),
-        releases=Affected(first="4.0", seen=("4.4.0",), caveat="only in virtual time", is_reported=True),
+        releases=Affected(
+            first="4.0", backported=("4.3.2",), seen=("4.4.0",), caveat="only in virtual time", is_reported=True
+        ),
         condition=Condition.TRANSACTIONS,
         harm="a producer fails fatally when its transaction times out",
         workaround="handle INVALID_TXN_STATE of a commit like PRODUCER_FENCED",

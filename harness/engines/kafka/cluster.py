@@ -100,8 +100,18 @@ class VirtualCluster(MemberCluster):
             observer, brokers = self.observer, len(self.brokers)
             self._await(nodes, lambda node: node not in self.brokers or observer.known_brokers.get(node) == brokers)
             self._await(nodes, lambda _: observer.controller is not None)
+            if observer.controller is not None:  # otherwise a flaw has ended the start, and the rules check that
+                self._await(list(filter(self.is_running, nodes)), self._has_answered)
         for node in (*nodes, *self.zookeepers):
             self.clock.jvm.write_back(node)
+
+    def _has_answered(self, node: int) -> bool:
+        """Whether a server has answered the observer, or as a voter another server."""
+        observer, evidence = self.observer, self.evidence
+        if node in self.zookeepers:
+            return node in observer.zookeeper_states
+        is_polled = node in observer.known_brokers or node == observer.controller
+        return is_polled or evidence is None or node in evidence.answering
 
     def _first_servers(self) -> list[int]:
         return list(dict.fromkeys((*self.controllers, *self.brokers)))
@@ -140,6 +150,8 @@ class VirtualCluster(MemberCluster):
         if late := [node for node in nodes if not is_ready(node)]:
             stuck = likeliest_cause(one for one in self.clock.jvm.threads() if one.host in nodes)
             where = stuck and f"; thread {stuck.name} of server {stuck.host} {stuck.activity.value}, at {stuck.place}"
+            if silent := [node for node in nodes if not self._has_answered(node)]:
+                late, where = silent, f": it has answered no request, so the run has tested nothing{where or ''}"
             words = f"server {late[0]} is not ready after {_START_US // 1_000_000} s{where or ''}"
             raise ServerError(words, self.host(late[0]))
 

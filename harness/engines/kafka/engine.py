@@ -7,12 +7,14 @@ from fencepost.harness.engines.kafka import planning
 from fencepost.harness.engines.kafka.classes import class_path_for, hash_of_code
 from fencepost.harness.engines.kafka.following import compared
 from fencepost.harness.engines.kafka.generation import completed
+from fencepost.harness.engines.kafka.jvms import cleaners_mb
 from fencepost.harness.engines.kafka.run import KafkaRun
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.engines.request import Plan
 from fencepost.harness.engines.servers.clients.figures import figures
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.spec import memory
 from fencepost.harness.spec.further_settings import Fate
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
@@ -25,6 +27,10 @@ class KafkaEngine:
 
     def adopt(self, stored: RunSpec, schedule: GivenSchedule) -> Plan:
         return Plan(stored)  # a run of the model stays one until `plan` knows the release
+
+    def check_memory(self, spec: RunSpec) -> None:
+        memory.check_memory(spec)
+        memory.refuse_beyond_memory(cleaners_mb(VirtualSetup(spec)) << 20, "this log.cleaner.dedupe.buffer.size")
 
     def fates(self, spec: RunSpec) -> list[Fate]:
         return spec.further.fates(VirtualSetup(spec).replaced)

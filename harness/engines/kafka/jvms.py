@@ -114,13 +114,16 @@ def options_for(inspection: Inspection) -> tuple[str, ...]:
     return *options, *(() if port is None else (debugger_option(port), "-Dfencepost.debugged=true"))
 
 
-def heap_mb_for(setup: VirtualSetup) -> int:
-    """Return the limit of the heap for a cluster. Each broker allocates its log cleaner's buffer when it starts."""
-    shape = setup.spec.shape
-    brokers, servers = shape.brokers, shape.brokers + shape.controllers
+def cleaners_mb(setup: VirtualSetup) -> int:
+    """Return the size of the buffers that the brokers' log cleaners allocate when they start."""
     buffer = setup.servers().get("log.cleaner.dedupe.buffer.size", "").strip()
-    buffers_mb = brokers * int(buffer) >> 20 if buffer.isdecimal() else 0  # Kafka refuses any other value
-    return math.ceil((_BASE_HEAP_MB + servers * _SERVER_HEAP_MB + buffers_mb) / _HEAP_STEP_MB) * _HEAP_STEP_MB
+    return setup.spec.shape.brokers * int(buffer) >> 20 if buffer.isdecimal() else 0  # Kafka refuses any other value
+
+
+def heap_mb_for(setup: VirtualSetup) -> int:
+    """Return the limit of the heap for a cluster."""
+    servers = setup.spec.shape.brokers + setup.spec.shape.controllers
+    return math.ceil((_BASE_HEAP_MB + servers * _SERVER_HEAP_MB + cleaners_mb(setup)) / _HEAP_STEP_MB) * _HEAP_STEP_MB
 
 
 @contextmanager

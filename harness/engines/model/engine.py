@@ -8,6 +8,7 @@ from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.crash import drive
 from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.spec import memory
 from fencepost.harness.spec.further_settings import Fate, Reason
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.known import server_fields
@@ -19,6 +20,7 @@ class ModelEngine:
     begin = CheckedExecution
     adopt = staticmethod(planning.adopt)
     plan = staticmethod(planning.plan)
+    check_memory = staticmethod(memory.check_memory)
 
     def fates(self, spec: RunSpec) -> list[Fate]:
         further = spec.further

@@ -176,12 +176,6 @@ def _before(name: str, rest: Build, option: str) -> Build:
     return build_of(f"{name}{os.pathsep}{rest.name}", [*map(Path, entries)], rest.release)
 
 
-def home_of(code: KafkaCode) -> Path:
-    """Return the distribution or the source tree in a build that has no release behind it."""
-    names = f"{code.build.name}{os.pathsep}{code.baseline.name if code.baseline else ''}".split(os.pathsep)
-    return next(path for path in map(Path, names) if _is_whole(path))
-
-
 def _is_whole(path: Path) -> bool:
     """Return whether a folder is a source tree or a distribution."""
     return (path / "gradlew").exists() or any(path.glob("libs/kafka_*.jar"))

@@ -304,7 +304,8 @@ class ClusterUnderTest:
     def __init__(self, spec: RunSpec, given: Iterable[str] = _ALL_SETTINGS) -> None:
         # A generated case must not change a cluster that files describe.
         named = frozenset(given)
-        self.settings = ClusterSettings(spec, named.union(SIZES, _OF_FILES) if "cluster_file" in named else named)
+        has_files = not named.isdisjoint(("cluster_file", "server_properties", "env_file", "zookeeper_properties"))
+        self.settings = ClusterSettings(spec, named.union(SIZES, _OF_FILES) if has_files else named)
 
     @property
     def spec(self) -> RunSpec:

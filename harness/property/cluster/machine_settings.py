@@ -20,6 +20,8 @@ from fencepost.histories.errors import InputError
 
 #: The attributes that configure a machine.
 SETTINGS = (*(name for name in OPTIONS if name not in FROM_FILES), "seed", "topics", "kinds")
+#: These attributes are read only to be refused. One such as `rate` is more likely the machine's own.
+_REFUSED = tuple(name for name in FROM_FILES if name.endswith(("_file", "_properties")) or name == "upgrade_to")
 #: A name that is at least this similar to a setting, from 0 to 1, may be a misspelling.
 _SIMILARITY = 0.8
 #: What configures other clusters of Fencepost, and no machine.
@@ -48,7 +50,7 @@ def settings_of(machine: object, base: type) -> dict[str, Any]:
 
 def _attributes(machine: object, names: Iterable[str]) -> dict[str, Any]:
     """Return the machine's attributes that are settings. A method is none, even if it has a setting's name."""
-    values = {name: getattr(machine, name) for name in names if name in OPTIONS or name == "seed"}
+    values = {name: getattr(machine, name) for name in names if name in (*OPTIONS, *_REFUSED, "seed")}
     given = {name: value for name, value in values.items() if not callable(value) or name in ("plugin", "user_rules")}
     if "seed" in given:
         if "seeds" in given:

@@ -1,7 +1,6 @@
 """Converts the arguments of `@pytest.mark.fencepost` into specs, one for each seed."""
 
 import os
-import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -10,6 +9,7 @@ from typing import Any
 
 from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.java.kafka_code.choice import is_version
+from fencepost.harness.property.cluster.run_arguments import TYPES, option_value, with_argument_names
 from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import DURATION, QUORUMS, SHAPE
 from fencepost.harness.property.examples import warn
@@ -17,12 +17,13 @@ from fencepost.harness.property.overrides import as_tuple
 from fencepost.harness.results.runs.on_real_brokers import OLDEST_RELEASE
 from fencepost.harness.results.runs.rule_files import rules_of
 from fencepost.harness.simulation.plugin_use import private_notes
-from fencepost.harness.spec.as_released import as_released
+from fencepost.harness.spec.as_released import as_released, unknown_releases
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.own_workload import with_own_operations
 from fencepost.harness.spec.kafka_code_checks import with_usable_parts
+from fencepost.harness.spec.memory import check_memory
 from fencepost.harness.spec.plugins.plugin import Plugin, load_plugins
-from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec, names_own_workload
 from fencepost.harness.spec.shape_checks import check_shape
 from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import FencepostError, InputError
@@ -34,13 +35,14 @@ from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.checked import GivenProperties, read_server_properties, read_topic_properties
 from fencepost.model.configuration.cluster.unmodelled import UNMODELLED, Reach, is_unmodelled
 from fencepost.model.configuration.effective import PROFILES
+from fencepost.model.configuration.known import KAFKA_VERSION
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.shape import Shape
 
 
 @dataclass(frozen=True)
 class _Arguments:
-    """The arguments of `@pytest.mark.fencepost`, with their defaults."""
+    """The arguments of `@pytest.mark.fencepost` that have their own form or default. `run_arguments` has the rest."""
 
     mode: Mode = "kraft"
     seeds: int | Iterable[int] = 1
@@ -59,34 +61,22 @@ class _Arguments:
     user_rules: UserRule | str | Path | Sequence[UserRule | str | Path] = ()
     as_released: bool = False
     plugin: str | Path | Sequence[str | Path] = ()
-    cluster_file: str | Path | Sequence[str | Path] = ()
     schedule: str | Path | None = None
     kafka_code: str | Path | Sequence[str | Path] | None = None
     kafka_baseline: str | Path | None = None
     exclude_class: str | Sequence[str] = ()
     kafka_parts: str | Sequence[str] | None = None
-    real_kafka: str | None = None
+    real_kafka: str | bool | None = None
     refactoring: bool = False
-    producer_properties: str | Path | Mapping[str, Any] | None = None
-    consumer_properties: str | Path | Mapping[str, Any] | None = None
-    upgrade_to: str | None = None
 
 
 #: The marker's arguments and their defaults. `ClusterMachine` has them as attributes.
 OPTIONS: Mapping[str, Any] = vars(_Arguments())
+_OF_RUN = tuple(name for name in TYPES if name not in OPTIONS)
 #: With one of these, the run is built as the command line builds it, and has the defaults of that.
-FROM_FILES = ("cluster_file", "schedule", "producer_properties", "consumer_properties", "upgrade_to")
-#: What the marker calls the options that a message may name.
-_ARGUMENTS = {
-    "--producer-properties": "producer_properties",
-    "--producer-property": "producer_properties",
-    "--consumer-properties": "consumer_properties",
-    "--consumer-property": "consumer_properties",
-    "--upgrade-to": "upgrade_to",
-    "--real-kafka": "real_kafka",
-}
-_FLAGS = re.compile("|".join(_ARGUMENTS))
-_OF_MODEL = ("bug", "as_released", "kafka_version", "kafka_parts")
+FROM_FILES = ("schedule", *_OF_RUN)
+_ALL = (*OPTIONS, *_OF_RUN)
+_OF_MODEL = ("bug", "as_released", "kafka_parts")
 #: The marker's arguments that `fencepost run` takes under the same name and with the same value.
 _SAME_OPTIONS = ("mode", "brokers", "controllers", "zookeepers", "clients", "profile", "kafka_version", "as_released")
 
@@ -98,9 +88,9 @@ def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> l
     Raises InputError, prefixed with `where`, for an unknown or invalid argument.
     """
     for name in options:
-        if name not in OPTIONS:
-            raise InputError(f"{where}: unknown argument {name}; it takes {', '.join(OPTIONS)}")
-    given = _Arguments(**options)
+        if name not in _ALL:
+            raise InputError(f"{where}: unknown argument {name}; it takes {', '.join(_ALL)}")
+    given = _Arguments(**{name: value for name, value in options.items() if name in OPTIONS})
     seeds = [only_seed] if only_seed is not None else _seeds(given.seeds, where)
     _check(given, where)
     if "real_kafka" in options:
@@ -111,42 +101,45 @@ def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> l
     if quorums and quorums.isdisjoint(QUORUMS[given.mode]):
         warn(f"{where}: {min(quorums)} has no effect in {given.mode} mode; give {QUORUMS[given.mode][0]}")
     for name in FROM_FILES:
-        if name in options and not options[name]:  # as from an unset variable, or a pattern that matches nothing
-            raise InputError(f"{where}: {name}={options[name]!r}: names no file; give a path, or take it out")
-    if options.keys().isdisjoint(FROM_FILES):
+        # That comes from an unset variable, or from a pattern that matches nothing.
+        if name in options and options[name] in (None, "", (), [], {}):
+            raise InputError(f"{where}: {name}={options[name]!r}: names no file or value; give one, or take it out")
+    if options.keys().isdisjoint(FROM_FILES) and given.real_kafka is not True:
         return [_spec(given, seed, where) for seed in seeds]
     has_seed = only_seed is not None or "seeds" in options
-    return [_spec_as_in_run(given, options.keys(), seed if has_seed else None, where) for seed in seeds]
+    return [_spec_as_in_run(given, options, seed if has_seed else None, where) for seed in seeds]
 
 
 def _for_whole_kafka(given: _Arguments, named: Collection[str], where: str) -> _Arguments:
     """Return the arguments with the release of `real_kafka`. Raises InputError for one that only the model has."""
     release = given.real_kafka
-    if not isinstance(release, str) or not is_version(release) or release.count(".") != 2:
-        raise InputError(f'{where}: real_kafka={release!r:.60}: must be a release, such as "4.4.0"')
-    if is_before(release, OLDEST_RELEASE):
-        raise InputError(f"{where}: real_kafka={release!r}: is too old; use {OLDEST_RELEASE} or later")
+    if release is not True:
+        if not isinstance(release, str) or not is_version(release) or release.count(".") != 2:
+            raise InputError(f'{where}: real_kafka={release!r:.60}: must be a release, such as "4.4.0", or True')
+        if is_before(release, OLDEST_RELEASE):
+            raise InputError(f"{where}: real_kafka={release!r}: is too old; use {OLDEST_RELEASE} or later")
+        if other := next((name for name in ("kafka_version", "kafka_home") if name in named), None):
+            raise InputError(f"{where}: {other} cannot be used with real_kafka={release!r}; write real_kafka=True")
+        given = replace(given, kafka_version=release)
     unfit = [name for name in _OF_MODEL if name in named]
     if unfit:
         raise InputError(f"{where}: {unfit[0]} cannot be used with real_kafka, which runs Kafka in place of the model")
-    return replace(given, kafka_version=release)
+    return given
 
 
-def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None, where: str) -> RunSpec:
+def _spec_as_in_run(given: _Arguments, named: Mapping[str, Any], seed: int | None, where: str) -> RunSpec:
     """Return the spec that `fencepost run` builds from the named arguments. A seed of None is its default."""
     from fencepost.harness.options.given import DEFAULT_SEED, SimulationOptions
     from fencepost.harness.options.planning import Purpose, plan_run
 
-    schedules = () if given.schedule is None else (given.schedule,)
-    for file in (*as_tuple(given.cluster_file), *schedules):
-        if not isinstance(file, str | Path):
-            raise InputError(f"{where}: {file!r:.60} must be a path; give a list of faults to `cluster.run`")
+    if "schedule" in named and not isinstance(given.schedule, str | Path):
+        raise InputError(f"{where}: {given.schedule!r:.60} must be a path; give a list of faults to `cluster.run`")
     _check_unset(given.properties, where, {})
     plugins, user_rules = _users_code(given, where)
     with _located(where):
         options = SimulationOptions(
             **{name: getattr(given, name) for name in _SAME_OPTIONS if name in named},
-            cluster_file=tuple(Path(context.found(file)) for file in as_tuple(given.cluster_file)),
+            **_of_run(named),
             schedule=None if given.schedule is None else _schedule_path(given.schedule),
             duration=read_duration(str(given.duration)) if "duration" in named else None,
             bugs=as_tuple(given.bug),
@@ -163,23 +156,28 @@ def _spec_as_in_run(given: _Arguments, named: Collection[str], seed: int | None,
             kafka_parts=_parts(given),
             refactoring=given.refactoring,
             real_kafka=given.real_kafka is not None,
-            upgrade_to=None if given.upgrade_to is None else str(given.upgrade_to),
-            **_of_client("producer", given.producer_properties, where),
-            **_of_client("consumer", given.consumer_properties, where),
         )
         built = plan_run(DEFAULT_SEED if seed is None else seed, options, Purpose.TEST, has_seed=seed is not None)
     for line in (*built.notes, *built.caveats):
-        warn(f"{where}: {line}")
+        warn(f"{where}: {with_argument_names(line, _ALL)}")
     return built.spec.with_user_rules(user_rules)
 
 
-def _of_client(client: str, given: object, where: str) -> dict[str, Any]:
-    """Return the option for a client's file, or for its settings."""
-    if isinstance(given, Mapping):
-        return {f"{client}_property": tuple(f"{item.name}={item.value}" for item in _named(given, where))}
-    if given is not None and not isinstance(given, str | Path):
-        raise InputError(f"{client}_properties={given!r:.60}: must be a path, or a dict of Kafka's names and values")
-    return {} if given is None else {f"{client}_properties": Path(context.found(given))}
+def _of_run(named: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the values of the options that `run_arguments` reads. A client's `properties` may be a dict too."""
+    values = {name: value for name, value in named.items() if name in _OF_RUN}
+    for client in ("producer", "consumer"):
+        if isinstance(values.get(f"{client}_properties"), Mapping):
+            if f"{client}_property" in values:
+                raise InputError(f"{client}_property: {client}_properties is a dict too; put all settings into one")
+            values[f"{client}_property"] = values.pop(f"{client}_properties")
+    return {name: option_value(name, value) for name, value in values.items()}
+
+
+def with_sources(spec: RunSpec) -> RunSpec:
+    """Return the spec that names a test's `properties` as the user's, so that its history must confirm them."""
+    own = [name for name in spec.properties if name != KAFKA_VERSION]
+    return replace(spec, sources=dict.fromkeys(own, "properties") | spec.sources)
 
 
 def _schedule_path(schedule: str | Path) -> Path:
@@ -198,8 +196,7 @@ def _located(where: str) -> Iterator[None]:
     try:
         yield
     except FencepostError as error:
-        message = _FLAGS.sub(lambda flag: _ARGUMENTS[flag[0]], str(error))
-        raise InputError(f"{where}: {message}") from None
+        raise InputError(f"{where}: {with_argument_names(str(error), _ALL)}") from None
 
 
 def read_properties(properties: Mapping[str, Any], where: str, earlier: Mapping[str, str]) -> dict[str, str]:
@@ -354,8 +351,11 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
         config_of(with_own_operations(spec))  # `check_spec` would raise its errors without `where`
         spec = as_released(spec) if given.as_released else spec
         composer_with(bugs, mode, spec.flaws or ())
+        check_memory(spec)
     check_spec(spec, where)
-    return spec
+    for note in unknown_releases(spec):
+        warn(f"{where}: {note}")
+    return with_sources(spec) if names_own_workload(spec) else spec
 
 
 def _seeds(seeds: int | Iterable[int], where: str) -> list[int]:

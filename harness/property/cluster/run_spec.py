@@ -8,7 +8,7 @@ from typing import Any
 from hypothesis import currently_in_test_context, note
 
 from fencepost.harness.property.cluster.given_faults import Faults, check_written, read_faults
-from fencepost.harness.property.cluster.marker import read_properties
+from fencepost.harness.property.cluster.marker import read_properties, with_sources
 from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import QUORUM, SIZES, TOPICS, ClusterSettings, GeneratedCluster
 from fencepost.harness.property.examples import defer, note_tested, warn
@@ -145,6 +145,8 @@ def _with_written(spec: RunSpec, workload: Iterable[dict[str, Any]], where: str)
         ]
     spec = replace(spec, workload=read_written(with_producer_fields(workload, spec), where, spec.shape.clients))
     operations = following_settings(list(spec.operations), spec, where)
+    if any(operation.f == "create-topic" for operation in operations):
+        spec = with_sources(spec)
     return spec if tuple(operations) == spec.operations else spec.with_operations(operations)
 
 

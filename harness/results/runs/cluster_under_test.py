@@ -26,7 +26,9 @@ from fencepost.harness.spec.generated_cluster import (
 from fencepost.harness.spec.implied_settings import implied_settings
 from fencepost.harness.spec.run_spec import RunSpec, has_own_files, has_short_timeouts, real_releases
 from fencepost.harness.spec.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
+from fencepost.histories.header import Header
 from fencepost.histories.modes import HistoryMode
+from fencepost.histories.overridden_settings import OverriddenSetting
 from fencepost.histories.text.plurals import count
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting, interaction_warnings, key_settings
@@ -72,7 +74,8 @@ class ClusterUnderTest:
     applied: the settings that whole Kafka has beside `settings`, one line for all nodes and for each that differs.
     names_release: the user has chosen the release.
     bugs: the known bugs that were switched on.
-    given: all settings of the user.
+    given: all settings of the user that were used.
+    overridden: the others, with the values that the history shows.
     unusual: the generated settings that are far from their usual values, as `name=value`.
     permitted_losses: each setting of the user's cluster that permits a loss, as `name=value` -> what can be lost.
     upgrades, migrations: how they have ended -> the number of runs.
@@ -96,6 +99,7 @@ class ClusterUnderTest:
     names_release: bool = False
     bugs: tuple[str, ...] = ()
     given: tuple[Setting, ...] = ()
+    overridden: tuple[OverriddenSetting, ...] = ()
     unusual: tuple[str, ...] = ()
     permitted_losses: Mapping[str, str] = field(default_factory=dict)
     upgrade_to: str | None = None
@@ -106,9 +110,18 @@ class ClusterUnderTest:
         """Return the header with the ends of the upgrades and migrations that some runs have counted."""
         return replace(self, upgrades=dict(coverage.upgrades), migrations=dict(coverage.migrations))
 
+    def as_used(self, header: Header) -> Self:
+        """Return the header of one run, in which no setting that its history contradicts is listed as given."""
+        overridden = tuple(map(OverriddenSetting._make, header.overridden_settings))
+        unused = {(setting.name, setting.given, setting.source) for setting in overridden}
+        settings, given = (tuple(item for item in items if item not in unused) for items in (self.settings, self.given))
+        return replace(self, settings=settings, given=given, overridden=overridden)
+
     def to_data(self) -> dict[str, Any]:
         data = asdict(self)
-        return data | {name: [setting._asdict() for setting in data[name]] for name in ("settings", "given")}
+        return data | {
+            name: [setting._asdict() for setting in data[name]] for name in ("settings", "given", "overridden")
+        }
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any]) -> Self:
@@ -116,7 +129,9 @@ class ClusterUnderTest:
         settings = tuple(Setting(**setting) for setting in data["settings"])
         given = tuple(Setting(**setting) for setting in data.get("given", ()))
         model, drawn = data.get("model") and ReleaseModel(**data["model"]), tuple(map(str, data.get("drawn", ())))
-        return cls(**{**data, "settings": settings, "given": given, "model": model, "drawn": drawn})
+        overridden = tuple(OverriddenSetting(**setting) for setting in data.get("overridden", ()))
+        lists = {"settings": settings, "given": given, "overridden": overridden, "drawn": drawn}
+        return cls(**{**data, **lists, "model": model})
 
     @property
     def title(self) -> str:

@@ -87,6 +87,7 @@ def _config_rows(cluster: ClusterUnderTest, verbose: bool) -> list[HeaderRow]:
     generated = [f"{GENERATED_WORDS}: {cluster.generated_words}"] if verbose and cluster.drawn else []
     return [
         HeaderRow("config", given, is_background=not cluster.is_own),
+        HeaderRow("config", [setting.words() for setting in cluster.overridden]),
         HeaderRow("config", [*background, *generated], is_background=True),
     ]
 

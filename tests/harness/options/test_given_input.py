@@ -12,9 +12,12 @@ from suite.command_line import Command, in_process, spec_of
 
 from fencepost import spec_from_data
 from fencepost.harness.property.cluster.marker import specs_of
+from fencepost.harness.property.context import FencepostWarning
 from fencepost.harness.results.report.regression_test import write_regression_test
+from fencepost.harness.spec import memory
 from fencepost.harness.spec.generators.own_workload import with_own_operations
 from fencepost.histories.errors import InputError
+from fencepost.model.bugs.catalogue import all_entries
 
 WRITE = {"at": "1s", "client": 0, "f": "produce", "topic": "t", "partition": 0, "count": 1}
 CREATE = {"at": "1s", "client": 0, "f": "create-topic", "key": "t", "partitions": 1, "replication_factor": 3}
@@ -151,3 +154,79 @@ def test_the_marker_takes_the_clients_settings_and_an_upgrade() -> None:
     assert spec.whole_kafka.upgrade_to == "4.4.0"
     with pytest.raises(InputError, match="test: upgrade_to: use it with real_kafka"):
         specs_of({"upgrade_to": "4.4.0"}, None, "test")
+
+
+def test_the_marker_takes_the_other_options_of_run() -> None:
+    Path("server.properties").write_text("default.replication.factor=3\nmin.insync.replicas=2\n")
+    given = {"server_properties": "server.properties", "combined": True, "producer_property": {"acks": "all"}}
+    with pytest.warns(FencepostWarning):
+        (spec,) = specs_of(given | {"real_kafka": True, "rate": 0}, None, "test")
+    typed = "--server-properties=server.properties", "--combined", "--producer-property=acks=all"
+    same = spec_of(*typed, "--real-kafka", "--rate=0").spec
+    assert (spec.shape, spec.properties, spec.whole_kafka) == (same.shape, same.properties, same.whole_kafka)
+    assert spec.producer_properties == same.producer_properties
+
+
+@pytest.mark.parametrize(
+    ("given", "words"),
+    [
+        ({"rate": -1}, "rate=-1: must be a whole number from 0"),
+        ({"rate": 5}, "rate: use it with real_kafka"),
+        ({"combined": "yes"}, "combined='yes': must be True or False"),
+        ({"client_library": "sarama"}, "must be java or librdkafka"),
+        ({"env_file": 3}, "env_file=3: must be a path"),
+        ({"real_kafka": "4.4.0", "kafka_home": "."}, "write real_kafka=True"),
+        ({"real_kafka": False}, "must be a release"),
+        ({"properties": {"offsets.topic.num.partitions": 10**9}}, "GiB of memory"),
+    ],
+)
+def test_the_markers_errors_name_its_own_arguments(given: dict[str, Any], words: str) -> None:
+    with pytest.raises(InputError, match=words) as refusal:
+        specs_of(given, None, "test")
+    assert "--" not in str(refusal.value)
+
+
+@pytest.mark.parametrize(
+    ("options", "value", "fitting"),
+    [
+        (("--broker-property=offsets.topic.num.partitions={}",), "1000000", "1000"),
+        (("--duration={}",), "3h", "2h"),
+        (("--real-kafka", "--duration={}"), "3h", "2h"),
+        (("--real-kafka", "--broker-property=log.cleaner.dedupe.buffer.size={}"), "2000000000", "1000000000"),
+    ],
+)
+def test_a_run_that_cannot_fit_into_memory_is_refused(
+    monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...], value: str, fitting: str
+) -> None:
+    monkeypatch.setattr(memory, "total_bytes", lambda: 4 * 2**30)
+    with pytest.raises(InputError, match=r"the run needs about .* GiB of memory, and this machine allows 4.0 GiB"):
+        spec_of(*(option.format(value) for option in options))
+    assert spec_of(*(option.format(fitting) for option in options)).spec.duration_us
+
+
+@pytest.mark.parametrize(
+    ("options", "assumed"),
+    [
+        (("--kafka-version=4.3.2",), None),
+        (("--kafka-version=4.3.3",), "4.3.2"),
+        (("--real-kafka", "--kafka-version=4.2.2"), None),
+        (("--real-kafka", "--kafka-version=4.5.0"), "4.4.0"),
+        (("--real-kafka", "--kafka-version=4.2.2", "--upgrade-to=4.4.1"), "4.4.0"),
+    ],
+)
+def test_an_unknown_release_is_named(options: tuple[str, ...], assumed: str | None) -> None:
+    notes = [note for note in spec_of(*options).notes if "is unknown" in note]
+    assert [note.split()[-1] for note in notes] == ([assumed] if assumed else [])
+
+
+@pytest.mark.parametrize(
+    ("bug", "with_it", "without"),
+    [
+        ("KAFKA-20634", "4.2.1 4.3.0", "4.2.2 4.3.1"),
+        ("KAFKA-20845", "4.2.1 4.3.1", "4.2.2 4.3.2"),
+        ("KAFKA-20785", "4.2.2 4.3.1 4.4.0", "4.3.2"),
+    ],
+)
+def test_the_fixes_of_the_last_patch_releases_are_known(bug: str, with_it: str, without: str) -> None:
+    releases = [*with_it.split(), *without.split()]
+    assert list(filter(all_entries()[bug].releases.includes, releases)) == with_it.split()

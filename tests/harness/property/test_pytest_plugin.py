@@ -61,7 +61,7 @@ WRONG = [
     ("clients=True", "clients=True: must be a whole number"),
     ("properties='min.insync.replicas=2'", "must be a dict of Kafka's names and their values"),
     ("bug=3", "bug=3: must be the id of a known bug"),
-    ("mode='zk', bug='KIP-996'", "@pytest.mark.fencepost: --bug KIP-996: this bug needs --mode kraft, not zk"),
+    ("mode='zk', bug='KIP-996'", '@pytest.mark.fencepost: bug KIP-996: this bug needs mode="kraft", not zk'),
     ("seeds=-1", "seeds=-1: must be the number of seeds"),
     ("3", "takes arguments by name only"),
 ]

@@ -108,6 +108,8 @@ class EvidenceCollector:
         self._folders = LogFolders(journal, self._quorum, replicas, coordinators, self._controllers.follow)
         self._rates = RequestRates(lambda: recorder.now_us)
         self._exchanges: dict[int, Exchange] = {}
+        #: The servers that have answered a request.
+        self.answering: set[int] = set()
         self._handlers: dict[tuple[str, Moment], list[Callable[[Exchange], Any]]] = {}
         for apis, moment, handler in self._subscriptions():
             for api in apis:
@@ -202,6 +204,7 @@ class EvidenceCollector:
             exchange.read_index = self._journal.next_index
         elif moment == Moment.RESPONSE_WRITTEN:
             exchange.response = body[0]
+            self.answering.add(exchange.server)
         elif moment == Moment.RESPONSE_READ:
             del self._exchanges[number]
         first = self._journal.next_index

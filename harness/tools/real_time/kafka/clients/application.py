@@ -98,10 +98,6 @@ class Application:
         """The event with which the client's last operation has ended."""
         return self._process.last_completion
 
-    def is_administration(self, operation: Op) -> bool:
-        """Whether the admin client sends the operation."""
-        return operation.f in self._admin.operations and not self._is_read_by_librdkafka(operation)
-
     def run_all(self, operations: Sequence[Op]) -> None:
         """Run the operations, each at its time."""
         for operation in operations:

@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.engines.servers.connection.connector import Connector
@@ -153,12 +153,6 @@ class Member:
             ) or time.monotonic() > until_s:
                 return records
 
-    def take_part(self) -> None:
-        """Let a subscribed consumer rebalance and stay in its group, and leave its records for the next poll."""
-        if self._topics is not None:
-            with suppress(KafkaException, RequestFailed):
-                self._poll_and_go_back(self.consumer, 0)
-
     def _poll_and_go_back(self, consumer: Any, wait_s: float) -> None:
         for partition, found in self._poll(consumer, wait_s).items():
             consumer.seek(*with_offsets({partition: found[0][0]}))
@@ -201,19 +195,6 @@ class Member:
             if partition in self._positions:
                 self._positions[partition] = min(self._positions[partition], found[0][0])
                 self.consumer.seek(*with_offsets({partition: self._positions[partition]}))
-
-    def return_to_committed(self) -> None:
-        """Make the next poll begin at the group's committed offsets. A consumer that cannot get them is closed."""
-        if not self.assignment:
-            return
-        timeout_s = self._connector.clients.default_api_timeout_us / 1_000_000
-        try:
-            for place in self.consumer.committed(with_offsets(dict.fromkeys(self.assignment, 0)), timeout_s):
-                offset = OFFSET_BEGINNING if place.offset < 0 else place.offset
-                self.consumer.seek(TopicPartition(place.topic, place.partition, offset))
-        except KafkaException:
-            self.close()
-        self._positions = {}
 
     def subscribe(self, operation: Op) -> Answer:
         """Join the group and wait for an assignment."""

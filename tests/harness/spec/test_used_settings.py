@@ -1,0 +1,171 @@
+"""The history confirms each value that the user gives. Otherwise the result says so, and may not be VALID."""
+
+import json
+import warnings
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+from suite.command_line import Command, in_process, spec_of
+
+from fencepost.harness.judging.run import run
+from fencepost.harness.property.cluster.marker import specs_of
+from fencepost.harness.property.context import FencepostWarning
+from fencepost.harness.results.runs.header_rows import header_lines
+from fencepost.harness.results.runs.result import RunResult, cluster_of
+from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.used_settings import overridden_settings
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.errors import InputError
+from fencepost.histories.event import INVOKE
+from fencepost.histories.header import Header
+
+MIN_ISR, REPLICAS, UNCLEAN = "min.insync.replicas", "default.replication.factor", "unclean.leader.election.enable"
+VALUES = {MIN_ISR: ("1", "2"), REPLICAS: ("2", "3"), UNCLEAN: ("true", "false"), "acks": ("1", "all")}
+WRITE = {"at": "1500ms", "client": 0, "f": "produce", "topic": "t", "partition": 0, "count": 1}
+SAFE = {"acks": "all", "idempotent": False}
+CREATE = {"at": "1s", "client": 0, "f": "create-topic", "key": "t", "partitions": 1, "replication_factor": 3}
+SMALL = "--controllers=1", "--clients=1", "--duration=3s"
+
+
+@pytest.fixture(autouse=True)
+def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
+    monkeypatch.chdir(tmp_path)
+    return in_process(monkeypatch, capsys)
+
+
+def workload_of(*operations: dict[str, Any]) -> tuple[str, str]:
+    Path("own.json").write_text(json.dumps(operations))
+    return "--workload=own.json", "--faults=none"
+
+
+def test_a_setting_that_each_written_topic_overrides_makes_the_run_unknown(fencepost: Command) -> None:
+    own = workload_of(CREATE | {"configs": {MIN_ISR: "2"}}, WRITE | SAFE)
+    code, out, _ = fencepost("run", *SMALL, *own, f"--broker-property={MIN_ISR}=1", "--json")
+    report = json.loads(out)
+    assert (code, report["verdict"]) == (2, "unknown")
+    assert [(item["name"], item["used"]) for item in report["judged"]["overridden"]] == [(MIN_ISR, "2 on topic t")]
+    assert MIN_ISR not in [item["name"] for item in report["judged"]["given"]]
+    code, out, _ = fencepost("check")
+    assert (code, "was overridden" in " ".join(out.split())) == (2, True)
+
+
+def test_a_setting_that_one_topic_keeps_is_only_printed() -> None:
+    other = CREATE | {"key": "u", "configs": {}}, WRITE | SAFE | {"topic": "u"}
+    own = workload_of(CREATE | {"configs": {MIN_ISR: "2"}}, WRITE | SAFE, *other)
+    result = run(spec_of(*SMALL, *own, f"--broker-property={MIN_ISR}=1").spec)
+    assert result.verdict == "valid"
+    words = f"config: {MIN_ISR}=1 of --broker-property was overridden: the run had 2 on topic t"
+    assert words in header_lines(cluster_of(result))
+
+
+@pytest.mark.parametrize(("started", "acks", "names"), [("TRUE", 1, []), ("false", -1, [UNCLEAN, "acks"])])
+def test_the_servers_and_the_writes_must_have_the_given_values(started: str, acks: int, names: list[str]) -> None:
+    spec = spec_of(f"--broker-property={UNCLEAN}=true", "--producer-property=acks=1").spec
+    write = ev.Produce(0, 0, INVOKE, ev.Produce.F, key="t-0", value={"records": ["a"], "acks": acks})
+    overridden = overridden_settings(spec, Header(properties={UNCLEAN: started}), [write])
+    assert [setting.name for setting in overridden if setting.decides] == names
+    assert not overridden_settings(replace(spec, sources={}), Header(properties={UNCLEAN: started}), [write])
+
+
+@dataclass
+class Case:
+    """Settings by the place in which the user gives them. A later place has precedence over an earlier one."""
+
+    file: dict[str, str] = field(default_factory=dict)
+    option: dict[str, str] = field(default_factory=dict)
+    topic: dict[str, str] = field(default_factory=dict)
+    operation: dict[str, str] = field(default_factory=dict)
+
+    @classmethod
+    def drawn(cls, rng: Random) -> Case:
+        case = cls()
+        for name, values in VALUES.items():
+            places = [case.file, case.option, case.operation, *([case.topic] if name in (MIN_ISR, UNCLEAN) else [])]
+            for place in rng.sample(places, rng.randint(1, 2)):
+                place[name] = rng.choice(values)
+        return case
+
+    def arguments(self, rng: Random) -> dict[str, Any]:
+        """Write the files, and return the marker's arguments."""
+        given: dict[str, Any] = {"topic_config": self.topic, "properties": _of_servers(self.option)}
+        servers = {"offsets.topic.num.partitions": "1"} | _of_servers(self.file)
+        Path("server.properties").write_text("".join(f"{name}={text}\n" for name, text in servers.items()))
+        given["server_properties"] = "server.properties"
+        if "acks" in self.file:
+            Path("producer.properties").write_text(f"acks={self.file['acks']}\nenable.idempotence=false\n")
+            given["producer_properties"] = "producer.properties"
+        if "acks" in self.option:
+            given["producer_property"] = {"acks": self.option["acks"], "enable.idempotence": "false"}
+        inherits = "acks" not in self.operation
+        write = (
+            WRITE if inherits else WRITE | {"acks": {"1": 1}.get(self.operation["acks"], "all"), "idempotent": False}
+        )
+        configs = {name: text for name, text in self.operation.items() if name in (MIN_ISR, UNCLEAN)}
+        creation = CREATE | {"replication_factor": int(self.operation.get(REPLICAS, -1)), "configs": configs}
+        operations = [creation, write]
+        faults = ["pause broker 1 at 2s for 100ms"]
+        kind = rng.choice(["workload", "schedule"])
+        Path("own.json").write_text(
+            json.dumps({"workload": operations} | ({"faults": faults} if kind == "schedule" else {}))
+        )
+        return given | {kind: "own.json", "controllers": 1, "clients": 1, "duration": "4s", "profile": "campaign"}
+
+
+def _of_servers(settings: dict[str, str]) -> dict[str, str]:
+    return {name: text for name, text in settings.items() if name != "acks"}
+
+
+def typed(arguments: dict[str, Any]) -> list[str]:
+    """Return the options of `run` for the marker's arguments."""
+    words = []
+    for name, value in arguments.items():
+        flag = "--broker-property" if name == "properties" else f"--{name.replace('_', '-')}"
+        texts = [f"{key}={text}" for key, text in value.items()] if isinstance(value, dict) else [value]
+        words += [f"{flag}={text}" for text in texts]
+    return words
+
+
+def values_in(result: RunResult) -> dict[str, str]:
+    """Return what the history shows of topic t, without the code under test."""
+    of_topic = [event for event in result.events if event.type == INVOKE and event.key in ("t", "t-0")]
+    creation = next(event for event in of_topic if isinstance(event, ev.CreateTopic))
+    acks = next(event.acks for event in of_topic if isinstance(event, ev.Produce))
+    replicas = {REPLICAS: str(creation.replication_factor)} if creation.replication_factor > 0 else {}
+    return {
+        **result.header.properties,
+        **(creation.configs or {}),
+        **replicas,
+        "acks": "all" if acks < 0 else str(acks),
+    }
+
+
+def planned(arguments: dict[str, Any], is_marker: bool) -> RunSpec:
+    with warnings.catch_warnings(action="ignore", category=FencepostWarning):
+        return specs_of(arguments, None, "test")[0] if is_marker else spec_of(*typed(arguments)).spec
+
+
+@pytest.mark.slow
+def test_each_given_value_is_in_the_history_or_printed_or_the_run_does_not_pass() -> None:
+    outcomes = set()
+    for seed in range(24):
+        case = Case.drawn(rng := Random(seed))
+        try:
+            spec = planned(case.arguments(rng), is_marker=seed % 2 == 1)
+        except InputError as refusal:
+            if "contradicts" not in str(refusal) and "must be at most" not in str(refusal):
+                raise
+            outcomes.add("refused")
+            continue
+        result = run(spec if spec.faults else replace(spec, faults=[]))
+        used, printed = values_in(result), "\n".join(header_lines(cluster_of(result)))
+        assert {name: used[name] for name in case.operation} == case.operation, (seed, case)
+        for name, text in (case.file | case.option).items():
+            if used[name] != text:
+                assert f"{name}={text} of " in printed, (seed, case, printed)
+                assert result.verdict != "valid" or used[name] == case.topic.get(name), (seed, case)
+        assert all(used[name] == text for name, text in case.topic.items()), (seed, case)
+        outcomes.add(result.verdict)
+    assert outcomes == {"refused", "valid", "unknown"}
