@@ -12,7 +12,7 @@ from suite.prerequisites import providing
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 
-pytestmark = pytest.mark.needs("java"), pytest.mark.conformance
+pytestmark = [pytest.mark.needs("java"), pytest.mark.conformance]
 #: Its id is above those that a run can keep.
 SERVER = """\
 process.roles=broker,controller
