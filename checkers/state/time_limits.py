@@ -112,6 +112,11 @@ class TimeLimits:
         """How long a classic consumer waits for a JoinGroup response that is lost."""
         return self.setting_us("max.poll.interval.ms", 300_000) + _JOIN_LAPSE_US
 
+    @property
+    def convergence_us(self) -> int:
+        """The time after the last fault and the last operation in which every group converges."""
+        return self.failover_us + self.silence_us + max(self.metadata_age_us, self.join_us) + self.rebalance_us
+
     @cached_property
     def abort_us(self) -> int:
         """The time in which a coordinator notices that a transaction has timed out, and writes its markers."""

@@ -29,7 +29,6 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from types import MappingProxyType
-from typing import NamedTuple
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
@@ -38,6 +37,7 @@ from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.groups.consumers import consumers_of
+from fencepost.checkers.kafka.groups.differences import Difference, Share, differences
 from fencepost.checkers.kafka.groups.memberships import Memberships
 from fencepost.checkers.kafka.groups.rules import CONVERGES
 from fencepost.checkers.kafka.specification.denials import denials
@@ -57,13 +57,6 @@ from fencepost.histories.text.durations import seconds
 _NEEDLESS = 3
 
 
-class _Difference(NamedTuple):
-    """How a group differs from a converged one: a clause for the message, and the partition that it names."""
-
-    words: str
-    partition: str | None = None
-
-
 @dataclass(slots=True)
 class _Group:
     """The timeline of one group.
@@ -79,8 +72,8 @@ class _Group:
     shares: dict[str, Sequence[str]] = field(default_factory=dict)
     topics: dict[str, Sequence[str]] = field(default_factory=dict)
     reporting: set[str] = field(default_factory=set)
-    open: dict[_Difference, Event] = field(default_factory=dict)
-    ended: list[tuple[_Difference, Event, Event]] = field(default_factory=list)
+    open: dict[Difference, Event] = field(default_factory=dict)
+    ended: list[tuple[Difference, Event, Event]] = field(default_factory=list)
 
 
 class Convergence(BaseChecker):
@@ -163,29 +156,11 @@ class Convergence(BaseChecker):
         group.ended += ((gone, since, event) for gone, since in group.open.items() if gone not in present)
         group.open = {difference: group.open.get(difference, event) for difference in present}
 
-    def _differences(self, name: str) -> Iterator[_Difference]:
-        group, membership = self._groups[name], self._memberships.groups[name]
-        owners: dict[str, int] = defaultdict(int)
-        topics: dict[str, None] = {}
-        for consumer in consumers_of(self.state, name):
-            if consumer.state is None or consumer.status in ("leaving", "left"):
-                continue
-            if consumer.status != "joined":
-                yield _Difference(f"consumer {consumer.name} had not joined")
-            elif membership.snapshot is not None and consumer.member not in membership.snapshot.members:
-                yield _Difference(f"consumer {consumer.name} believed that it had joined, but was not a member")
-            topics.update(dict.fromkeys(consumer.state.topics if consumer.rebalanced else ()))
-            for partition in consumer.owned:
-                owners[partition] += 1
-        for member in (member for member in group.sending if member not in group.reporting):
-            topics.update(dict.fromkeys(group.topics.get(member, ())))
-            for partition in group.shares.get(member, ()):
-                owners[partition] += 1
-        for partition in (partition for topic in topics for partition in self._partitions[topic]):
-            if owners[partition] != 1:
-                yield _Difference(f"{partition} had {'several owners' if owners[partition] else 'no owner'}", partition)
-        if topics and membership.snapshot is not None and membership.snapshot.state not in ("Stable", "Empty"):
-            yield _Difference("its coordinator had not made it Stable")
+    def _differences(self, name: str) -> Iterator[Difference]:
+        group = self._groups[name]
+        silent = (member for member in group.sending if member not in group.reporting)
+        shares = [Share(group.topics.get(member, ()), group.shares.get(member, ())) for member in silent]
+        return differences(consumers_of(self.state, name), self._memberships.groups[name], self._partitions, shares)
 
     # --- the deadlines ------------------------------------------------------------------------------------------------
 
@@ -204,7 +179,7 @@ class Convergence(BaseChecker):
                 self.withdraw(CONVERGES, NOT_YET_DUE)
         return super().finish()
 
-    def _check(self, name: str, difference: _Difference, since: Event, until: Event, explained: Explanations) -> bool:
+    def _check(self, name: str, difference: Difference, since: Event, until: Event, explained: Explanations) -> bool:
         """Report a difference that has lasted too long without a cause. Return whether it is a violation."""
         whole, limit_us = Span(since.time_us, until.time_us), explained.rebalances.limit_us(name)
         if whole.length_us <= limit_us:
@@ -274,7 +249,8 @@ class Convergence(BaseChecker):
         """Whether the assignment that a downgrade or a static member's successor keeps may lack a partition."""
         timeline = self.state.timeline
         if isinstance(event, ev.ConsumerGroupChanged):
-            return self._creations_us[partition][-1] + self.state.limits.rebalance_us >= event.time_us
+            is_known = any(event.by_id(partition) in member["target"] for member in event.members.values())
+            return not is_known and self._creations_us[partition][-1] + self.state.limits.rebalance_us >= event.time_us
         last = timeline.last(event.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=event.key)
         if not isinstance(last, ev.GroupAssignment):
             return False

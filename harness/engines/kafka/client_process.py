@@ -8,13 +8,20 @@ from fencepost.harness.engines.kafka.hosts import VirtualHost
 from fencepost.harness.engines.kafka.lanes import Lane
 from fencepost.harness.engines.kafka.principals import CLIENTS_PORT, principals_of
 from fencepost.harness.engines.kafka.programs import ProgramCluster
-from fencepost.harness.engines.servers.kafka_servers import CONTROLLER_PORT
+from fencepost.harness.engines.kafka.setup import SHORT_CONNECTS
+from fencepost.harness.engines.servers.kafka_servers import CONTROLLER_PORT, known
 from fencepost.harness.engines.servers.recorder import RunRecorder
 from fencepost.histories import vocabulary as ev
 
 #: The exit code after an operation that asks for a crash.
 CRASHED = 99
-_OF_ADMIN = ("request.timeout.ms", "default.api.timeout.ms", "retry.backoff.ms", "retry.backoff.max.ms")
+_OF_ADMIN = (
+    "request.timeout.ms",
+    "default.api.timeout.ms",
+    "retry.backoff.ms",
+    "retry.backoff.max.ms",
+    *SHORT_CONNECTS,
+)
 #: Twice Kafka's default of transaction.abort.timed.out.transaction.cleanup.interval.ms.
 _CLEANUP_US = 20_000_000
 
@@ -59,7 +66,7 @@ class ClientProcess:
                 "auto.offset.reset": "earliest",
                 "allow.auto.create.topics": "false",
             },
-            "admin": {**{name: setup.consumer[name] for name in _OF_ADMIN}, **common},
+            "admin": known(setup.consumer, _OF_ADMIN) | common,
             "controllers": [
                 f"{self._cluster.host(node).address}:{CONTROLLER_PORT}" for node in self._cluster.controllers
             ],

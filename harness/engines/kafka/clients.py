@@ -2,6 +2,7 @@
 
 A client has one lane for each of its queues, which keeps their order. After the faults, a generated workload goes on
 until the cluster has recovered, and then tests each service. Everything is read back when the lanes have finished.
+The clients end once their groups have converged, or are overdue.
 """
 
 from collections.abc import Mapping, Sequence
@@ -12,6 +13,7 @@ from fencepost.harness.engines.kafka.cluster import VirtualCluster
 from fencepost.harness.engines.kafka.descriptions import record_descriptions
 from fencepost.harness.engines.kafka.lanes import Lane
 from fencepost.harness.engines.kafka.outages import Outages
+from fencepost.harness.engines.kafka.settling_groups import SettlingGroups
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.engines.kafka.share_groups import ShareEnding
 from fencepost.harness.engines.servers.clients.final_reads import is_final_read, may_read_back, reads_of_written
@@ -59,6 +61,7 @@ class VirtualClients:
         patience_us = cluster.setup.config.client.request_timeout_us
         ending = ShareEnding(operations, cluster.setup.servers(), patience_us)
         self._share_rounds = ending.rounds(cluster.recorder.events)
+        self._groups = SettlingGroups(cluster.recorder.events)
         self._has_read = False
         self.have_ended = False
 
@@ -171,11 +174,17 @@ class VirtualClients:
     def _end_share_groups(self) -> None:
         if self._are_idle:
             if (operations := next(self._share_rounds, None)) is None:
-                self.have_ended = True
+                self._await_groups(self._clock.now_us + self._cluster.setup.time_limits.convergence_us)
                 return
             for operation in operations:
                 self._lane(operation.client, self._kind_of(operation)).add([operation])
         self._clock.schedule(_CHECK_US, self._end_share_groups)
+
+    def _await_groups(self, overdue_us: int) -> None:
+        if self._clock.now_us >= overdue_us or self._groups.have_converged(self._listed()):
+            self.have_ended = True
+        else:
+            self._clock.schedule(_CHECK_US, self._await_groups, overdue_us)
 
     def _is_due(self, read: Op, readable: Sequence[str]) -> bool:
         """The workload may have deleted a topic that it reads in the end."""

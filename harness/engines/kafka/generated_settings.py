@@ -10,7 +10,6 @@ from fencepost.harness.engines.kafka.model_settings import as_whole_time
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.engines.kafka.slow_polls import with_slow_polls
 from fencepost.harness.engines.servers.kafka_servers import known
-from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.contents import theme_in
 from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.generated_cluster import GENERATED, with_generated_cluster
@@ -39,8 +38,6 @@ _TASK_RANGES: Ranges = {
     "log.flush.start.offset.checkpoint.interval.ms": (500, 8000),
     "log.segment.delete.delay.ms": (50, 4000),
 }
-#: The model connects at once. With Kafka's 10 to 30 s, one attempt at a silent address would outlast all timeouts.
-_SHORT_CONNECTS = {"socket.connection.setup.timeout.ms": "1000", "socket.connection.setup.timeout.max.ms": "3000"}
 #: A lost JoinGroup keeps its consumer waiting for this long. With the default, that would triple many recoveries.
 _MAX_POLL = "max.poll.interval.ms"
 #: Once a minute, each node deletes the segments of the metadata log that a snapshot covers.
@@ -75,9 +72,6 @@ def with_cluster_of_seed(spec: RunSpec) -> RunSpec:
 
 def _with_short_waits(spec: RunSpec, is_users: bool) -> RunSpec:
     """Shorten the longest waits. is_users: the user has set the consumers, so a drawn setting might not fit."""
-    spec = replace(spec, further=FurtherSettings(servers=_SHORT_CONNECTS) | spec.further)
-    # Clients have a setting of this name too, so the profile does not pass it on to the servers.
-    spec = with_default_settings(spec, {"request.timeout.ms": str(config_of(spec).kafka.request_timeout_us // 1_000)})
     if is_users or spec.profile != "campaign" or theme_in(spec) in (Theme.PRODUCER, Theme.CONSUMER):
         return spec
     drawn = random_settings(Stream(spec.seed, "patience"), {_MAX_POLL: CONSUMER_RANGES[_MAX_POLL]}, 1)

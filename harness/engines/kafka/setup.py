@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from fencepost.checkers.state.time_limits import TimeLimits
 from fencepost.harness.engines.kafka.model_settings import TIME_UNITS, feature_levels, server_settings
 from fencepost.harness.engines.kafka.share_groups import PERSISTER_US, share_settings
 from fencepost.harness.engines.servers.connection.consumer_settings import FETCH_BYTES, SUPPORTED
@@ -17,7 +18,7 @@ from fencepost.harness.spec.obstacles.virtual_obstacles import OF_STORAGE
 from fencepost.harness.spec.run_spec import RunSpec, has_own_files
 from fencepost.harness.spec.timing import recovery_period_us, recovery_us, steps_us
 from fencepost.harness.spec.whole_kafka import WholeKafka
-from fencepost.histories.header import RecoveryPart
+from fencepost.histories.header import Header, RecoveryPart
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
 from fencepost.model.configuration.known import client_fields, server_fields
 from fencepost.model.configuration.modelled import ClientConfig
@@ -32,6 +33,8 @@ _NETWORK_MS = {
     "socket.connection.setup.timeout.max.ms": 30_000,
     "reconnect.backoff.max.ms": 1_000,
 }
+#: The model connects at once. With Kafka's 10 to 30 s, one attempt at a silent address would outlast all timeouts.
+SHORT_CONNECTS = {"socket.connection.setup.timeout.ms": "1000", "socket.connection.setup.timeout.max.ms": "3000"}
 _REBALANCE_PROTOCOLS = "group.coordinator.rebalance.protocols"
 _IDLE_INTERVAL, _IDLE_FETCH_MS = "metadata.max.idle.interval.ms", 500
 #: They decide how soon a client gives up a request, repeats it, and learns of a change.
@@ -73,7 +76,15 @@ class VirtualSetup:
             of_profile |= share_settings(self.config, spec.release.name)
         if spec.profile == SHORTENED:
             of_profile = {name: text for name, text in of_profile.items() if name.endswith(TIME_UNITS)}
-        return usual | of_profile | {n: text for n, text in given.items() if n not in of_profile or n not in of_model}
+        own = {name: text for name, text in given.items() if name not in of_profile or name not in of_model}
+        # Clients have a setting of this name too, so the profile does not pass it on to the servers.
+        requests = {"request.timeout.ms": str(self.config.kafka.request_timeout_us // 1_000)} if self._connects else {}
+        return usual | self._connects | requests | of_profile | own
+
+    @property
+    def _connects(self) -> dict[str, str]:
+        """The timeouts for setting up a connection, if the profile shortens the others."""
+        return SHORT_CONNECTS if self.spec.profile in ("campaign", SHORTENED) else {}
 
     @cached_property
     def _has_share_groups(self) -> bool:
@@ -123,7 +134,7 @@ class VirtualSetup:
     @cached_property
     def producer(self) -> dict[str, str]:
         """The settings of the producers. Each operation has its own acks and transactional id."""
-        return _client_settings(self.config.producer) | dict(self.spec.further.producers)
+        return self._connects | _client_settings(self.config.producer) | dict(self.spec.further.producers)
 
     @property
     def checked_producer(self) -> dict[str, str]:
@@ -141,7 +152,7 @@ class VirtualSetup:
         """The settings of the consumers."""
         spec = self.spec
         settings = {"max.partition.fetch.bytes": str(FETCH_BYTES)} | _client_settings(self.config.client)
-        return settings | dict(spec.further.consumers)
+        return self._connects | settings | dict(spec.further.consumers)
 
     @property
     def limits_us(self) -> dict[RecoveryPart, int]:
@@ -159,6 +170,12 @@ class VirtualSetup:
         limits_us["connections"] = max(limits_us["connections"], longest_us(self.servers()))
         limits_us["clients"] = max(map(longest_us, (self.consumer, self.producer)))
         return limits_us
+
+    @property
+    def time_limits(self) -> TimeLimits:
+        """The deadlines that the checkers will derive from these settings."""
+        header = Header(target="kafka", virtual_time=True, recovery_us=self.limits_us, properties=self.properties)
+        return TimeLimits(header.updated(Header(consumer_properties=self.checked_consumer)))
 
     @property
     def recovery_us(self) -> int:

@@ -1,7 +1,7 @@
 """A group may differ from a converged one only for 4.2 s after each cause. `ServedHistory` has the other limits."""
 
 import pytest
-from written.served_history import KEY, ServedHistory
+from written.served_history import HOME, KEY, ServedHistory
 
 from fencepost.checkers.kafka.specification.convergence import Convergence
 
@@ -20,8 +20,9 @@ def grown(history: ServedHistory) -> ServedHistory:
     return history
 
 
-def changed(history: ServedHistory, why: str = "write", state: str = "Stable") -> ServedHistory:
-    value = {"why": why, "state": state, "members": {"a": {"epoch": 1}}, "partition": "__consumer_offsets-0"}
+def changed(history: ServedHistory, why: str = "write", state: str = "Stable", target=()) -> ServedHistory:
+    members = {"a": {"epoch": 1, "target": target}}
+    value = {"why": why, "state": state, "members": members, "topics": {}, "partition": HOME}
     history.observe("consumer-group-changed", 11, value, "billing", coordinator_epoch=0)
     return history
 
@@ -129,3 +130,9 @@ def test_a_consumer_may_not_keep_losing_its_partitions_without_a_cause(times, is
     for second in range(41, 41 + times):
         history.at(second).rebalances("a", "revoked", KEY).rebalances("a", "assigned", KEY)
     assert history.broken(Convergence) == expected
+
+
+@pytest.mark.parametrize(("target", "expected"), [([], []), ([KEY], BROKEN)])
+def test_a_downgrade_may_leave_out_a_new_partition_only_if_no_target_had_it(target, expected):
+    history = changed(ServedHistory().at(2).generation("a").joins("a"), "downgrade", target=target)
+    assert history.at(60).broken(Convergence) == expected
