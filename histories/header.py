@@ -228,6 +228,8 @@ class Header(_TypedObject):
     service_operations: Mapping[str, int] = _NOTHING
     #: Every produce may fail.
     optional_writes: bool = False
+    #: No produce asks for a new producer, so a client that has written to a partition knows its leader.
+    keeps_producers: bool = False
     #: The partitions to which a generated workload keeps writing. A hand-written one has none.
     loaded_partitions: Sequence[str] = ()
 

@@ -2,8 +2,8 @@
 
 Example: broker 2 is isolated from 5 s to 8 s, and the run's timeouts let it return within 7 s. A read of a copy that
 begins by 15 s may be as old as 5 s. A fault on a client disturbs only that client's requests, and an election only its
-partition. In KRaft mode, a fault on a broker leaves the other brokers' copies alone. Any server's fault can fail any
-request, because a client may ask any broker for metadata. Disturbances that overlap count as one.
+partition. In KRaft mode, a fault on a broker leaves the other brokers' copies alone. Any server's fault can fail a
+request whose client must look up metadata, because it may ask any broker. Disturbances that overlap count as one.
 
 A server that is only absent, such as a killed broker, disturbs the cluster when it leaves and when it returns. In
 between, it disturbs only what has a shortage (see `shortages`). The times to settle are those of `time_limits`.
@@ -18,7 +18,7 @@ from fencepost.checkers.state.client_calls import ClientCalls
 from fencepost.checkers.state.event_index import EventIndex
 from fencepost.checkers.state.internal_topics import INTERNAL_TOPICS
 from fencepost.checkers.state.shortages import Absence, Shortages
-from fencepost.checkers.state.spans import ALWAYS, Span, merged
+from fencepost.checkers.state.spans import ALWAYS, Span, merged, overlapping, within
 from fencepost.checkers.state.time_limits import BUSY_US, TimeLimits
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -100,6 +100,28 @@ class Disturbances:
     def of_servers(self, needed: Iterable[str]) -> list[Span]:
         """Return when the servers may fail the requests that need these topics or partitions."""
         return merged([*self._outages(None), *(span for name in needed for span in self._of_object(name))])
+
+    def of_known_leader(self, partition: str) -> list[Span]:
+        """Return when a request may fail at a partition's leader, if its client knows that leader.
+
+        In KRaft mode a broker serves its partitions without the controllers and the other brokers. So their faults
+        count only once a replica is hit, or the partition has changed: they can then delay the repair, or its news.
+        """
+        header, replicas, everything = (
+            self._header,
+            self._shortages.replicas_of(partition),
+            self.of_servers([partition]),
+        )
+        if header.zookeepers or header.steps or header.has_simulated_store or self._slow_work or not replicas:
+            return everything
+        failover_us = self._limits.failover_us
+        own = [*self._of_nodes(failover_us, frozenset({*replicas, *header.clients}), failover_us)]
+        own += (Span(0, self._limits.start_us), *self._of_object(partition))
+        touches = merged([*own, *(Span(time_us, time_us) for time_us in self._shortages.changes(partition))])
+        for whole in merged([*everything, *self.silences]):
+            if (first := overlapping(whole, touches)) is not None:
+                own += within(everything, [Span(first.from_us, whole.until_us)])
+        return merged(own)
 
     def of_replicas(self, partition: str) -> list[Span]:
         """Return when a partition's ISR may be too small. That depends only on its replicas and on the quorum."""
@@ -196,6 +218,11 @@ class Disturbances:
     # --- the nemesis and the administrators ---------------------------------------------------------------------------
 
     def _of_servers(self, settle_us: int, reach: frozenset[int] | None, restart_us: int) -> Iterator[Span]:
+        """Yield the disturbances of `_of_nodes`, and the times without a majority."""
+        yield from self._of_nodes(settle_us, reach, restart_us)
+        yield from (self._settled(span, 0, settle_us) for span in self._shortages.of_quorums())
+
+    def _of_nodes(self, settle_us: int, reach: frozenset[int] | None, restart_us: int) -> Iterator[Span]:
         """Yield the disturbances of these servers, or of all.
 
         settle_us: how long each outlasts its cause. restart_us: the same for the stop or the start of a mere broker.
@@ -214,7 +241,6 @@ class Disturbances:
             if reach is None or node in reach:
                 after_us = settle_us if node in (*self._header.controllers, *self._header.zookeepers) else restart_us
                 yield from (self._settled(Span(at_us, at_us), 0, after_us) for at_us in (stopped_us, started_us))
-        yield from (self._settled(span, 0, settle_us) for span in self._shortages.of_quorums())
 
     @cached_property
     def _faults(self) -> list[ev.Injected]:

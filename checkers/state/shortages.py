@@ -79,6 +79,10 @@ class Shortages:
         brokers = {*self._header.brokers, *self._replayed[0].brokers}
         return merged(absence.span for absence in self._absences if absence.node in brokers)
 
+    def changes(self, key: str) -> Iterator[int]:
+        """Yield when the controller committed any change of a partition."""
+        return (time_us for time_us, _ in self._placements.get(key, ()))
+
     def moves(self, name: str) -> Iterator[int]:
         """Yield when the controller changed the leader epoch of a partition or a topic, although no broker had failed.
 

@@ -61,6 +61,13 @@ def outside(span: Span, spans: Sequence[Span]) -> Iterator[Span]:
         yield Span(from_us, span.until_us)
 
 
+def within(spans: Iterable[Span], limits: Sequence[Span]) -> Iterator[Span]:
+    """Yield the parts of the spans that the merged limits cover."""
+    for span in spans:
+        for limit in filter(span.overlaps, limits):
+            yield Span(max(span.from_us, limit.from_us), min(span.until_us, limit.until_us))
+
+
 def while_true(changes: Iterable[tuple[int, bool]]) -> Iterator[Span]:
     """Yield the times in which a condition held. changes: the time and the new value, in the order of time."""
     since_us = None

@@ -31,6 +31,7 @@ from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.kafka.groups.delivery import Delivery
 from fencepost.checkers.kafka.groups.leaves import Leaves
 from fencepost.checkers.kafka.groups.logged_groups import LoggedGroups
+from fencepost.checkers.kafka.groups.logged_sessions import LoggedSessions
 from fencepost.checkers.kafka.groups.ownership import Ownership
 from fencepost.checkers.kafka.groups.sessions import Sessions
 from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
@@ -107,6 +108,7 @@ from fencepost.checkers.kafka.specification.access import Access
 from fencepost.checkers.kafka.specification.convergence import Convergence
 from fencepost.checkers.kafka.specification.failures import Failures
 from fencepost.checkers.kafka.specification.generations import KeptGenerations
+from fencepost.checkers.kafka.specification.listings import ListedGroups
 from fencepost.checkers.kafka.specification.logs import KeptLogs
 from fencepost.checkers.kafka.specification.members import KeptMembers
 from fencepost.checkers.kafka.specification.metadata import KeptMetadata
@@ -196,6 +198,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ClassicRequests,
     ConsumerRequests,
     LoggedGroups,
+    LoggedSessions,
     Sessions,
     Ownership,
     Leaves,
@@ -222,6 +225,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     KeptGenerations,
     KeptLogs,
     KeptMembers,
+    ListedGroups,
     KeptMetadata,
     Access,
     Failures,

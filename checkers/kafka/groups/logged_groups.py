@@ -8,10 +8,6 @@ sent. In the consumer protocol, a member gives up a partition only in a request 
 
 *GroupResponseIsTrue.* On whole Kafka, a classic member's generation counts as old only if its coordinator had shown a
 newer one before it read the request.
-
-*SilentMemberRemoved.* On whole Kafka it is checked only at the end, and only in the consumer protocol: a classic group
-does not store each removal. For the member's session and five seconds, there must have been no fault, and no change
-of the coordinator's partition.
 """
 
 from collections.abc import Mapping, Sequence
@@ -24,7 +20,6 @@ from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.consumer_requests import change_problem
 from fencepost.checkers.kafka.groups.coordinators import is_entitled
 from fencepost.checkers.kafka.groups.rules import FOLLOWS, TRUE_RESPONSE
-from fencepost.checkers.kafka.groups.sessions import SILENT
 from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
@@ -32,15 +27,9 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import key_of
-from fencepost.histories.text.durations import seconds
 
 _Snapshot = ev.ConsumerGroupChanged
 _BEGINNINGS = ("load", "creation")
-#: The time for a removal to be written. Less would blame a coordinator whose first write times out.
-_REMOVAL_US = 5_000_000
-#: Kafka's default of a session in both protocols.
-_SESSION_MS = 45_000
 
 
 @dataclass(slots=True)
@@ -57,7 +46,7 @@ class LoggedGroups(ExchangeChecker):
 
     name = "logged-groups"
     claim = ClaimKind.CONSUMER_GROUPS
-    rules = tapped_rules = (FOLLOWS, TRUE_RESPONSE, STALE, SILENT)
+    rules = tapped_rules = (FOLLOWS, TRUE_RESPONSE, STALE)
     due = MappingProxyType({FOLLOWS: ev.GroupAssignment | _Snapshot})
     targets = ()
     needs = frozenset({ev.GroupRequest.F, _Snapshot.F})
@@ -137,54 +126,6 @@ class LoggedGroups(ExchangeChecker):
             if members := sorted(snapshots[-1].members):
                 did = f"accepted a commit without a member epoch, although it has the members {members}"
                 self.report_coordinator(STALE, did, event, snapshots[-1])
-
-    # --- sessions -------------------------------------------------------------------------------------------------
-
-    @handles()
-    def _check_sessions(self, end: ev.QuietEnd) -> None:
-        for (node, name), group in self._groups.items():
-            if not group.snapshots:
-                continue
-            requests = self.state.timeline.all(ev.GroupRequest, node=node, key=name)
-            since_us = end.time_us - self._longest_session_us(name, requests) - _REMOVAL_US
-            heard = {one.member for one in requests if one.time_us >= since_us}
-            before = next((one for one in reversed(group.snapshots) if one.time_us < since_us), None)
-            for member in group.snapshots[-1].members:
-                if member in heard:
-                    self.compared(SILENT)
-                elif before is None or member not in before.members or not self._could_write(before, since_us):
-                    self.skip(SILENT, NOT_OBSERVED)
-                else:
-                    self.compared(SILENT)
-                    did = f"still had the member {member}, which had sent nothing since {seconds(since_us)}"
-                    message = f"At {seconds(end.time_us)} coordinator {node} of group {name} {did}"
-                    self.report(SILENT, message, end, (before.index,), node, name)
-
-    def _longest_session_us(self, group: str, requests: Sequence[ev.GroupRequest]) -> int:
-        """A classic member asks for its session, and gets that of the consumer protocol at a load."""
-        setting_us = self.state.limits.setting_us
-        return max(
-            setting_us("session.timeout.ms", _SESSION_MS),
-            setting_us("group.consumer.session.timeout.ms", _SESSION_MS),
-            *self.state.settings.group_times_us(
-                group, "consumer.session.timeout.ms", "group_consumer_session_timeout_us"
-            ),
-            *(one.session_timeout_us or 0 for one in requests),
-        )
-
-    def _could_write(self, snapshot: _Snapshot, since_us: int) -> bool:
-        """Whether its coordinator has since had no fault, the same leader epoch, and all replicas in sync."""
-        faults, metadata = self.state.faults, self.state.metadata
-        home = metadata.home(OFFSETS_TOPIC, snapshot.key)
-        name = next((one for one in metadata.partitions if key_of(one) == home), None)
-        if name is None or faults.heal is None or faults.failed:
-            return False
-        index, state = metadata.states[name][-1]
-        change = self.state.timeline.last(index + 1, ev.MetadataApplied)
-        if change is None or max(faults.heal.time_us, change.time_us) > since_us:
-            return False
-        is_same = (state.leader, state.leader_epoch) == (snapshot.node, snapshot.coordinator_epoch)
-        return is_same and {*state.isr} == {*state.replicas}
 
     # --- responses ------------------------------------------------------------------------------------------------
 

@@ -11,7 +11,7 @@ clock that passes its `Deadline`.
 an active controller that reaches a healthy majority of the quorum or the ensemble, and the brokers involved.
 
 *ControllerBoundedTime*, *LeaderBoundedTime.* On whole Kafka, a leader of the quorum counts as the active controller
-once it has committed, and a partition's committed leader works while its process runs.
+once it has committed, and a partition's committed leader works while its process runs and has its log directory.
 
 *IsrBoundedTime.* A follower that is behind its leader's local log also needs the remote store and the metadata of
 tiered storage. Its limit restarts when it is rebuilt from there. An ISR member is needed too if the leader has only a
@@ -269,6 +269,8 @@ class DuringFaults(DeadlineChecker):
     def _on_fault(self, event: ev.Injected | ev.Heal | ev.EndedEarly) -> None:
         if isinstance(event, ev.Injected):
             self._allow_failover(event, chain(event.nodes, *(event.links or ())))
+            if self._infers_roles and event.partitions:  # No event shows that these replicas stop.
+                self._update_all(event)
         self._suspensions.append((event, self._healthy_since_us()))
 
     @handles()
@@ -429,7 +431,8 @@ class DuringFaults(DeadlineChecker):
             self._on_election(name, state.leader, state.leader_epoch, event)
         if self._infers_roles:
             leader = self._leaders[name] = _Leader(state.leader, state.leader_epoch)
-        works = leader.node >= 0 and leader.epoch >= state.leader_epoch and self._is_up(leader.node)
+        is_offline = self._infers_roles and self.state.faults.is_offline(name, leader.node)
+        works = leader.node >= 0 and leader.epoch >= state.leader_epoch and self._is_up(leader.node) and not is_offline
         has_groups = name.startswith(OFFSETS_TOPIC) and not self._infers_roles
         is_unloaded = has_groups and self._loaded.get(key_of(name)) != (leader.node, leader.epoch)
         self.require(works and leader.high_watermark < leader.end_offset, self._commit, event, key=name)

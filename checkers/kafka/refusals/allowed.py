@@ -7,6 +7,7 @@ from collections.abc import Callable
 from types import UnionType
 from typing import NamedTuple
 
+from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.recovery.rivals import CONFLICTS
 from fencepost.checkers.kafka.refusals import conditions, facts
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
@@ -40,6 +41,8 @@ _OF_PRODUCERS = (
     *("OUT_OF_ORDER_SEQUENCE_NUMBER", "TRANSACTION_ABORTABLE", "RECORD_TOO_LARGE"),
 )
 _OF_LOCKS = ("INVALID_RECORD_STATE", "SHARE_SESSION_NOT_FOUND", "INVALID_SHARE_SESSION_EPOCH", "FENCED_STATE_EPOCH")
+#: A Java client ends with these where a simulated one retries, or reports no error.
+_OF_JAVA = ("CRASHED", "UNSTABLE_OFFSET_COMMIT", "CONCURRENT_TRANSACTIONS", "NOT_CONTROLLER", "RECORD_TOO_LARGE")
 Member = ev.Subscribe | ev.Unsubscribe | ev.Poll | ev.SharePoll | ev.Txn
 _VoterChange = ev.AddController | ev.RemoveController
 
@@ -87,6 +90,18 @@ def is_retriable(request: FailedRequest) -> bool:
     """Whether the error is wrong only if it lasts. No client or broker retries a misdirected change of voters."""
     is_misdirected = isinstance(request.invocation, _VoterChange) and request.error == "NOT_LEADER_OR_FOLLOWER"
     return request.error in RETRIABLE and not is_misdirected
+
+
+def is_of_java(request: FailedRequest) -> bool:
+    """Whether only whole Kafka gives the error, for a cause that its history does not show.
+
+    That is a setting or a release which the model lacks, or the client itself. An exception has no error code.
+    """
+    error = request.error
+    is_listed = error in FACT_OF or refusal_for(request) is not None
+    return (
+        request.header.is_tapped and not is_listed and (error in _OF_JAVA or is_refusal(error) or not error.isupper())
+    )
 
 
 def refusal_for(request: FailedRequest) -> Refusal | None:

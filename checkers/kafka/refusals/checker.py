@@ -4,10 +4,13 @@
 Example: a leader refuses each acknowledgement of one record, which is delivered five times and archived. A timeout or
 a retriable error is left to NoLastingFailure.
 
-*NoFalseRefusal.* The rule covers every operation of the simulated clients. The nodes are healthy if no fault affects
+*NoFalseRefusal.* The rule covers every scheduled operation. The nodes are healthy if no fault affects
 the client, the brokers that can have answered, the controllers or a majority, and they have had the time to recover.
 That is not so in the middle of a migration. With simulated processing times, only the errors that state a fact are
 checked. Each error that is excused counts as not checked.
+
+*NoFalseRefusal.* On whole Kafka, a denial, an exception without an error code, and a refusal that can follow from a
+setting or the release, such as MESSAGE_TOO_LARGE, are not checked.
 
 *NoFalseRefusal.* A sequence may be out of order only if a write of that client has failed, or a leader has lacked one
 of its records. It is a loss by design if a later batch overtook the refused one at a leader without state for the
@@ -26,6 +29,7 @@ from fencepost.checkers.kafka.refusals.allowed import (
     DENIALS,
     FACT_OF,
     RETRIABLE,
+    is_of_java,
     is_retriable,
     refusal_for,
 )
@@ -59,9 +63,9 @@ class FalseRefusals(BaseChecker):
 
     name = "false-refusals"
     claim = ClaimKind.RECOVERY
-    rules = (FALSE_REFUSAL,)
+    rules = tapped_rules = partial_rules = (FALSE_REFUSAL,)
     due = MappingProxyType({FALSE_REFUSAL: ev.KafkaOperation})
-    needs = frozenset({"authorised", "log-truncate"})
+    needs = frozenset({"log-truncate"})
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
@@ -76,7 +80,7 @@ class FalseRefusals(BaseChecker):
 
         A real client's request can be malformed in ways that the history does not show.
         """
-        return bool(header.scheduled_operations) or header.observations is None
+        return bool(header.scheduled_operations) or header.is_tapped or header.observations is None
 
     def is_due(self, event: Event) -> bool:
         return event.type in (FAIL, INFO) and event.error not in (None, *RETRIABLE)
@@ -121,6 +125,9 @@ class FalseRefusals(BaseChecker):
         request = FailedRequest(self.header, self.state, self._versions, invocation, completion, error, part)
         if is_retriable(request):
             return
+        if is_of_java(request):
+            self.skip(FALSE_REFUSAL, NOT_OBSERVED)
+            return
         self.compared(FALSE_REFUSAL)
         if isinstance(completion, ev.Produce) and error == "OUT_OF_ORDER_SEQUENCE_NUMBER":
             self._check_sequence(request, completion)
@@ -128,9 +135,8 @@ class FalseRefusals(BaseChecker):
             self._check_fact(request)
         elif (row := refusal_for(request)) is None or row.applies is None:
             other = exemptions.left_to_other_rule(request.subject, invocation) if row else ()
-            if not self._is_exempt(
-                FALSE_REFUSAL, request, _faults(request), other, exemptions.tight_timing(self.state)
-            ):
+            slow = () if request.is_on_time else exemptions.tight_timing(self.state)
+            if not self._is_exempt(FALSE_REFUSAL, request, _faults(request), other, slow):
                 self._report(request, "it was valid, and the nodes that it needs were healthy")
 
     def _is_exempt(self, rule: Rule, request: FailedRequest, *found: Iterable[Exemption]) -> bool:
@@ -143,7 +149,8 @@ class FalseRefusals(BaseChecker):
         ):
             return
         # A broker records no decision about a resource without ACLs.
-        if request.error in DENIALS and self.header.properties.get("allow.everyone.if.no.acl.found") != "true":
+        is_recorded = self.header.properties.get("allow.everyone.if.no.acl.found") == "true"
+        if request.error in DENIALS and not (is_recorded and self.header.offers(ev.Authorised.F)):
             self.withdraw(FALSE_REFUSAL, NOT_OBSERVED)
         else:
             self._report(request, "nothing in the request, or in a state that the node can have had, makes that true")

@@ -12,6 +12,7 @@ from fencepost.checkers.state.metadata_view import PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.topic_lives import Request, requests_in
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import topic_of
@@ -144,7 +145,16 @@ class FailedRequest:
         return [one for one in requests_in(self.state.timeline, kind, self.key) if one.asked is not self.invocation]
 
     def _settled_before(self, time_us: int) -> int:
-        return time_us - metadata_spread_us(self.header) if has_known_timing(self.header) else -1
+        return time_us - self._spread_us if self.is_on_time else -1
+
+    @property
+    def is_on_time(self) -> bool:
+        """Whether healthy nodes act at once: the clock is virtual, and no simulated work delays them."""
+        return self.header.is_tapped or has_known_timing(self.header)
+
+    @property
+    def _spread_us(self) -> int:
+        return self.state.limits.spread_us if self.header.is_tapped else metadata_spread_us(self.header)
 
     # --- health -------------------------------------------------------------------------------------------------------
 
@@ -165,17 +175,20 @@ class FailedRequest:
         recovered = timeline.last(self.invocation.index, ev.Recovered)
         if recovered is not None and recovered.time_us >= ended_us:
             return max(recovered.time_us, self._serving_since_us())
-        recovery_us = sum(self.header.recovery_us.get(part, 0) for part in ("connections", "quorum", "brokers"))
-        if not any(stop.node in self.nodes for stop in timeline.all(ev.NodeStopped)):
+        has_stopped = any(stop.node in self.nodes for stop in timeline.all(ev.NodeStopped))
+        # A process that resumes answers on its old connections.
+        has_only_paused = not has_stopped and all(has_trait(fault.f, Trait.PAUSES_PROCESS) for fault in timeline.faults)
+        recovery_us = self.state.limits.catch_up_us + (0 if has_only_paused else self.state.limits.of("connections"))
+        if not has_stopped:
             recovery_us = min(recovery_us, _AFTERMATH_FACTOR * max(0, ended_us - self._first_disturbance_us))
-        return max(ended_us + recovery_us, self._serving_since_us()) + metadata_spread_us(self.header)
+        return max(ended_us + recovery_us, self._serving_since_us()) + self._spread_us
 
     def _serving_since_us(self) -> int:
         """Return since when the controller and the needed brokers have had their roles."""
         timeline, metadata, now = self.state.timeline, self.state.metadata, self.completion.index
         changes = [timeline.last(now, ev.BrokerState, node=node) for node in self.nodes]
         is_serving = all(
-            change.state == "RUNNING" and metadata.is_unfenced(change.node) for change in changes if change
+            change.state in ("RUNNING", None) and metadata.is_unfenced(change.node) for change in changes if change
         )
         step = timeline.last(now, ev.MigrationStep)
         # In the middle of a migration, a broker can be in a mode that the deciding side does not serve.

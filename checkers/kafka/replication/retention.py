@@ -249,9 +249,12 @@ class Retention(BaseChecker):
     def _on_acknowledged(self, event: ev.DeleteRecords) -> None:
         self.compared(DELETED)
         starts = (one.log_start_offset for one in self.state.timeline.all(ev.LogStart, key=event.key))
-        if (start := min(event.low_watermark, max(starts, default=0))) < event.offset:
-            words = f"At {seconds(event.time_us)} the deletion of {event.key} below offset {event.offset} succeeded"
+        highest = max(starts, default=0)
+        words = f"At {seconds(event.time_us)} the deletion of {event.key} below offset {event.offset} succeeded"
+        if (start := min(event.low_watermark, highest)) < event.offset:
             self.report(DELETED, f"{words}, but a live replica's log still started at {start}", event)
+        elif event.low_watermark > highest and self.header.shows_server_state:
+            self.report(DELETED, f"{words} with the log start {event.low_watermark}, which no replica had", event)
 
     @handles()
     def _on_reset(self, event: ev.LogReset) -> None:

@@ -40,7 +40,7 @@ from fencepost.checkers.state.group_losses import loss_at
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import COMMIT, Appended
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import Event
+from fencepost.histories.event import OK, Event
 from fencepost.histories.header import Header
 from fencepost.histories.offset_ranges import offsets_in
 from fencepost.histories.partition_names import index_of
@@ -104,6 +104,15 @@ class ShareRecords(BaseChecker):
     ) -> None:
         cause = cause or loss_of_state(self.state, f"{_share_partition(event)}=")
         self.report(rule, f"{leader_words(event)} {did}", event, [since.index] if since else [], cause=cause)
+
+    @handles(OK)
+    def _on_poll(self, poll: ev.SharePoll) -> None:
+        for key, records in poll.records.items():
+            for offset, record, _ in records:
+                self.compared(ONLY_COMMITTED)
+                if all(entry.offset != offset for _, entry in self.state.ledger.written(key, record)):
+                    message = f"Consumer {poll.consumer} of share group {poll.key} got {record} at offset {offset}"
+                    self.report(ONLY_COMMITTED, f"{message} of {key}, where no log had that record", poll, key=key)
 
     @handles()
     def _on_initializing(self, event: ev.ShareInitializing) -> None:

@@ -4,8 +4,10 @@ Each explanation has an end. Example: a client deletes the topic orders at 5 s, 
 explains a failed write to orders-0 from 5 s until the creation has spread, and none afterwards.
 """
 
-from collections.abc import Iterator, Sequence
+from bisect import bisect_left
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
+from typing import NamedTuple
 
 from fencepost.checkers.core.observations import ABORTED_ON_PURPOSE, NEVER, awaited_topics, is_read_committed
 from fencepost.checkers.kafka.specification.denials import denials
@@ -16,7 +18,7 @@ from fencepost.checkers.state.client_calls import ClientCall
 from fencepost.checkers.state.internal_topics import INTERNAL_TOPICS
 from fencepost.checkers.state.partition_ledger import LeaderStart
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.spans import ALWAYS, Span, merged, overlapping
+from fencepost.checkers.state.spans import ALWAYS, Span, merged, overlapping, within
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -27,6 +29,18 @@ from fencepost.histories.partition_names import is_partition, split_partition, t
 _SHORT_US = 200_000
 
 type Call = ClientCall[ev.KafkaOperation]
+
+
+class Causes(NamedTuple):
+    """When the requests of one kind that a client has made on one key may fail. Each list is merged.
+
+    of_any_error: the disturbances of the servers, and the state. of_client_errors: those, and the client's own faults.
+    silences: the client may try a silent broker first.
+    """
+
+    of_any_error: Sequence[Span]
+    of_client_errors: Sequence[Span]
+    silences: Sequence[Span]
 
 
 class Explanations:
@@ -41,13 +55,30 @@ class Explanations:
     def rebalances(self) -> Rebalances:
         return Rebalances(self._header, self._state)
 
-    def needed_by(self, calls: Sequence[Call]) -> list[str]:
+    def causes_of(self, calls: Sequence[Call]) -> Causes:
+        """Return what can fail the requests of one kind that a client has made on one key."""
+        disturbances, client = self._disturbances, calls[0].client
+        of_servers, silences = disturbances.of_servers(self._needed_by(calls)), disturbances.silences
+        of_state, of_client = list(self._of_state(calls)), disturbances.of_client(client)
+        if isinstance(calls[0].asked, ev.Produce) and self._header.keeps_producers:
+            # A broker answers the requests of a connection in order, so each write can wait for another partition.
+            writes = [call for call in self._calls.of(ev.Produce) if call.client == client]
+            partitions = dict.fromkeys(call.asked.key for call in writes)
+            of_leaders = [span for partition in partitions for span in disturbances.of_known_leader(partition)]
+            failures = (Span(call.answer.time_us + 1, call.answer.time_us + 1) for call in writes if call.answer.error)
+            lookups = merged(_lookups(calls, [Span(0, 0), *of_leaders, *of_state, *of_client, *failures]))
+            of_servers = list(within(of_servers, merged([*of_leaders, *lookups])))
+            silences = list(within(silences, lookups))
+        of_any_error = merged([*of_servers, *of_state])
+        return Causes(of_any_error, merged([*of_any_error, *of_client]), silences)
+
+    def _needed_by(self, calls: Sequence[Call]) -> list[str]:
         """Return the partitions and topics that any of these operations needs."""
         return list(dict.fromkeys(name for call in calls for name in needed_by(self._state, call)))
 
-    def of_state(self, calls: Sequence[Call]) -> Iterator[Span]:
+    def _of_state(self, calls: Sequence[Call]) -> Iterator[Span]:
         """Yield when the state may make requests fail. calls: those of one kind that a client has made on one key."""
-        asked, needed = calls[0].asked, self.needed_by(calls)
+        asked, needed = calls[0].asked, self._needed_by(calls)
         service = SERVICE_OF[type(asked)]
         named = (name for call in calls for name in _named_by(call))
         yield from (span for name in dict.fromkeys((*needed, *named)) for span in self.missing(name))
@@ -174,7 +205,7 @@ class Explanations:
     def _of_markers(self) -> list[Span]:
         calls = self._calls.of(ev.Txn)
         of_clients = map(self._disturbances.of_client, dict.fromkeys(call.client for call in calls))
-        return merged([*self._disturbances.of_servers(self.needed_by(calls)), *sum(of_clients, list[Span]())])
+        return merged([*self._disturbances.of_servers(self._needed_by(calls)), *sum(of_clients, list[Span]())])
 
     def _hanging(self, name: str, read_us: int) -> list[Span]:
         """A transaction that its producer has ended stays open if a log has lost its marker or its state."""
@@ -199,6 +230,14 @@ class Explanations:
             elif append.is_of_transaction:
                 first.setdefault(append.producer[0], append.time_us)
         return min([start.event.time_us, *first.values()])
+
+
+def _lookups(writes: Sequence[Call], causes: Iterable[Span]) -> Iterator[Span]:
+    """Yield when a producer may have to ask for its leader: from each cause until its next acknowledged write."""
+    served = sorted(call.span for call in writes if call.is_ok)
+    for cause in merged(causes):
+        place = bisect_left(served, (cause.until_us,))
+        yield Span(cause.from_us, served[place].until_us if place < len(served) else NEVER)
 
 
 def _topic(name: str) -> str:

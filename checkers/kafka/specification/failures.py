@@ -13,6 +13,9 @@ broker. A fault on a client explains only such errors and timeouts, and only a d
 In KRaft mode, NOT_ENOUGH_REPLICAS needs a fault on the partition's replicas or on the controllers. A transaction's wait
 counts from its request to commit.
 
+*NoLastingFailure.* A producer whose last write was acknowledged knows its leader. In KRaft mode, its next write may
+fail or wait only after a fault on a replica of one of its partitions, or after a change of such a partition.
+
 *NoLastingFailure.* The state explains a failure while a topic may not exist, and while a transaction may be open. A
 member's requests may fail until the deadline of a rebalance (see GroupEventuallyConverges). While a broker is absent
 without having closed its connections, a client's requests may fail for as long as it needs to give up one connection.
@@ -38,7 +41,7 @@ from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.recovery.remaining_faults import loss_of_id
 from fencepost.checkers.kafka.refusals.allowed import MOVED, OF_STALE_MEMBERS, RETRIABLE, SILENCE
 from fencepost.checkers.kafka.specification.checker import uses_specification
-from fencepost.checkers.kafka.specification.explanations import Call, Explanations
+from fencepost.checkers.kafka.specification.explanations import Call, Causes, Explanations
 from fencepost.checkers.kafka.specification.polls import Polls
 from fencepost.checkers.kafka.specification.services import SERVICE_OF, Service, group_of, is_prompt, key_of
 from fencepost.checkers.kafka.transactions.timeouts import SPURIOUS
@@ -192,23 +195,21 @@ class Failures(BaseChecker):
 
     def _of_series(self, calls: Sequence[Call]) -> Iterator[tuple[Span, Sequence[_Attempt]]]:
         """Yield the stalls among the operations of one kind that a client has made on one key."""
-        asked, disturbances, explanations = calls[0].asked, self.state.disturbances, self._explanations
-        of_servers = disturbances.of_servers(explanations.needed_by(calls))
-        explained = merged([*of_servers, *explanations.of_state(calls)])
-        disturbed = merged([*explained, *disturbances.of_client(calls[0].client)])
-        attempts = [self._attempt_of(call) for call in calls]
-        self._count(attempts, disturbed)
+        asked, explanations = calls[0].asked, self._explanations
+        causes, attempts = explanations.causes_of(calls), [self._attempt_of(call) for call in calls]
+        disturbed, silences = causes.of_client_errors, causes.silences
+        self._count(attempts, merged([*disturbed, *silences]))
         limit_us, group = self._limit_us(asked), next(filter(None, map(group_of, calls)), None)
         if group is not None:
-            yield from self._too_long(attempts, disturbed, limit_us + explanations.rebalances.limit_us(group))
+            yield from self._too_long(attempts, disturbed, silences, limit_us + explanations.rebalances.limit_us(group))
         else:
-            yield from self._too_long(attempts, disturbed, limit_us)
-            yield from self._unexplained(attempts, explained, disturbed)
+            yield from self._too_long(attempts, disturbed, silences, limit_us)
+            yield from self._unexplained(attempts, causes)
         if any(map(_waits_for_rebalance, calls)):
             rebalances, group = explanations.rebalances, group or key_of(asked) or ""
             refused = [_Attempt(call.asked, call.answer, _waits_for_rebalance(call)) for call in calls]
             excused = merged([*disturbed, *rebalances.of(group)])
-            yield from self._too_long(refused, excused, rebalances.limit_us(group))
+            yield from self._too_long(refused, excused, silences, rebalances.limit_us(group))
 
     def _attempt_of(self, call: Call) -> _Attempt:
         """A transaction may pause, but a healthy cluster commits it at once."""
@@ -216,8 +217,8 @@ class Failures(BaseChecker):
             return _Attempt(call.asked._replace(time_us=call.answer.end_us), call.answer, False, is_prompt=True)
         return _Attempt(call.asked, call.answer, self._has_failed(call), is_prompt(call))
 
-    def _count(self, attempts: Sequence[_Attempt], disturbed: Sequence[Span]) -> None:
-        claim, excused = self.claim_of(LASTING), merged([*disturbed, *self.state.disturbances.silences])
+    def _count(self, attempts: Sequence[_Attempt], excused: Sequence[Span]) -> None:
+        claim = self.claim_of(LASTING)
         strict = [attempt for attempt in attempts if overlapping(attempt.span, excused) is None]
         self.compared(LASTING)
         claim.count(Count.ATTEMPTS, len(attempts))
@@ -225,13 +226,9 @@ class Failures(BaseChecker):
         claim.count(Count.FAILED_ATTEMPTS, sum(bool(attempt.ended.error) for attempt in attempts))
         claim.count(Count.STRICT_FAILED_ATTEMPTS, sum(bool(attempt.ended.error) for attempt in strict))
 
-    def _unexplained(
-        self, attempts: Sequence[_Attempt], explained: Sequence[Span], disturbed: Sequence[Span]
-    ) -> Iterator[tuple[Span, Sequence[_Attempt]]]:
-        """Yield each failed attempt whose error has no cause.
-
-        explained: the causes of any error. disturbed: those and the faults on the client.
-        """
+    def _unexplained(self, attempts: Sequence[_Attempt], causes: Causes) -> Iterator[tuple[Span, Sequence[_Attempt]]]:
+        """Yield each failed attempt whose error has no cause."""
+        explained, disturbed, silences = causes
         informed_us, lessons = -1, 0
         for attempt in attempts:
             error = attempt.ended.error
@@ -239,7 +236,7 @@ class Failures(BaseChecker):
                 informed_us, lessons = attempt.began.time_us, 0
                 continue
             is_of_client = error in SILENCE or error in _OF_STALE_CLIENTS
-            is_silent = overlapping(attempt.span, self.state.disturbances.silences) is not None
+            is_silent = overlapping(attempt.span, silences) is not None
             if error in _OF_DISKS and not self._has_had_disk_fault(attempt.ended):
                 yield attempt.span, [attempt]
             elif is_silent and error in SILENCE:
@@ -299,7 +296,8 @@ class Failures(BaseChecker):
                 attempts = [_Attempt(call.asked, call.answer, is_behind) for call, is_behind in polls]
                 what = f"consumer {own.consumer} of group {own.group} got none of its waiting records of {own.key}"
                 explained = merged(self._explanations.of_empty_polls(own, polls[-1][0]))
-                stalls = self._too_long(attempts, explained, self.state.limits.response_us)
+                silences = self.state.disturbances.silences
+                stalls = self._too_long(attempts, explained, silences, self.state.limits.response_us)
                 yield from (_Stall(what, span, within, own.key) for span, within in stalls)
 
     def _of_brokers(self) -> Iterator[_Stall]:
@@ -308,11 +306,11 @@ class Failures(BaseChecker):
         for broker in self.header.brokers:
             polls = self.state.timeline.all(ev.BrokerPolled, node=broker)
             attempts = [_Attempt(poll, poll, poll.error is not None) for poll in polls]
-            stalls = self._too_long(attempts, explained, self.state.limits.response_us)
+            stalls = self._too_long(attempts, explained, disturbances.silences, self.state.limits.response_us)
             yield from (_Stall(f"broker {broker} did not answer", span, within, None) for span, within in stalls)
 
     def _too_long(
-        self, attempts: Sequence[_Attempt], explained: Sequence[Span], limit_us: int
+        self, attempts: Sequence[_Attempt], explained: Sequence[Span], silences: Sequence[Span], limit_us: int
     ) -> Iterator[tuple[Span, Sequence[_Attempt]]]:
         """Yield the times between the explained ones in which a client was not served for too long."""
         for waiting in _waiting(attempts):
@@ -320,7 +318,7 @@ class Failures(BaseChecker):
             if whole.length_us <= limit_us:
                 continue
             for calm in outside(whole, explained):
-                silence_us = self.state.limits.silence_us if overlapping(calm, self.state.disturbances.silences) else 0
+                silence_us = self.state.limits.silence_us if overlapping(calm, silences) else 0
                 if stall := _stall_in(calm, waiting, limit_us + silence_us):
                     yield stall
 

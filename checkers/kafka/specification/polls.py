@@ -9,6 +9,7 @@ from fencepost.checkers.core.observations import is_read_committed, polls_of
 from fencepost.checkers.kafka.specification.objects import Offset, Resumed
 from fencepost.checkers.kafka.specification.settings import settings_of
 from fencepost.checkers.state.client_calls import ClientCall
+from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.topic_lives import Life
 from fencepost.histories import vocabulary as ev
@@ -49,6 +50,7 @@ class Polls:
     def __init__(self, header: Header, state: SharedState) -> None:
         self._header, self._state = header, state
         self._is_kept: dict[str, bool] = {}
+        self._acknowledged: dict[tuple[Life, str], list[int]] = {}
         self._resets_to_start = header.consumer_properties.get("auto.offset.reset", "earliest") == "earliest"
         self.starts: list[Start] = []
         self.idle: dict[Offset, list[tuple[ClientCall[ev.Poll], bool]]] = defaultdict(list)
@@ -79,18 +81,18 @@ class Polls:
         visible: dict[str, list[int]] = defaultdict(list)
         for key, read in self._finals.items():
             visible[key] = [offset for offset, record in read.records if record in plain or is_read_committed(read)]
-        for write in (call.answer for call in calls if call.is_ok and call.asked.acks == ev.ACKS_ALL):
-            if write.key not in self._finals and self._keeps_records(topic_of(write.key)):
-                visible[write.key] += (write.offset_at(place) or 0 for place in range(len(write.records)))
+        for write in (call.answer for call in calls if call.is_ok and call.asked.key not in self._finals):
+            topic = topic_of(write.key)
+            if self._shows_removals(topic) and not self._state.lives.of(topic)[0].is_deleted:
+                visible[write.key] += _committed_by(write)
         return defaultdict(list, {key: sorted(offsets) for key, offsets in visible.items()})
 
-    def _keeps_records(self, topic: str) -> bool:
+    def _shows_removals(self, topic: str) -> bool:
         """Whether the history would show each removal of a topic's record."""
         if topic not in self._is_kept:
             settings = settings_of(self._header, self._state.calls, topic)
             is_compacted = any(name.endswith("cleanup.policy") and "compact" in value for name, value in settings)
-            is_deleted = self._state.lives.of(topic)[0].is_deleted
-            self._is_kept[topic] = self._header.offers(ev.LogStart.F) and not (is_compacted or is_deleted)
+            self._is_kept[topic] = self._header.offers(ev.LogStart.F) and not is_compacted
         return self._is_kept[topic]
 
     def _follow(self) -> None:
@@ -157,10 +159,9 @@ class Polls:
 
     def _note_start(self, own: Offset, record: tuple[int, str], call: ClientCall[ev.Poll | ev.Txn]) -> None:
         partition, position, assignment = own.key, self._positions.get(own), self._assignments.get(own)
-        first, visible = record[0], self._visible[partition]
-        below = bisect_left(visible, first) if self._resets_to_start and not self._is_lost(partition, *record) else 0
-        lowest = visible[below - 1] + 1 if below else 0
-        if lowest and self._state.expiry_of(partition, lowest - 1, call.answer.index):
+        first, life = record[0], self._life_at(topic_of(partition), call.answer)
+        lowest = self._after_previous(life, partition, record) if life and self._resets_to_start else 0
+        if lowest and life and self._has_expired(life, partition, lowest - 1, call.answer):
             lowest = 0  # A broker that stores its log start late brings deleted records back.
         subject = Offset(own.group, partition)
         if position is None:
@@ -171,11 +172,56 @@ class Polls:
             subject, since = own, call.asked
         else:  # A consumer that does not report its rebalances may have had one.
             since = position.poll.asked
-        life = self._life_at(topic_of(partition), call.answer)
-        # A group can still have the offset and the epoch of a deleted topic.
-        if since is not None and life and (life.is_first or subject == own) and own not in self._unknown:
+        if since is None or life is None or own in self._unknown:
+            return
+        if subject == own or not self._may_know_former_topic(own, life):
             resumed = Resumed(lowest, first, self._end_before(partition, since), call.answer.index)
             self.starts.append(Start(subject, resumed, since, call, position))
+
+    def _after_previous(self, life: Life, partition: str, record: tuple[int, str]) -> int:
+        """Return the offset after the last record below this one that every consumer must get, or 0."""
+        known = [self._acknowledged_in(life, partition)]
+        if not life.is_deleted:
+            known = [] if self._is_lost(partition, *record) else [*known, self._visible[partition]]
+        places = ((offsets, bisect_left(offsets, record[0])) for offsets in known)
+        return max((offsets[below - 1] + 1 for offsets, below in places if below), default=0)
+
+    def _has_expired(self, life: Life, partition: str, offset: int, poll: Event) -> bool:
+        log = None if life.is_first or life.is_deleted else self._state.ledger.named.get(partition)
+        deletion = self._state.expiry_of(partition, offset, poll.index) if log is None else log.expiry_of(offset)
+        return deletion is not None and deletion < poll
+
+    def _may_know_former_topic(self, own: Offset, life: Life) -> bool:
+        """Whether a group or its consumers can still have the offset and the epoch of a deleted topic."""
+        if life.is_first:
+            return False
+        firsts = (first.index for (_, group), first in self._first.items() if group == own.group)
+        commits = (index for index, _ in self._commits[Offset(own.group, own.key)])
+        return own.group in self._in_transactions or min((*firsts, *commits), default=-1) < life.begin
+
+    def _acknowledged_in(self, life: Life, partition: str) -> list[int]:
+        """Return the offsets that were acknowledged in one life of a topic, also those that are deleted by the end.
+
+        Return none if the log may have lost or compacted some.
+        """
+        if (life, partition) not in self._acknowledged:
+            logs = [log for log in self._state.ledger.partitions.values() if log.key == partition]
+            is_whole = self._shows_removals(topic_of(partition)) and not any(any(log.losses()) for log in logs)
+            is_whole = is_whole and (life.is_first or not life.is_deleted)
+            # A deposed leader can acknowledge a write to the former topic, so only the ledger tells a later life.
+            own = logs[:1] if life.is_first else logs[-1:]
+            writes = (call.answer for call in self._state.calls.of(ev.Produce) if call.is_ok and is_whole)
+            offsets = (
+                offset
+                for write in writes
+                if write.key == partition and life.has(write) and own and self._logs_of(write) == own
+                for offset in _committed_by(write)
+            )
+            self._acknowledged[life, partition] = sorted(offsets)
+        return self._acknowledged[life, partition]
+
+    def _logs_of(self, write: ev.Produce) -> list[PartitionLedger]:
+        return list(dict.fromkeys(log for log, _ in self._state.ledger.written(write.key, write.records[0])))
 
     def _note_idle(self, call: ClientCall[ev.Poll], group: str, consumer: str, has_records: bool) -> None:
         offsets = {
@@ -234,3 +280,8 @@ class Polls:
         final = self._finals.get(partition)
         is_kept = final is None or offset < (final.log_start_offset or 0)
         return not is_kept and self._records[partition].get(offset) != record
+
+
+def _committed_by(write: ev.Produce) -> list[int]:
+    """Return the offsets of an acknowledged write, if it has waited for all replicas."""
+    return [write.offset_at(place) or 0 for place in range(len(write.records))] if write.acks == ev.ACKS_ALL else []

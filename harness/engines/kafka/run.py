@@ -200,7 +200,9 @@ def _header_of_clients(setup: VirtualSetup) -> Header:
     if any(operation.auto_commit for operation in operations):
         header.consumer_properties = {**header.consumer_properties, "enable.auto.commit": "true"}
     written = workload_in_header(operations)
-    return header.updated(Header(asked_operations=written.asked_operations, optional_writes=written.optional_writes))
+    header.asked_operations, header.optional_writes = written.asked_operations, written.optional_writes
+    header.keeps_producers = written.keeps_producers
+    return header
 
 
 def _file_system_of(spec: RunSpec) -> FileSystem:

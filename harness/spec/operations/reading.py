@@ -180,6 +180,7 @@ def workload_in_header(workload: Sequence[Op]) -> Header:
         service_operations=dict(added) if asked else {},
         # True if there are produces, and each is marked as allowed to fail.
         optional_writes={operation.asked for operation in workload if operation.f == "produce"} == {False},
+        keeps_producers=not any(operation.restart or operation.codec for operation in workload),
         loaded_partitions=_loaded_partitions(workload),
         asked_acks=sorted({operation.acks for operation in asked if operation.acks != -1}),
     )

@@ -71,7 +71,13 @@ class GroupMessages:
         match api:
             case "join" if body["protocols"]:
                 topics, owned = self._schemas.subscription(b64decode(body["protocols"][0]["metadata"]))
-                return {"topics": topics, "owned": owned, "protocols": [one["name"] for one in body["protocols"]]}
+                return {
+                    "topics": topics,
+                    "owned": owned,
+                    "protocols": [protocol["name"] for protocol in body["protocols"]],
+                    "session_timeout_us": body["sessionTimeoutMs"] * 1_000,
+                    "rebalance_timeout_us": body["rebalanceTimeoutMs"] * 1_000,
+                }
             case "sync":
                 shares = ((one["memberId"], b64decode(one["assignment"])) for one in body["assignments"])
                 return {"assignment": {member: self._schemas.assignment(data) for member, data in shares}}

@@ -144,6 +144,8 @@ class Body(TypedDict, total=False):
     results: list[MessageEntry]
     memberId: str
     memberEpoch: int
+    sessionTimeoutMs: int
+    rebalanceTimeoutMs: int
     groupInstanceId: str | None
     instanceId: str | None
     leader: str

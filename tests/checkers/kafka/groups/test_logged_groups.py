@@ -1,55 +1,13 @@
 """A group of whole Kafka and the responses to its members, against its coordinator's log."""
 
-from collections.abc import Sequence
 from typing import Any
 
 import pytest
-from tolerances.tolerance_pairs.offsets import HOME, TappedGroup
-from written.partition_history import KEY, TOPIC, TOPIC_ID
-from written.tolerated_history import OFFSETS
-
-from fencepost.histories.event import FAULT, OBSERVE
+from written.logged_group import SHARE, Members, member
+from written.partition_history import KEY
 
 FOLLOWS, TRUE = "GroupFollowsRequests", "GroupResponseIsTrue"
 STALE = "CommittedOffsetNeverOverwrittenByStaleGeneration"
-SHARE = f"{TOPIC_ID}-0"
-
-
-def member(epoch: int, assigned: Sequence[str] = (SHARE,), revoking: Sequence[str] = ()) -> dict[str, Any]:
-    usual = {"state": "stable", "protocol": "consumer", "instance": None, "topics": [TOPIC], "target": assigned}
-    return {**usual, "epoch": epoch, "previous_epoch": epoch - 1, "assigned": assigned, "revoking": revoking}
-
-
-class Members(TappedGroup):
-    """The member m has at most one open request."""
-
-    def reads(self, api: str, generation: int, **fields: Any) -> None:
-        value = {"request": 1, "api": api, "member": "m", "instance": None, "generation": generation}
-        self.observe("group-request", 1, "g", value | fields)
-
-    def responds(self, error: str | None = None, **fields: Any) -> None:
-        self.add(OBSERVE, "group-response", node=1, key="g", value={"request": 1, **fields}, error=error)
-
-    def begins(self, generation: int) -> None:
-        value = {"members": {"m": None}, "leader": "m"}
-        self.observe("group-generation", 1, "g", value, generation=generation, coordinator_epoch=0)
-
-    def assigns(self, generation: int, share: list[str]) -> None:
-        value = {"assignment": {"m": share}}
-        self.observe("group-assignment", 1, "g", value, generation=generation, coordinator_epoch=0)
-
-    def stores(self, why: str, sender: str | None = "m", state: str = "Stable", **members: dict[str, Any]) -> None:
-        value = {"why": why, "member": sender, "state": state, "partition": HOME, "members": members, "held": None}
-        epochs = {"group_epoch": 9, "assignment_epoch": 9, "coordinator_epoch": 0}
-        self.observe("consumer-group-changed", 1, "g", value | {"topics": {TOPIC: [TOPIC_ID, 1]}}, **epochs)
-
-    def broken(self) -> list[str]:
-        (result,) = self.checked("logged-groups")
-        assert result.is_applicable
-        return [one.rule for one in result.violations]
-
-    def compared(self, rule: str) -> int:
-        return sum(claim.checks(rule).compared for claim in self.checked("logged-groups")[0].claims)
 
 
 @pytest.mark.parametrize(("generation", "share", "broken"), [(3, [KEY], []), (3, [], [FOLLOWS]), (2, [KEY], [FOLLOWS])])
@@ -165,35 +123,4 @@ def test_a_downgrade_shows_a_leave(is_downgraded: bool, broken: list[str]) -> No
     if is_downgraded:
         history.stores("downgrade", None, "Dead", m=member(3))
     history.responds(member="m", generation=-1)
-    assert history.broken() == broken
-
-
-@pytest.mark.parametrize(
-    ("silent_s", "last", "broken"),
-    [
-        (51, None, ["SilentMemberRemoved"]),
-        (49, None, []),
-        (51, "heartbeat", []),
-        (51, "removal", []),
-        (51, "change of the ISR", []),
-        (51, "fault", []),
-    ],
-)
-def test_a_silent_member_is_gone_at_the_end(silent_s: int, last: str | None, broken: list[str]) -> None:
-    history = Members()
-    history.commit(history.change((1, 2, 3), topic_id=OFFSETS))
-    history.stores("load", m=member(1))
-    if last != "fault":
-        history.add(FAULT, "heal", value={"quiet_us": 0})
-    history.observe("broker-polled", 1, None, {})
-    history.wait(silent_s)
-    if last == "heartbeat":
-        history.reads("consumer-heartbeat", 1)
-    elif last == "removal":
-        history.stores("load")
-    elif last == "change of the ISR":
-        history.commit(history.change((1, 3, 2), topic_id=OFFSETS))
-    elif last == "fault":
-        history.add(FAULT, "heal", value={"quiet_us": 0})
-    history.add(FAULT, "quiet-end", value={"nodes": {}})
     assert history.broken() == broken

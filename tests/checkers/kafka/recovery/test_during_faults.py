@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 from small_runs.stored_specs import spec_named
 from written.checked_history import result_of
+from written.served_history import ServedHistory
 from written.written_history import WrittenHistory
 
 from fencepost.checkers.core.findings import Result
@@ -502,3 +503,11 @@ def test_a_restarted_replica_first_waits_for_its_old_session(incarnation: str, u
 def test_a_leader_that_the_controller_cannot_reach_takes_no_time_from_its_successor() -> None:
     result = run(spec_named("leader-without-controller"))
     assert [violation.rule for checked in result.results for violation in checked.violations] == []
+
+
+@pytest.mark.parametrize(("failed", "expected"), [(11, ["LeaderBoundedTime"]), (12, [])])
+def test_on_whole_kafka_a_leader_does_not_work_without_its_log_directory(failed, expected):
+    history = ServedHistory(target="kafka", virtual_time=True)
+    history.observe("controller-claimed", 1, {}, controller_epoch=1)
+    history.at(10).suffers("log-directory-failure", failed, 60, partitions=["orders-0"]).at(30)
+    assert [rule for rule in history.broken(DuringFaults) if rule == "LeaderBoundedTime"] == expected

@@ -5,6 +5,7 @@ from collections.abc import Callable
 import pytest
 from written.checked_history import broken_rules, result_of
 from written.partition_history import FAIL, INFO, INVOKE, KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
+from written.served_history import ServedHistory
 
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
 from fencepost.histories.event import FAULT
@@ -266,3 +267,31 @@ def test_a_late_response_to_a_creation_does_not_describe_the_next_topic_of_that_
     history.add(INVOKE, "final-read", process=0, key=key, value={})
     history.add(FAIL, "final-read", process=0, key=key, value={}, error=UNKNOWN)
     assert broken_rules(history.header, history.events, FalseRefusals) == rules
+
+
+def on_whole_kafka() -> ServedHistory:
+    history = ServedHistory(target="kafka", virtual_time=True, scheduled_operations=0)
+    history.observe("controller-claimed", 1, {}, controller_epoch=1)
+    return history
+
+
+@pytest.mark.parametrize(
+    ("error", "expected"),
+    [
+        ("UNKNOWN_TOPIC_OR_PARTITION", ["NoFalseRefusal"]),
+        ("INVALID_REQUIRED_ACKS", ["NoFalseRefusal"]),
+        ("MESSAGE_TOO_LARGE", []),
+        ("IllegalStateException", []),
+        (DENIED, []),
+    ],
+)
+def test_whole_kafka_may_refuse_only_for_a_cause_that_its_history_cannot_show(error: str, expected: list[str]) -> None:
+    assert on_whole_kafka().at(20).fails(error).broken(FalseRefusals) == expected
+
+
+@pytest.mark.parametrize(
+    ("kind", "second", "expected"), [("pause", 15.3, []), ("pause", 15.5, ["NoFalseRefusal"]), ("link", 15.5, [])]
+)
+def test_only_a_pause_leaves_no_connection_to_give_up(kind: str, second: float, expected: list[str]) -> None:
+    history = on_whole_kafka().at(10).suffers(kind, 11, 1)
+    assert history.at(second).fails("INVALID_REQUIRED_ACKS").broken(FalseRefusals) == expected

@@ -167,6 +167,41 @@ def test_a_silent_broker_explains_no_error_that_another_has_sent(error, expected
     assert history.fails(error).broken(Failures) == expected
 
 
+def knowing_the_leader(replicas=(11, 12), keeps_producers=True):
+    return ServedHistory(replicas, keeps_producers=keeps_producers).at(9).asks("produce", KEY, WRITE).at(10)
+
+
+@pytest.mark.parametrize(("nodes", "expected"), [([12], []), ([13], LASTING), ([1], LASTING), ([1, 2, 3], LASTING)])
+def test_a_producer_that_knows_its_leader_needs_only_the_replicas(nodes, expected):
+    history = knowing_the_leader()
+    for node in nodes:
+        history.suffers("pause", node, 5)
+    assert history.at(11).fails("TIMED_OUT").broken(Failures) == expected
+
+
+@pytest.mark.parametrize("lookup", ["first write", "new producer", "failure", "change", "fault on a replica"])
+def test_any_server_can_delay_a_producer_that_may_have_to_look_up_its_leader(lookup):
+    history = ServedHistory((11, 12), keeps_producers=True).at(10)
+    if lookup != "first write":
+        history = knowing_the_leader(keeps_producers=lookup != "new producer")
+    history.suffers("clock-skew", 13, 20).at(11)
+    if lookup == "failure":
+        history.fails("MESSAGE_TOO_LARGE")
+    elif lookup == "change":
+        history.change(leader=12)
+    elif lookup == "fault on a replica":
+        history.suffers("pause", 12, 0.1).at(20).asks("produce", KEY, WRITE)
+    assert history.at(25).fails("TIMED_OUT").broken(Failures) == []
+
+
+@pytest.mark.parametrize(("is_served", "expected"), [(False, []), (True, LASTING)])
+def test_a_silent_replica_delays_a_producer_only_until_it_has_been_served(is_served, expected):
+    history = knowing_the_leader((11, 12, 13)).suffers("pause", 13, 60).at(20)
+    if is_served:
+        history.asks("produce", KEY, WRITE)
+    assert history.at(30).asks("produce", KEY, WRITE, seconds=3).broken(Failures) == expected
+
+
 @pytest.mark.parametrize(("asked_s", "expected"), [(16.9, []), (16.7, LASTING)])
 def test_a_transaction_may_pause_but_its_commit_may_not_wait_for_long(asked_s, expected):
     done = {"producer": "p", "sends": [], "end": "commit", "end_us": round(asked_s * 1_000_000)}

@@ -89,13 +89,13 @@ BROKEN_BY_OWN_SEED = {
     "UPGRADE-KEEPS-ASSIGNMENT": "GroupEventuallyConverges",
     "ZK-REASSIGNMENT-CHANGED": "IsrEventuallyConverges",
 }
-#: Kafka does what the flaw says, but no rule reports that. A flaw -> what the history shows.
-MISSED = {
-    "DOWNGRADE-FORGETS-REBALANCE": "the partition of the member that has left gets no consumer until the run ends",
-    "FAILED-DIRECTORY-ELECTED": "every write gets KAFKA_STORAGE_ERROR, which the fault excuses while it lasts",
-    "LOAD-CHANGES-SESSION": "the paused member loses its partition 1.8 s into its pause",
-    "STATIC-LEAVE-REVOKING": "the new coordinator fences the member that has left, 1 s after its load",
-    "VOTER-CHANGE-MISDIRECTED": "the removal gets NOT_LEADER_OR_FOLLOWER 8 s after the pause has ended",
+#: The same, but the result does not name the flaw.
+UNNAMED = {
+    "DOWNGRADE-FORGETS-REBALANCE": "GroupEventuallyConverges",
+    "FAILED-DIRECTORY-ELECTED": "LeaderBoundedTime",
+    "LOAD-CHANGES-SESSION": "NoEarlyTimeout",
+    "STATIC-LEAVE-REVOKING": "NoEarlyTimeout",
+    "VOTER-CHANGE-MISDIRECTED": "NoFalseRefusal",
 }
 #: Kafka's steps take other times than the model's, or another node wins an election.
 OTHER_TIMING = {
@@ -228,7 +228,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 def test_each_flaw_of_the_newest_release_shows_or_has_a_reason() -> None:
     running = list(filter(can_run, OF_NEWEST))
-    explained = [*BROKEN_BY_OWN_SEED.keys() & set(running), *MISSED, *OTHER_TIMING, *OTHER_CLIENTS, *OTHER_RUNTIME]
+    explained = [*BROKEN_BY_OWN_SEED.keys() & set(running), *UNNAMED, *OTHER_TIMING, *OTHER_CLIENTS, *OTHER_RUNTIME]
     assert sorted([*SHOWN, *explained]) == sorted(running)
     assert len(running) >= 45
 
@@ -259,6 +259,8 @@ def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: st
         own = [violation for violation in report["violations"] if violation["rule"] == rule]
         named = {flaw["id"] for violation in own for flaw in violation["flaws"]}
         assert ("REMOVED-LEADER-STAYS" if name == "ONLY-VOTER-AWAY" else name) in named
+    elif name in UNNAMED:
+        assert UNNAMED[name] in {violation["rule"] for violation in report["violations"]}
     else:
         assert {"invalid": "harm", "unknown": "agreed"}[report["verdict"]] in report["figures"]
 
