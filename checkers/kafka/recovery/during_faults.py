@@ -60,6 +60,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.traffic import Traffic
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header, RecoveryPart
 from fencepost.histories.partition_names import key_of, topic_of
@@ -269,7 +270,7 @@ class DuringFaults(DeadlineChecker):
     def _on_fault(self, event: ev.Injected | ev.Heal | ev.EndedEarly) -> None:
         if isinstance(event, ev.Injected):
             self._allow_failover(event, chain(event.nodes, *(event.links or ())))
-            if self._infers_roles and event.partitions:  # No event shows that these replicas stop.
+            if self._infers_roles and has_trait(event.f, Trait.FAILS_LOG_DIRECTORY):  # No event shows its effect.
                 self._update_all(event)
         self._suspensions.append((event, self._healthy_since_us()))
 

@@ -42,7 +42,10 @@ _OF_PRODUCERS = (
 )
 _OF_LOCKS = ("INVALID_RECORD_STATE", "SHARE_SESSION_NOT_FOUND", "INVALID_SHARE_SESSION_EPOCH", "FENCED_STATE_EPOCH")
 #: A Java client ends with these where a simulated one retries, or reports no error.
-_OF_JAVA = ("CRASHED", "UNSTABLE_OFFSET_COMMIT", "CONCURRENT_TRANSACTIONS", "NOT_CONTROLLER", "RECORD_TOO_LARGE")
+_OF_JAVA = (
+    *("CRASHED", "NOT_AWAITED", "RECORD_TOO_LARGE"),
+    *("UNSTABLE_OFFSET_COMMIT", "CONCURRENT_TRANSACTIONS", "NOT_CONTROLLER"),
+)
 Member = ev.Subscribe | ev.Unsubscribe | ev.Poll | ev.SharePoll | ev.Txn
 _VoterChange = ev.AddController | ev.RemoveController
 
