@@ -3,12 +3,13 @@
 from docs.generate.markdown import page, table
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.model.bugs.affected import KNOWN_RELEASES
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import definitions
 from fencepost.model.configuration.releases import TABLE, Release
 
-_CHOICE = """\
+_CHOICE = f"""\
 `--kafka-version` chooses the release that the simulated cluster behaves as, and the result names it. It is an option of
 `run`, `campaign`, `soak`, `bugs hunt`, `compare`, `advise`, `exec`, `cluster` and `client`, a key of `fencepost.toml`,
 and the argument `kafka_version` of the markers and of `LiveCluster`. 4.3 means 4.3.0; a patch number decides only which
@@ -23,7 +24,8 @@ real clients meet 4.1, and simulated ones 4.0, or 4.4 in most generated seeds. O
 keeps its release, and one that names none keeps the defaults that it was run with.
 
 Another release is refused. Only `advise` takes any, and simulates the nearest. `real` and `--real-kafka` start any
-from 2.4 on. Without a patch number, they take the first, or 3.9.1."""
+from 2.4 on. Without a patch number, they take the first, or 3.9.1. A run says so if its release is later than those
+whose fixes Fencepost knows: {", ".join(KNOWN_RELEASES)}."""
 _LIMITS = """\
 A release decides the defaults and features above, the [versions of requests](requests.md), and which settings of topics
 and groups are valid. Share groups work from 4.1 on,

@@ -3,17 +3,15 @@
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from functools import partial
 from types import MappingProxyType
 from typing import NamedTuple, Protocol
 
 from fencepost.checkers.core.findings import Result
+from fencepost.harness.engines.recording import Recording
 from fencepost.harness.engines.request import Plan, Request
 from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.java.kafka_code.part import Act
 from fencepost.harness.results.analysis.causes.trace import Trace
-from fencepost.harness.results.analysis.outages.measurement import outages
-from fencepost.harness.results.analysis.outages.totals import OutageStats
 from fencepost.harness.results.analysis.wire_messages import WireMessage
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import ReportedViolation
@@ -22,10 +20,8 @@ from fencepost.harness.simulation.crash import Crash
 from fencepost.harness.spec.further_settings import Fate
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
-from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import topic_of
 
 
 class EngineRun(ABC):
@@ -67,11 +63,12 @@ class EngineRun(ABC):
         """What the code of `--kafka-code` has done, or None without that."""
 
     @abstractmethod
-    def concluded(self, until_us: int | None = None, header: Header | None = None) -> RunResult:
-        """Advance, and return the verdict on the history. With the model, call it once.
+    def recording(self, until_us: int | None = None) -> Recording:
+        """Advance, and hand the history over. With the model, call it once."""
 
-        header: in place of its own, with the answers of extra runs.
-        """
+    def concluded(self, until_us: int | None = None, header: Header | None = None) -> RunResult:
+        """Return the verdict on `recording`. header: in place of its own, with the answers of extra runs."""
+        return self.recording(until_us).concluded(header)
 
     @property
     def has_stopped(self) -> bool:
@@ -177,6 +174,12 @@ class Engine(Protocol):
         is_search: it is one of a campaign's, which count the refusals of each fencing check.
         """
 
+    def perform(
+        self, spec: RunSpec, *, is_one_of_many: bool = False, watch: ProgressListener = NO_PROGRESS
+    ) -> Recording:
+        """Run a spec to its end, without any extra run. The arguments are those of `begin`."""
+        return self.begin(spec, is_one_of_many=is_one_of_many, watch=watch).recording()
+
     def repeat(
         self,
         spec: RunSpec,
@@ -188,16 +191,3 @@ class Engine(Protocol):
 
         until_us, events: an engine that can do so stops at this time, or when the history has so many events.
         """
-
-
-def downtime_of(header: Header, events: Sequence[Event]) -> partial[OutageStats]:
-    """Return the downtime of the services that the clients have used, to be measured when it is needed."""
-    return partial(_downtime, header, events)
-
-
-def _downtime(header: Header, events: Sequence[Event]) -> OutageStats:
-    written = [event.key for event in events if isinstance(event, ev.Produce)]
-    written += [
-        send[0] for event in events if isinstance(event, ev.Txn) and event.type != INVOKE for send in event.sends
-    ]
-    return OutageStats.of(outages(header, events), set(map(topic_of, written)))

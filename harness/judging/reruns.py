@@ -64,4 +64,4 @@ class WholeKafkaReruns:
 def _checked(spec: RunSpec, watch: ProgressListener) -> RunResult:
     """The changed run need not fail as its schedule expects, and is not compared with a patch's baseline."""
     require_code(spec.user_rules, "what-if")
-    return engine_of(spec).begin(replace(spec, expects_failure=False), is_one_of_many=True, watch=watch).concluded()
+    return engine_of(spec).perform(replace(spec, expects_failure=False), is_one_of_many=True, watch=watch).concluded()

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection
 
-from fencepost.harness.engines.engine import Repetition
+from fencepost.harness.engines.engine import Engine, Repetition
 from fencepost.harness.engines.kafka import planning
 from fencepost.harness.engines.kafka.classes import class_path_for, hash_of_code
 from fencepost.harness.engines.kafka.following import compared
@@ -20,7 +20,7 @@ from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.schedule_file import GivenSchedule
 
 
-class KafkaEngine:
+class KafkaEngine(Engine):
     """Implements `Engine`. Its runs are checked afterwards, so they do not stop at a violation."""
 
     plan = staticmethod(planning.plan)

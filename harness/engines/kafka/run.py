@@ -4,12 +4,12 @@ import signal
 import threading
 from collections.abc import Sequence
 from contextlib import nullcontext
-from functools import cached_property, partial
+from functools import cached_property
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.suite.checker_set import is_found_on_the_way
 from fencepost.checkers.suite.requested import with_claims
-from fencepost.harness.engines.engine import EngineRun, downtime_of
+from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.engines.kafka.classes import class_path_for, hash_of_code
 from fencepost.harness.engines.kafka.clients import VirtualClients
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
@@ -23,13 +23,14 @@ from fencepost.harness.engines.kafka.patch import MeasuredBuild
 from fencepost.harness.engines.kafka.principals import principals_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.engines.kafka.upgrade import UpgradingCluster
+from fencepost.harness.engines.recording import Recording
 from fencepost.harness.engines.servers.clients.choice import ClientChoice
 from fencepost.harness.engines.servers.execution import execute, logs_of, recorded_history, start_servers
 from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.causes.trace import Trace
 from fencepost.harness.results.analysis.history_index import HistoryIndex
 from fencepost.harness.results.analysis.wire_messages import WireMessage
-from fencepost.harness.results.runs.result import RunResult, check_events, finish
+from fencepost.harness.results.runs.result import check_events
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.signals import deferred
@@ -171,17 +172,17 @@ class KafkaRun(EngineRun):
     def trace_for(self, violation: ReportedViolation) -> Trace | None:
         return self._evidence.trace(violation.time_us, [violation.key or ""]) if self._evidence else None
 
-    def concluded(self, until_us: int | None = None, header: Header | None = None) -> RunResult:
+    def recording(self, until_us: int | None = None) -> Recording:
         self.advance()
-        make = partial(
-            RunResult,
-            self.spec,
+        return Recording(
+            spec=self.spec,
+            header=self.header,
+            events=self.events,
+            results=self.results,
             end_us=round(self.events[-1].time_us, -5),
-            away=downtime_of(self.header, self.events),
             logs=self.logs,
             fingerprint=hash_of_code(self._class_path, self._setup.kafka.is_local_build),
         )
-        return finish(make, self.header if header is None else header, self.events, results=self.results)
 
 
 def _kind_of_cluster(setup: VirtualSetup) -> type[VirtualCluster]:

@@ -2,16 +2,17 @@
 
 from collections import Counter
 from collections.abc import Collection, Sequence
-from functools import cached_property, partial
+from functools import cached_property
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.requested import with_claims
-from fencepost.harness.engines.engine import EngineRun, downtime_of
+from fencepost.harness.engines.engine import EngineRun
+from fencepost.harness.engines.recording import Recording
 from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.java.kafka_code.jvm import BridgeError
-from fencepost.harness.results.runs.result import RunResult, check_events, finish, gap_of_crash
+from fencepost.harness.results.runs.result import check_events, gap_of_crash
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.crash import drive
 from fencepost.harness.simulation.execution import Execution
@@ -99,7 +100,7 @@ class CheckedExecution(EngineRun):
             return self._checker.results()
         return check_events(self.header, self.execution.recorder.events, self._watch, self.spec.user_rules)
 
-    def concluded(self, until_us: int | None = None, header: Header | None = None) -> RunResult:
+    def recording(self, until_us: int | None = None) -> Recording:
         self.advance(until_us)
         results, execution = self.results, self.execution
         # The cluster is full of cycles. Without its reference, the history is freed without the slow cycle collector.
@@ -109,16 +110,17 @@ class CheckedExecution(EngineRun):
             gaps.append(gap_of_crash(self.crash))
         elif not execution.finished and not self.has_failed:
             gaps.append(Gap(GapKind.UNFINISHED, "the run was stopped before its end"))
-        make = partial(
-            RunResult,
-            self.spec,
-            kernel_events=execution.cluster.simulation.scheduler.events,
+        return Recording(
+            spec=self.spec,
+            header=self.header,
+            events=events,
+            results=results,
             end_us=execution.cluster.now_us,
+            gaps=gaps,
             crash=self.crash,
-            away=downtime_of(self.header, events),
+            kernel_events=execution.cluster.simulation.scheduler.events,
             stopped_at=len(events) if self.has_stopped else None,
         )
-        return finish(make, self.header if header is None else header, events, gaps, results=results)
 
 
 class OnlineChecker:

@@ -1,6 +1,6 @@
 """What the model can do, and how it repeats a run."""
 
-from fencepost.harness.engines.engine import Repetition
+from fencepost.harness.engines.engine import Engine, Repetition
 from fencepost.harness.engines.model import planning
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
 from fencepost.harness.results.runs.fingerprint import written_by
@@ -14,7 +14,7 @@ from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.model.configuration.known import server_fields
 
 
-class ModelEngine:
+class ModelEngine(Engine):
     """Implements `Engine`. The model has all faults and operations, but not the load of whole Kafka's Java clients."""
 
     begin = CheckedExecution

@@ -433,7 +433,7 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
         if not spec.abilities.is_costly or spec.has_patch or is_shown():
             result = run_with_triage(spec, Triage() if is_shown() else None, is_one_of_many=is_one_of_many)
         else:  # only a run that the user will see is worth its repetition in a fresh JVM
-            result = engine_of(spec).begin(spec, is_one_of_many=is_one_of_many).concluded()
+            result = engine_of(spec).perform(spec, is_one_of_many=is_one_of_many).concluded()
     for subject, gap in plugin_gaps(result.claims).items():
         if gap is None:
             context.unmatched[subject] = None

@@ -14,7 +14,7 @@ from fencepost.harness.results.runs.loading import damage_of, stored_report
 from fencepost.harness.results.runs.replay import stored_execution
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.report_json import report_to_data
-from fencepost.harness.results.runs.result import check_events, settle_suspected_flaws
+from fencepost.harness.results.runs.result import check_events, with_settled_flaws
 from fencepost.harness.results.runs.run_report import verdict_report
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.spec.plugins.plugin import Plugin, other_code, plugins_in
@@ -50,7 +50,7 @@ def recheck(
     if header.is_one_of_many:  # its campaign could rely on other runs to test a plugin
         header = header.updated(Header(is_one_of_many=False))
     results = check_events(header, history.events, watch, [rule for plugin in plugins for rule in plugin.rules])
-    settle_suspected_flaws(header, results)
+    results = with_settled_flaws(header, results)
     gaps = damage_of(history, stored_report(path) if (path / RESULTS).is_file() else None)
     for edit in other_code(plugins_in(header), [plugin for plugin in plugins if plugin.changes]):
         advice = "`fencepost replay` with the same option runs its changes"

@@ -157,7 +157,7 @@ def finish[R: "RunResult"](
     events: Sequence[Event],
     gaps: Iterable[Gap] = (),
     *,
-    results: list[Result] | None = None,
+    results: Sequence[Result] | None = None,
     watch: ProgressListener = NO_PROGRESS,
 ) -> R:
     """Check a history and return the result. Every run ends here: simulated, real, or that of an application.
@@ -167,7 +167,7 @@ def finish[R: "RunResult"](
     results: those of checkers that have read the events during the run.
     """
     results = check_events(header, events, watch) if results is None else results
-    settle_suspected_flaws(header, results)
+    results = with_settled_flaws(header, results)
     conclusion = conclude(header, events, results, gaps)
     return make(
         header=header,
@@ -181,18 +181,20 @@ def finish[R: "RunResult"](
     )
 
 
-def settle_suspected_flaws(header: Header, results: Sequence[Result]) -> None:
-    """Update the violations that name a flaw with what an extra run has shown. Either way, they remain violations."""
+def with_settled_flaws(header: Header, results: Sequence[Result]) -> list[Result]:
+    """Return the results in which a violation that names a flaw has what an extra run has shown. It remains one."""
 
     def settled(violation: Violation) -> Violation:
+        if not violation.flaw:
+            return violation
         if header.is_flaw_confirmed:
             return replace(violation, message=f"{violation.message} {_CONFIRMED}")
         # The sentence could hide another bug.
         return replace(violation, message=violation.message.replace(f" {violation.flaw}.", ""), flaw="")
 
-    if header.is_flaw_confirmed is not None:
-        for result in results:
-            result.violations[:] = [settled(one) if one.flaw else one for one in result.violations]
+    if header.is_flaw_confirmed is None:
+        return list(results)
+    return [replace(result, violations=list(map(settled, result.violations))) for result in results]
 
 
 def gap_of_crash(crash: Crash) -> Gap:
