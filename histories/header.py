@@ -90,6 +90,8 @@ def _field(name: str, default: object) -> property:
 FIRST_CLIENT_ID = 1001
 #: The first process id of the operator client, which runs the admin operations of the nemesis.
 OPERATORS_PROCESS = 1_000_000
+#: On whole Kafka, the hosts of the observer, and of the reader of /controller. No fault hits them.
+PROBING_HOSTS = OBSERVER_HOST, CONTROLLER_READER_HOST = 65_001, 65_002
 #: The target of a run in which a user's program has used real brokers through Fencepost.
 RELAYED_KAFKA = "relayed-kafka"
 

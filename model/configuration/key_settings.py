@@ -64,7 +64,7 @@ def key_settings(
             item = modelled_fields()[name]
             settings.append(Setting(name, field_text(item, item.default), KAFKA_DEFAULT_ORIGIN))
         else:
-            settings.append(Setting(name, config.properties[name], f"the {profile} profile"))
+            settings.append(Setting(name, config.properties[name], f"Fencepost's defaults (--profile {profile})"))
     if LOG_DIRECTORIES in given:
         settings.append(Setting(LOG_DIRECTORIES, given[LOG_DIRECTORIES], sources.get(LOG_DIRECTORIES, "given")))
     return [*settings, _acks(config, producers, sources)]

@@ -1,17 +1,25 @@
-"""The reproduction of each known bug: it violates one of the bug's rules, and no rule without the bug."""
+"""The reproduction of each known bug: it violates one of the bug's rules, and no rule without the bug.
+
+The explanation of each failure is checked too, because that needs the same run.
+"""
 
 import json
 from pathlib import Path
 
 import pytest
 from oracles.declared_fields import differences
+from oracles.explanations import assert_explained, assert_fits_screen
 from oracles.stated_invariants import unreported_counterexamples
 from oracles.violation_subjects import concerns
 from suite.command_line import Command, in_process
 from suite.locations import ROOT
 
 from fencepost.harness.judging.run import run
+from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.results.runs.report import StoredAt
 from fencepost.harness.results.runs.result import RunResult
+from fencepost.harness.results.runs.run_report import report_of
+from fencepost.harness.results.terminal.output import print_run, replay_line
 from fencepost.harness.spec.schedules.bug_reproductions import FOLDER, bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import guards_of
@@ -35,7 +43,9 @@ def test_every_bug_has_a_reproduction() -> None:
 @pytest.mark.parametrize(
     "bug_id", [pytest.param(bug_id, marks=[pytest.mark.soak] if bug_id in _LONG else []) for bug_id in all_bugs()]
 )
-def test_the_rule_breaks_with_the_bug_and_nothing_without(bug_id: str) -> None:
+def test_the_rule_breaks_with_the_bug_and_nothing_without(
+    bug_id: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     reproduction = bug_reproduction(bug_id)
     assert all((reproduction.trigger, reproduction.versions, reproduction.fix))
     with_bug = run(reproduction.run)
@@ -43,6 +53,12 @@ def test_the_rule_breaks_with_the_bug_and_nothing_without(bug_id: str) -> None:
     violations = [violation for one in with_bug.results for violation in one.violations]
     assert [one for one in violations if not concerns(with_bug.events[one.events[-1]], one)] == []
     assert differences(with_bug.events) == []
+    monkeypatch.setenv("COLUMNS", "100")
+    report = report_of(with_bug)
+    report.stored_at = StoredAt(directory := f"store/{with_bug.spec.name}", replay_line(directory))
+    print_run(with_bug, report, cluster=cluster_under_test(with_bug.spec))
+    assert_explained(report, with_bug.events)
+    assert_fits_screen(report, capsys.readouterr().out)
     without_bug = run(reproduction.run_without_bug)
     assert broken(without_bug) == set()
     assert unreported_counterexamples(with_bug) + unreported_counterexamples(without_bug) == []

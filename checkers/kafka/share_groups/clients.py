@@ -268,7 +268,9 @@ class ShareClients(BaseChecker):
             if not is_drained or not reads or any(self._unavailable(key).reason is None for key in unread):
                 self.gap(f"share group {name} was not drained and read back, so a lost record might not show")
             elif not any(partition.delivered for partition in group.partitions.values()):
-                self.gap(f"share group {name} received no record; see its topics and its share.auto.offset.reset")
+                starts_first = group.surely_has("share.auto.offset.reset", "earliest")
+                advice = "" if starts_first else "; see its topics and its share.auto.offset.reset"
+                self.gap(f"share group {name} received no record{advice}")
             for read in reads:
                 if self._is_recreated(read.key):
                     self.gap(f"share group {name} read {read.key}, whose topic was created again with the same offsets")

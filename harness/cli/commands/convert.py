@@ -1,4 +1,4 @@
-"""`fencepost convert`: writes a history as text, EDN or JSON Lines, or a run as a test or for a trace viewer."""
+"""`fencepost convert`: writes a history as text, EDN or JSON Lines, or a run as a test, a bug report or a trace."""
 
 import io
 import sys
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 #: The output formats for histories. `VIEWERS` has those for whole runs.
 WRITTEN = ("edn", "jsonl")
 VIEWERS = ("perfetto", "shiviz")
-TEXT, PYTEST = "text", "pytest"
+TEXT, PYTEST, BUG_REPORT = "text", "pytest", "bug-report"
 #: Other programs write these formats too, so no existing file is replaced.
 _CONVERTED = OutputKind("a converted history", None)
 
@@ -53,10 +53,10 @@ class ConvertOptions(Options):
 @click.command(
     cls=GroupedCommand,
     first=("to", "output", "from", "until", "node", "key"),
-    short_help="Write a run as readable text, a regression test, EDN or a trace.",
+    short_help="Write a run as readable text, a regression test, a bug report, EDN or a trace.",
 )
 @click.argument("history", metavar="[RUN_DIR|HISTORY|-]", type=FileOrName(completion.run_directories), required=False)
-@Option("--to", Choice((TEXT, PYTEST, *WRITTEN, *VIEWERS)), "The format to write.", required=True)
+@Option("--to", Choice((TEXT, PYTEST, BUG_REPORT, *WRITTEN, *VIEWERS)), "The format to write.", required=True)
 @Option("--output -o", PATH, "The file to write; it must not exist.", "standard output")
 @Option("--from from_us", TIME, "With --to text: leave out earlier events.")
 @Option("--until until_us", TIME, "With --to text: leave out later events.")
@@ -71,12 +71,14 @@ def convert(options: ConvertOptions) -> int:
     \b
     fencepost convert store/kraft-7 --to text --from 3s --key orders-0 | less
     fencepost convert store/kraft-7-shrunk --to pytest -o test_lost_record.py
+    fencepost convert store/virtual-kraft-7-shrunk --to bug-report -o report.md
     fencepost convert store/kraft-7 --to edn -o kraft-7.edn
     zcat history.edn.gz | fencepost convert - --to jsonl
     fencepost convert store/kraft-7 --to perfetto -o kraft-7.json
 
     The text format has one event per line, for `diff`. The pytest format repeats a run as a test. Shrink the
-    run first, so that the test is short.
+    run first, so that the test is short. A bug report is Markdown for Kafka's issue tracker, without secrets and
+    local paths.
 
     For EDN and JSON Lines, the input can be anything that `fencepost check` reads. Events are sorted by time, and the
     EDN is what Knossos, Elle and Jepsen read. For a Fencepost run, both formats contain only the client operations.
@@ -138,7 +140,8 @@ def _write_run(history: Path, options: ConvertOptions) -> int:
         raise InputError(f"--to {to}: {history} is not a Fencepost run; give a run directory, such as store/kraft-7")
     with ProgressDisplay(hidden=output is None and sys.stdout.isatty()) as watch:
         watch.begin(f"converting {history}")
-        {PYTEST: _write_test, TEXT: _write_text}.get(to, _write_for_viewer)(history, options)
+        writers = {PYTEST: _write_test, TEXT: _write_text, BUG_REPORT: _write_bug_report}
+        writers.get(to, _write_for_viewer)(history, options)
     return 0
 
 
@@ -149,6 +152,19 @@ def _write_test(history: Path, options: ConvertOptions) -> None:
     spec, notes = with_missing_reads(spec_for_test(history), str(history))
     remark(*notes)
     _write(write_regression_test, spec, options.output)
+
+
+def _write_bug_report(history: Path, options: ConvertOptions) -> None:
+    from fencepost.harness.results.report.bug_report import bug_report
+    from fencepost.harness.results.report.writing import stored_run
+
+    if not history.is_dir():
+        raise InputError(f"--to {BUG_REPORT}: {history} has no results; give a run directory, such as store/kraft-7")
+    run = stored_run(history)
+    _write(lambda text, file: file.writelines([text]), bug_report(run), options.output)
+    remark(
+        *run.notes, *([] if run.report.shrunk_from else ["a shrunk run makes a shorter report; see `fencepost shrink`"])
+    )
 
 
 def _write_for_viewer(history: Path, options: ConvertOptions) -> None:

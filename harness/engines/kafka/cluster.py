@@ -15,7 +15,7 @@ from fencepost.harness.engines.kafka.exceptions import server_faults
 from fencepost.harness.engines.kafka.hangs import Examination, likeliest_cause, stacks_by_node
 from fencepost.harness.engines.kafka.jvm.virtual_jvm import Syncing, VirtualJvm
 from fencepost.harness.engines.kafka.members import MemberCluster
-from fencepost.harness.engines.kafka.observer import CONTROLLER_READER_HOST, OBSERVER_HOST, VirtualObserver
+from fencepost.harness.engines.kafka.observer import VirtualObserver
 from fencepost.harness.engines.kafka.points import Hook, Points, SentMessage
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.engines.servers import kafka_servers as servers
@@ -26,7 +26,7 @@ from fencepost.harness.engines.servers.server_host import ServerError
 from fencepost.harness.java.class_paths import jar_of
 from fencepost.harness.spec.abilities import unsupported_in
 from fencepost.histories.fault_traits import Trait, kinds_with
-from fencepost.histories.header import OPERATORS_PROCESS
+from fencepost.histories.header import CONTROLLER_READER_HOST, OBSERVER_HOST, OPERATORS_PROCESS
 from fencepost.histories.vocabulary import ServerFault, UnregisterBroker
 from fencepost.histories.workload import Op
 

@@ -11,12 +11,11 @@ from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.engines.servers.kafka_servers import BROKER_PORT, CONTROLLER_PORT
 from fencepost.harness.engines.servers.observation.metadata import ObservedMetadata, PartitionReport
 from fencepost.harness.engines.servers.zookeeper_servers import CLIENT_PORT, ServerStates, status_in
+from fencepost.histories.header import CONTROLLER_READER_HOST, OBSERVER_HOST
 from fencepost.histories.partition_names import is_stand_in_id, topic_of
 from fencepost.model.zk_controller import znodes
 from fencepost.nemesis.kinds.kind import servers as servers_of
 
-#: The hosts of the observer, and of the reader of /controller. No fault hits them.
-OBSERVER_HOST, CONTROLLER_READER_HOST = 65_001, 65_002
 _ANSWER_US = 20_000_000
 _STALE_EPOCH = 0
 #: A controller answers the first in its event queue, and the second in its Raft client, even as a standby.

@@ -11,7 +11,6 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from fencepost.harness.engines.kafka.jvm.virtual_jvm import Syncing
-from fencepost.harness.engines.kafka.observer import OBSERVER_HOST
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.engines.servers.kafka_servers import CONTROLLER_PORT
 from fencepost.harness.spec.virtual_points import (
@@ -25,6 +24,7 @@ from fencepost.harness.spec.virtual_points import (
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.header import OBSERVER_HOST
 from fencepost.histories.partition_names import topic_of
 from fencepost.model.migration.driver import STATE_POINTS
 from fencepost.model.zk_controller import znodes

@@ -98,7 +98,7 @@ def transaction_state_words(event: ev.TxnStateWritten) -> str:
 
 def transaction_sentence(event: ev.TransactionalOperation) -> str:
     """Describe the start or the result of a client's transaction."""
-    who, key = f"process {event.process}", event.key
+    who, key = f"client process {event.process}", event.key
     if not isinstance(event, ev.Txn):
         if event.type == INVOKE:
             return f"{who} began to initialise a new producer of {key}"
@@ -203,4 +203,4 @@ def poll_sentence(event: ev.Poll) -> str:
         if records
     ]
     group = "" if event.group is None else f" in group {event.group}"
-    return f"process {event.process} polled {joined(parts) or 'no record'}{group}"
+    return f"client process {event.process} polled {joined(parts) or 'no record'}{group}"

@@ -10,6 +10,8 @@ from fencepost.harness.results.analysis.operator_answers import OperatorAnswers
 from fencepost.harness.results.analysis.outages import measurement
 from fencepost.harness.results.analysis.outages.credit import can_have_caused
 from fencepost.harness.results.analysis.outages.measurement import Availability, ChangeKind, RoleChange, availability
+from fencepost.harness.results.analysis.outages.totals import CUT_OFF_WORDS
+from fencepost.harness.runtime.text.fault_words import kind_words
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -52,7 +54,7 @@ class FaultEffect(NamedTuple):
         # A session can expire after a short fault has ended, so a failover may still follow.
         when = "" if has_trait(self.kind, Trait.INSTANT) else " while it lasted"
         followed = ", ".join(self.followed) or f"no leader or controller changed{when}"
-        return "; ".join(filter(None, (f"{self.kind}{self.hit}", self.answer, followed)))
+        return "; ".join(filter(None, (f"{kind_words(self.kind)}{self.hit}", self.answer, followed)))
 
 
 def fault_effects(header: Header, events: Sequence[Event], heal_us: int) -> list[FaultEffect]:
@@ -179,7 +181,8 @@ def _followed(timeline: Timeline, found: Availability, parts: Sequence[ev.Inject
     if moved := {one.key for one in failovers}:
         words.append(f"{count(len(moved), 'partition')} had a new leader after {_delays(failovers, fault)}")
     if leaderless := {one.key for one in outages if one.what == measurement.LEADER} - moved:
-        words.append(f"{count(len(leaderless), 'partition')} had no leader")
+        is_cut_off = any(outage.is_cut_off for outage in outages if outage.key in leaderless)
+        words.append(f"{count(len(leaderless), 'partition')} had no leader{CUT_OFF_WORDS if is_cut_off else ''}")
     if brokers := sorted({one.node for one in shrinks}):
         who = f"broker{'s' if len(brokers) > 1 else ''} {', '.join(map(str, brokers))}"
         words.append(f"{who} left {count(len({one.key for one in shrinks}), 'ISR')}")

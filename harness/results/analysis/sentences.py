@@ -451,7 +451,7 @@ def _health(event: ev.ClusterHealth) -> str:
 
 def _operation(event: Event) -> str:
     what = event.f.replace("-", " ") + (f" {event.key}" if event.key is not None else "")
-    who = f"process {event.process}"
+    who = f"client process {event.process}"
     given = {name.replace("_", " "): fact for name, fact in fields_of(event).items() if fact not in (None, "")}
     about = ", ".join(f"{name} {brief(fact)}" for name, fact in given.items())
     if event.type == INVOKE:

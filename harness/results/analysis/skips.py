@@ -5,13 +5,20 @@ tested less than was asked. A fault is skipped if it cannot be applied when it i
 Or it is never triggered. Its trigger is a time (`at_us`), or a failpoint in a node's code (`at_point`).
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
-from fencepost.histories.text.durations import duration
+from fencepost.histories.text.durations import duration, seconds
 from fencepost.nemesis.core.faults import Fault
+
+#: The role of a target -> the events in which a node takes it.
+_SIGNS_OF_ROLE: Mapping[object, tuple[type[Event], ...]] = {
+    "active-controller": (ev.ControllerClaimed,),
+    "group-coordinator": (ev.CoordinatorLoaded,),
+    "transaction-coordinator": (ev.TxnCoordinatorLoaded,),
+}
 
 
 class SkippedFault(NamedTuple):
@@ -32,7 +39,7 @@ class SkippedFault(NamedTuple):
         return f"fault {self.fault} {self.kind}{when}: {self.why}"
 
 
-def skipped_faults(schedule: Sequence[Fault], events: Iterable[Event], heal_us: int, ended: bool) -> list[SkippedFault]:
+def skipped_faults(schedule: Sequence[Fault], events: Sequence[Event], heal_us: int, ended: bool) -> list[SkippedFault]:
     """Return each skipped fault. Those that were never triggered come last.
 
     heal_us: the end of the fault period.
@@ -40,7 +47,7 @@ def skipped_faults(schedule: Sequence[Fault], events: Iterable[Event], heal_us: 
     """
     fault_events = [event for event in events if isinstance(event, ev.Injected)]
     skipped = [
-        SkippedFault(event.fault, event.f, event.time_us, event.error)
+        SkippedFault(event.fault, event.f, event.time_us, event.error + _about_target(schedule, event, events))
         for event in fault_events
         if event.error is not None
     ]
@@ -53,6 +60,28 @@ def skipped_faults(schedule: Sequence[Fault], events: Iterable[Event], heal_us: 
         if index not in begun
     ]
     return skipped + never
+
+
+def _about_target(schedule: Sequence[Fault], skip: ev.Injected, events: Sequence[Event]) -> str:
+    """If no node had the role that a fault was aimed at, return when one first had it."""
+    if skip.nodes or skip.fault is None or skip.fault >= len(schedule):
+        return ""
+    target = schedule[skip.fault].target
+    role, partition = target.get("role"), target.get("partition")
+    signs: tuple[type[Event], ...]
+    if partition is not None:
+        subject, signs = f"{partition} had no leader", (ev.LeaderStart, ev.LeaderSeen)
+    elif role in _SIGNS_OF_ROLE:
+        subject, signs = f"there was no {role.replace('-', ' ')}", _SIGNS_OF_ROLE[role]
+    else:
+        return ""
+    found = [event for event in events if isinstance(event, signs) and partition in (None, event.key)]
+    if partition is not None and not any(event.index < skip.index for event in found):
+        subject = f"{partition} did not exist"
+    elif role not in (*_SIGNS_OF_ROLE, "leader", "coordinator"):
+        return ""  # The partition existed, and lacked such a follower.
+    later = next((event for event in found if event.index > skip.index), None)
+    return f"; {subject} " + ("until the run ended" if later is None else f"until {seconds(later.time_us)}")
 
 
 def _untriggered_reason(fault: Fault, heal_us: int) -> str:

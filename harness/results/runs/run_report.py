@@ -15,7 +15,7 @@ from fencepost.harness.java.kafka_code.choice import kafka_code_in
 from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.causes import Causes
-from fencepost.harness.results.analysis.causes.quotes import quotes, statement_counts
+from fencepost.harness.results.analysis.causes.quotes import frequent_lines, quotes, statement_counts
 from fencepost.harness.results.analysis.sentences import fenced_requests
 from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.fingerprint import written_by
@@ -143,13 +143,18 @@ def report_of(result: RunResult, not_modelled: Sequence[str] = ()) -> RunReport:
 
 
 def _add_log_lines(violations: Sequence[ReportedViolation], result: RunResult) -> None:
-    explained = [violation for violation in violations if violation.explanation.steps]
+    first = {violation.rule: violation for violation in reversed(violations)}
+    explained = [
+        violation for violation in violations if violation.explanation.steps or first[violation.rule] is violation
+    ]
     if explained and (lines := merged_lines(result.header, result.logs)):
         causes, frequency = Causes(result.header, result.events), statement_counts(lines)
         names = causes.history_index.names
         for violation in explained:
-            quoted = quotes(lines, frequency, causes.scope(violation), violation.explanation.steps, names)
-            violation.explanation = replace(violation.explanation, log_lines=quoted)
+            scope = causes.scope(violation)
+            quoted = quotes(lines, frequency, scope, violation.explanation.steps, names)
+            frequent = frequent_lines(lines, scope, names)
+            violation.explanation = replace(violation.explanation, log_lines=quoted, frequent_lines=frequent)
 
 
 def verdict_report(

@@ -37,7 +37,7 @@ from fencepost.harness.results.terminal import guarantees, totals
 from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.notes import notes_of
 from fencepost.harness.results.terminal.own_failure import add_own_failure, has_crashed
-from fencepost.harness.results.terminal.screen import Screen, Shown
+from fencepost.harness.results.terminal.screen import SCREEN_LINES, Screen, Shown
 from fencepost.harness.results.terminal.summary import Summary, summary_of
 from fencepost.harness.results.terminal.unknown_reasons import causes_and_consequences
 from fencepost.harness.results.terminal.violations import add_explanation, add_flaws, add_message, rules_words
@@ -117,12 +117,14 @@ def print_run(
     has_headline: False after `print_headline`.
     """
     screen, verdict = Screen(verbose=verbose), report.verdict
-    if has_headline:
-        _add_headline(screen, report)
+    _add_headline(headline := screen if has_headline else Screen(), report)
+    if verdict == "invalid":
+        screen.fit(SCREEN_LINES - (0 if has_headline else headline.height))
     _add_findings(screen, report, asked_guarantees(given) if given else ())
     if effects is not None:
-        screen.listed("fault", shortened([effect.words() for effect in effects], "fault", verbose), hang=2)
-        add_written_notes(screen, result.spec)
+        with screen.at_most(Shown.BACKGROUND):  # the steps have the faults that matter
+            screen.listed("fault", shortened([effect.words() for effect in effects], "fault", verbose), hang=2)
+            add_written_notes(screen, result.spec)
     add_caveats(screen, verdict, "warning", warnings, "yellow")
     add_caveats(screen, verdict, "note", cluster.surprises if cluster else (), "yellow")
     if result.header.steps:
@@ -139,10 +141,12 @@ def print_run(
         _add_run(screen, result, with_nodes=cluster is None)
     _add_run_header(screen, result, cluster)
     details = {label: lines for label, lines in (figures or {}).items() if label != "release"}
-    screen.listed("harm", details.pop("harm", ()))  # it qualifies the verdict of a confirmation
+    screen.listed("harm", details.pop("harm", ()), Shown.USEFUL)  # it qualifies the verdict of a confirmation
     with screen.verbose_if(verdict == "invalid"):
         _add_run_details(screen, result, report, details)
     add_commands(screen, report.replay or "", report.run_directory, bool(report.violations))
+    if result.header.is_real_kafka and report.run_directory and any(found.flaws == [] for found in report.violations):
+        screen.command("send", f"fencepost convert {shlex.quote(report.run_directory)} --to bug-report", Shown.USEFUL)
     if is_generated and (verdict == "invalid" or has_crashed(report.gaps)):
         add_own_failure(screen, report.run_directory)
     guarantees.add_rule_table(screen, result.claims)
@@ -259,7 +263,7 @@ def add_downtime_in_use(screen: Screen, stats: OutageStats, times_divided_by: in
 def add_caveats(screen: Screen, verdict: Verdict, label: str, lines: Iterable[str], style: str = "") -> None:
     """Add lines that qualify a verdict. Beside a violation, only notes and warnings need no --verbose."""
     with screen.verbose_if(verdict == "invalid" and label not in ("note", "warning")):
-        screen.listed(label, lines, style=style)
+        screen.listed(label, lines, Shown.ALWAYS if label == "warning" else Shown.USEFUL, style)
 
 
 def add_commands(screen: Screen, replay: str, run_directory: str | Path | None, has_failed: bool) -> None:
@@ -268,7 +272,7 @@ def add_commands(screen: Screen, replay: str, run_directory: str | Path | None, 
         screen.path("stored", run_directory)
     screen.command("replay", replay)
     if has_failed and debug_line(replay) != replay:
-        screen.command("debug", debug_line(replay))
+        screen.command("debug", debug_line(replay), Shown.USEFUL)
         if run_directory is not None and (real := real_command(Path(run_directory))) is not None:
             screen.command("confirm", real)
     if (path := report_file(run_directory)) is not None:
@@ -310,7 +314,7 @@ def print_check(checked: Rechecked, verbose: bool = False, page: Path | None = N
         f"{len(names)} {verdict}" + (f" ({', '.join(names)})" if verdict in ("invalid", "unknown") else "")
         for verdict, names in sorted(by_verdict.items())
     ]
-    screen.listed("checkers", [", ".join(each)] if each else [])
+    screen.listed("checkers", [", ".join(each)] if each else [], Shown.BACKGROUND)
     if page is not None:
         screen.path("report", page)
     guarantees.add_rule_table(screen, report.claims or ())
@@ -335,6 +339,8 @@ def add_verdict(
     shown_by: where the user finds all violations.
     asked: the guarantees that the user's workload is about.
     """
+    if report.verdict == "invalid" and report.application is None:
+        screen.fit()
     _add_headline(screen, report, label)
     _add_findings(screen, report, asked, shown_by)
 
@@ -364,7 +370,7 @@ def _add_findings(screen: Screen, report: RunReport, asked: Collection[ClaimKind
     add_guarantees(screen, verdict, claims, asked)
     for position, violation in enumerate(violations if screen.verbose else violations[:MAX_SHOWN]):
         is_repeated = violation.rule in rules(violations[:position])
-        add_message(screen, violation, Shown.VERBOSE if is_repeated else Shown.ALWAYS)
+        add_message(screen, violation, Shown.VERBOSE if is_repeated else Shown.USEFUL if position else Shown.ALWAYS)
         if screen.verbose or position == 0:
             add_explanation(screen, violation)
     add_flaws(screen, violations)
@@ -377,8 +383,9 @@ def _add_findings(screen: Screen, report: RunReport, asked: Collection[ClaimKind
     for name, lines in finding_rows(report.kafka_findings):
         screen.listed(name, lines, hang=2)
     if len(violations) > 1 and not screen.verbose:
-        screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"])
-    _add_evidence(screen, report)
+        screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"], Shown.BACKGROUND)
+    with screen.at_most(Shown.BACKGROUND):  # beside a violation, these decide nothing
+        _add_evidence(screen, report)
     if verdict != "valid":
         screen.listed("invariants", guarantees.invariant_lines(claims), Shown.VERBOSE)
     if is_brief(screen, verdict, claims):

@@ -1,9 +1,14 @@
-"""Print a result as rows with aligned labels. Details are shown only with --verbose."""
+"""Print a result as rows with aligned labels. Details are shown only with --verbose.
+
+A failure fits one screen. Its most important rows are shortened if they must be, and the others fill the room that is
+left. That is measured for a fixed size, so every terminal and pipe gets the same text.
+"""
 
 import contextlib
+import math
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from enum import Enum, auto
+from dataclasses import dataclass, replace
+from enum import Enum, IntEnum, auto
 
 from rich.cells import cell_len
 from rich.text import Text
@@ -13,6 +18,10 @@ from fencepost.harness.runtime.text.program import runnable
 from fencepost.histories.text.escaping import printable
 
 COLUMNS = 80
+#: The size of the screen that a failure fits.
+SCREEN_LINES, SCREEN_COLUMNS = 30, 100
+#: On a full screen, each text is cut to the first of these numbers of lines with which all fit.
+_CUTS = (4, 3, 2, 1)
 #: The columns before a label, its minimum width, the columns after it, and the mark for text that is left out.
 _INDENT, _LABEL, _GAP, _CUT = 2, 7, 2, "..."
 
@@ -20,10 +29,11 @@ _INDENT, _LABEL, _GAP, _CUT = 2, 7, 2, "..."
 Part = str | tuple[str, str]
 
 
-class Shown(Enum):
-    """When a row is printed."""
+class Shown(IntEnum):
+    """When a row is printed. A failure has its USEFUL rows, and then those of the BACKGROUND, as far as they fit."""
 
     ALWAYS = auto()
+    USEFUL = auto()
     BACKGROUND = auto()
     VERBOSE = auto()
 
@@ -59,15 +69,28 @@ class Screen:
         self.page, self.verbose = page or Printer(), verbose
         self._rows: list[_Row] = []
         self._retests: list[_Row] = []
+        self._room: int | None = None
+
+    def verbose_if(self, condition: bool) -> contextlib.AbstractContextManager[None]:
+        """If the condition holds, only --verbose shows the rows that are added in the block."""
+        return self.at_most(Shown.VERBOSE if condition else Shown.ALWAYS)
 
     @contextlib.contextmanager
-    def verbose_if(self, condition: bool) -> Iterator[None]:
-        """If the condition holds, only --verbose shows the rows that are added in the block."""
+    def at_most(self, shown: Shown) -> Iterator[None]:
+        """No row that is added in the block is more important than this."""
         first = len(self._rows)
         yield
-        if condition:
-            for row in self._rows[first:]:
-                row.shown = Shown.VERBOSE
+        for row in self._rows[first:]:
+            row.shown = max(row.shown, shown)
+
+    def fit(self, lines: int = SCREEN_LINES) -> None:
+        """Without --verbose, print only what fits into so many lines."""
+        self._room = lines
+
+    @property
+    def height(self) -> int:
+        """The lines that all rows take without --verbose, on a screen of the fixed size."""
+        return _height([row for row in self._rows if row.shown is not Shown.VERBOSE])
 
     def heading(self, *parts: Part, hang: int = _INDENT, shown: Shown = Shown.ALWAYS, style: str = "") -> None:
         """Add one line without a label.
@@ -115,8 +138,64 @@ class Screen:
         """Print the rows."""
         rows = [row for row in self._rows if self.verbose or row.shown is not Shown.VERBOSE]
         rows.sort(key=lambda row: row in self._retests)
+        if self._room is not None and not self.verbose and _height(rows) > self._room:
+            rows = _fitted(rows, self._room)
         for text in _rendered(rows, self.page.width):
             self.page.console.print(text)
+
+
+def _fitted(rows: Sequence[_Row], room: int) -> list[_Row]:
+    """Return the rows that fit, and a last one that says where the rest is."""
+    more, lead = _Row(_Form.PROSE, "more", ["--verbose and the report have the rest"], Shown.ALWAYS), _lead(rows)
+    kept: dict[_Row, _Row] = {}
+
+    def chosen() -> list[_Row]:
+        return [*(kept[row] for row in rows if row in kept), more]
+
+    for most in _CUTS:
+        kept = {row: _cut(row, most, lead) for row in rows if row.shown is Shown.ALWAYS}
+        if _height(chosen()) <= room:
+            break
+    for row in sorted(rows, key=lambda row: row.shown):
+        if row not in kept:
+            kept[row] = _cut(row, min(most, 2), lead)
+            if _height(chosen()) > room:
+                del kept[row]
+    return chosen()
+
+
+def _cut(row: _Row, most: int, lead: int) -> _Row:
+    """Return the row with at most so many lines for each of its texts. A violation's message may have one more."""
+    if row.form is _Form.PROSE:
+        return replace(row, lines=[_beginning(str(line), most, lead, lead + row.hang) for line in row.lines])
+    if row.form is _Form.HEADING and isinstance(last := row.lines[-1], str):
+        used = sum(cell_len(part if isinstance(part, str) else part[0]) for part in row.lines[:-1])
+        return replace(row, lines=[*row.lines[:-1], _beginning(last, most + 1, used, row.hang)])
+    return row
+
+
+def _beginning(text: str, most: int, used: int, hang: int) -> str:
+    """Return the words of a text that fill so many lines, of which the first has `used` columns already."""
+    lead = "x" * used
+
+    def fits(words: str) -> bool:
+        return len(list(wrapped(Text(lead + printable(words)), SCREEN_COLUMNS, hang))) <= most
+
+    if fits(text):
+        return text
+    text = text[: most * SCREEN_COLUMNS]
+    while " " in text.strip() and not fits(f"{text} {_CUT}"):
+        text = text.rpartition(" ")[0]
+    return f"{text} {_CUT}"
+
+
+def _height(rows: Sequence[_Row]) -> int:
+    """A command or a long word is never wrapped, but the terminal breaks it."""
+    return sum(max(1, math.ceil(text.cell_len / SCREEN_COLUMNS)) for text in _rendered(rows, SCREEN_COLUMNS))
+
+
+def _lead(rows: Sequence[_Row]) -> int:
+    return _INDENT + max([_LABEL, *(len(row.label) for row in rows)]) + _GAP
 
 
 def _rendered(rows: Sequence[_Row], width: int | None) -> Iterator[Text]:
@@ -124,8 +203,7 @@ def _rendered(rows: Sequence[_Row], width: int | None) -> Iterator[Text]:
 
     width: None for lines of any length.
     """
-    lead = _INDENT + max([_LABEL, *(len(row.label) for row in rows)]) + _GAP
-    previous = ""
+    lead, previous = _lead(rows), ""
     for row in rows:
         if row.form is _Form.HEADING:
             parts = [printable(part) if isinstance(part, str) else (printable(part[0]), part[1]) for part in row.lines]

@@ -71,7 +71,7 @@ def loss_words(claims: Sequence[Claim]) -> str:
     of_cluster = [claim for claim in claims if not claim.subject]
     if amounts := [count(claim.losses.total(), _NOUNS[claim.kind]) for claim in of_cluster if claim.losses]:
         return f"; {joined(amounts)} lost by design"
-    return "; a guarantee was broken by design" if by_design_lines(of_cluster) else ""
+    return "; an anomaly occurred by design" if by_design_lines(of_cluster) else ""
 
 
 def losses_by_reason(claims: Sequence[Claim]) -> dict[str, list[str]]:

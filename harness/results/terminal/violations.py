@@ -9,12 +9,13 @@ from collections.abc import Iterable, Sequence
 from fencepost.harness.results.analysis.flaw_lines import change_lines, decision_lines, flaw_lines
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.terminal.screen import Screen, Shown
-from fencepost.harness.results.violations.explanation import StateDifference
+from fencepost.harness.results.violations.explanation import Explanation, StateDifference
 from fencepost.harness.results.violations.order import rules, worst_first
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.durations import seconds
+from fencepost.histories.text.plurals import count
 
 _MOST_OTHERS, _MOST_FAULTS = 3, 6
 #: A logged error of at most so many lines is shown whole.
@@ -45,17 +46,19 @@ def add_explanation(screen: Screen, violation: ReportedViolation) -> None:
     add_difference(screen, explanation.difference)
     screen.listed("because", violation.because or ())
     _add_steps(screen, violation)
-    quoted = [f"{quote.who} at {seconds(quote.time_us)}: {quote.text}" for quote in explanation.log_lines]
-    screen.listed("logged", quoted, hang=2)
+    _add_log_lines(screen, explanation)
     if before := explanation.before:
-        screen.listed("state", [f"before step {before.step}, {line}" for line in before.state[:1]], hang=2)
+        screen.listed(
+            "state", [f"before step {before.step}, {line}" for line in before.state[:1]], Shown.BACKGROUND, hang=2
+        )
         screen.listed("state", before.state[1:], Shown.VERBOSE, hang=2)
-        screen.listed("pending", before.in_progress[:1], hang=2)
+        screen.listed("pending", before.in_progress[:1], Shown.BACKGROUND, hang=2)
         screen.listed("pending", before.in_progress[1:], Shown.VERBOSE, hang=2)
-    faults = violation.faults or []
+    said = {step.words for step in explanation.steps}
+    faults = [fault for fault in violation.faults or () if fault not in said]
     if len(faults) > _MOST_FAULTS and not screen.verbose:
         faults = [*faults[: _MOST_FAULTS - 1], f"and {len(faults) - _MOST_FAULTS + 1} more (--verbose shows all)"]
-    screen.listed("during", faults, hang=2)
+    screen.listed("during", faults, Shown.BACKGROUND, hang=2)
     for outcome, label in _OUTCOMES.items():
         experiments = [experiment for experiment in explanation.experiments or () if experiment.outcome == outcome]
         breaks = [
@@ -75,6 +78,19 @@ def add_explanation(screen: Screen, violation: ReportedViolation) -> None:
         screen.listed("diverges", lines, Shown.VERBOSE, hang=2)
 
 
+def _add_log_lines(screen: Screen, explanation: Explanation) -> None:
+    """Add the commonest errors and warnings, then the other lines near the steps."""
+    for position, line in enumerate(explanation.frequent_lines):
+        when = f"{count(line.times, 'time')} from" if line.times > 1 else "at"
+        shown = Shown.USEFUL if position else Shown.ALWAYS
+        screen.listed("logged", [f"{line.who}, {when} {seconds(line.time_us)}: {line.text}"], shown, hang=2)
+    said = {line.text for line in explanation.frequent_lines}
+    for quote in explanation.log_lines:
+        if quote.text not in said:
+            words = f"{quote.who} at {seconds(quote.time_us)}: {quote.text}"
+            screen.listed("logged", [words], Shown.BACKGROUND, hang=2)
+
+
 def add_difference(screen: Screen, difference: StateDifference | None) -> None:
     """Add the entries in which two nodes differ. The first is always shown."""
     if difference is None:
@@ -87,7 +103,7 @@ def add_difference(screen: Screen, difference: StateDifference | None) -> None:
 
 
 def _add_steps(screen: Screen, violation: ReportedViolation) -> None:
-    """Add every step, numbered as in the report. Of their remarks, only the decisive ones need no --verbose."""
+    """Add every step, numbered as in the report. Of their remarks, the decisive ones need no --verbose, once."""
     steps = violation.explanation.steps
     mistakes = [step for step in steps if step.kind == "contrary"]
     for number, step in enumerate(steps, 1):
@@ -96,8 +112,12 @@ def _add_steps(screen: Screen, violation: ReportedViolation) -> None:
         decisive = [step.main_remark] if is_mistake or step.is_traced else []
         if step.has_trigger and step in (*mistakes[-1:], steps[-1]):
             decisive += step.remarks[:1]
+        later = {other.main_remark for other in mistakes if steps.index(other) >= number}
         for remark in step.remarks:
-            shown = Shown.ALWAYS if remark in decisive else Shown.VERBOSE
+            is_last_mistake = step in mistakes[-1:] and remark == step.main_remark
+            shown = Shown.ALWAYS if is_last_mistake else Shown.USEFUL
+            if remark not in decisive or remark in later:
+                shown = Shown.VERBOSE
             screen.listed("because", [f"   {remark}"], shown, "yellow" if is_mistake else "dim", hang=5)
 
 
@@ -128,4 +148,7 @@ def add_flaws(screen: Screen, violations: Sequence[ReportedViolation]) -> None:
     """Add the flaws behind the violations of a run as released, and whether they need a plugin's change."""
     screen.listed("plugin", change_lines(violations))
     screen.listed("decision", decision_lines(violations), hang=2)
-    screen.listed("flaw", flaw_lines(violations), hang=2)
+    flaws = flaw_lines(violations)
+    screen.listed("flaw", flaws[:2], hang=2)
+    for line in flaws[2:]:
+        screen.listed("flaw", [line], Shown.USEFUL, hang=2)

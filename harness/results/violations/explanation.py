@@ -73,6 +73,15 @@ class Quote(NamedTuple):
     text: str
 
 
+class FrequentLine(NamedTuple):
+    """A kind of ERROR or WARN line. times: how often it was logged. The other fields are those of the first one."""
+
+    times: int
+    time_us: int
+    who: str
+    text: str
+
+
 class Situation(NamedTuple):
     """The cluster's state just before the wrong decision. The most important line of each list is its first.
 
@@ -155,6 +164,7 @@ class Explanation(Mapping[str, Any]):
     difference: None unless the rule has compared the digests of two states.
     blame: None unless a plugin's changes were examined.
     log_lines: with whole Kafka, the few that are about the violation.
+    frequent_lines: with whole Kafka, the commonest errors and warnings about the violation's objects.
     """
 
     steps: Sequence[ExplanationStep] = ()
@@ -166,6 +176,7 @@ class Explanation(Mapping[str, Any]):
     difference: StateDifference | None = None
     blame: ChangeBlame | None = None
     log_lines: Sequence[Quote] = ()
+    frequent_lines: Sequence[FrequentLine] = ()
 
     def to_data(self) -> dict[str, Any]:
         """Return the fields that the explanation adds to a violation in `results.json`."""
@@ -185,6 +196,8 @@ class Explanation(Mapping[str, Any]):
             data["change_blame"] = self.blame._asdict()
         if self.log_lines:
             data["log_lines"] = [quote._asdict() for quote in self.log_lines]
+        if self.frequent_lines:
+            data["frequent_lines"] = [line._asdict() for line in self.frequent_lines]
         return data
 
     @classmethod
@@ -201,6 +214,7 @@ class Explanation(Mapping[str, Any]):
             difference=StateDifference(**data["difference"]) if data.get("difference") else None,
             blame=ChangeBlame(**data["change_blame"]) if data.get("change_blame") else None,
             log_lines=[Quote(**quote) for quote in data.get("log_lines", ())],
+            frequent_lines=[FrequentLine(**line) for line in data.get("frequent_lines", ())],
         )
 
     def __getitem__(self, name: str) -> Any:

@@ -73,7 +73,7 @@ def scheduled_fault_words(fault: Fault, schedule: Sequence[Fault]) -> str:
     """Describe a fault without its time: "cut-roles of the leader of orders-0 for 5.301 s (others: brokers)"."""
     # The names that the nemesis generates mean nothing to a reader.
     names = {other.name: _node_of(other) for other in schedule if other.name}
-    words = fault.kind
+    words = kind_words(fault.kind)
     if fault.target:
         is_of_step = fault.at_point is not None and is_of_application(fault.at_point.point)
         own = _AT_STEPS.get(fault.target["role"]) if is_of_step else None
@@ -94,7 +94,7 @@ def scheduled_fault_words(fault: Fault, schedule: Sequence[Fault]) -> str:
 
 def _node_of(fault: Fault) -> str:
     when = fault.at_point.point if fault.at_point else rounded_duration(fault.begin_us)
-    return f"the node of {fault.kind} at {when}"
+    return f"the node of {kind_words(fault.kind)} at {when}"
 
 
 def _field_words(field: str, value: Any, names: Mapping[str, str]) -> str:
@@ -147,3 +147,8 @@ def disk_loss_words(value: dict[str, Any], who: str, file: str) -> str:
     if value.get("torn"):
         return f"{who} lost {count(records, 'record')} {what} in a write that a power loss interrupted"
     return f"{who} lost {count(records, 'unsynced record')} {what} in a power loss"
+
+
+def kind_words(kind: str) -> str:
+    """Return the name of a kind of fault for a sentence. Users write `cut-roles` as `partition` or `drop`."""
+    return "network cut" if kind == "cut-roles" else kind

@@ -144,7 +144,7 @@ def test_an_option_that_changes_a_key_setting_prints_all_of_them() -> None:
     cluster = cluster_under_test(RunSpec(1, topic_config={"unclean.leader.election.enable": "true"}))
     assert cluster.lines() == [
         "Kafka 4.0 (KRaft), 3 controllers, 3 brokers",
-        "the campaign profile: default.replication.factor=3, offsets.topic.replication.factor=3, "
+        "Fencepost's defaults (--profile campaign): default.replication.factor=3, offsets.topic.replication.factor=3, "
         "min.insync.replicas=2, log.flush.interval.messages=never",
         "topic config: unclean.leader.election.enable=true",
         "Fencepost's producers: acks=all, sometimes 1 or 0",

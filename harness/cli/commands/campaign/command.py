@@ -110,6 +110,7 @@ def run_seeds(options: CampaignOptions) -> int:
         accepted=accepted_flaws(options.accept, run_options.spec),
         waived=accepted_comparisons(options.accept),
     )
+    campaign_output.announce_duration(config, is_on_this_machine=options.dask is None)
     done = run_with_progress(config, options)
     shrunk = {}
     try:

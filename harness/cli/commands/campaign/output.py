@@ -6,6 +6,7 @@ A campaign may also test a user's program or real servers instead of the simulat
 *sought* rules are those that must catch that bug.
 """
 
+import math
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -42,6 +43,7 @@ from fencepost.harness.results.terminal.summary import Summary
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.results.violations.order import lowest_first, rules
 from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.search.cases import Round
@@ -50,7 +52,7 @@ from fencepost.harness.search.results import UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.sweep.subject import grid_of
 from fencepost.harness.search.untested import possible_faults, untested
 from fencepost.harness.spec.plugins.plugin import changed_words
-from fencepost.harness.spec.run_spec import SHARE, TIERED, TRANSACTIONS, names_own_workload
+from fencepost.harness.spec.run_spec import GENERATED_DURATION_US, SHARE, TIERED, TRANSACTIONS, names_own_workload
 from fencepost.histories.text.durations import clock, duration
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import ALL
@@ -65,12 +67,44 @@ _RUN_OPTIONS = (
 MAX_SEEDS = 10
 #: In JUnit XML, the valid seeds beyond this number are one case.
 _MOST_VALID_CASES = 5000
+#: The CPU-seconds of a default seed on each engine. docs/reference/figures.md has the measurements.
+_MODEL_SEED_S, _WHOLE_KAFKA_SEED_S = 2, 70
+#: In a pipe, a campaign is announced if it is expected to take so many seconds.
+_ANNOUNCED_S = 120
 #: For each mode, a bug that a campaign catches within its first seeds.
 _EXAMPLES = {
     "kraft": "--bug KAFKA-1211",
     "zk": "--mode zk --bug ZOMBIE-CTRL",
     "migration": "--mode migration --bug KAFKA-15010",
 }
+
+
+def announce_duration(config: CampaignConfig, is_on_this_machine: bool) -> None:
+    """Say on stderr how long the seeds will take. In a pipe, a short campaign says nothing."""
+    expected = expected_seconds(config)
+    if expected is None or not (sys.stderr.isatty() or expected >= _ANNOUNCED_S):
+        return
+    if config.time_limit_s is not None and config.time_limit_s <= expected:
+        remark(f"the campaign will take {clock(config.time_limit_s)}, which is its --time-limit")
+        return
+    runs = count(config.seeds, "run") + (" of whole Kafka" if config.spec.abilities.has_real_servers else "")
+    where = f"with {count(config.jobs, 'job')}" if is_on_this_machine else "divided by the number of Dask workers"
+    total_s = expected if is_on_this_machine else expected * min(config.jobs, config.seeds)
+    length = count(round(total_s / 60), "minute") if total_s >= _ANNOUNCED_S else count(math.ceil(total_s), "second")
+    until = ", unless one fails first" if config.until_failure else ""
+    remark(f"{runs} will take about {length} {where}{until}; see --runs and --time-limit")
+
+
+def expected_seconds(config: CampaignConfig) -> float | None:
+    """Return the wall-clock time of the seeds, without shrinking. A sweep has no seeds, and None."""
+    if not config.seeds:
+        return None
+    spec = config.spec
+    cost_s = _WHOLE_KAFKA_SEED_S if spec.abilities.has_real_servers else _MODEL_SEED_S
+    # A procedure's duration is only its limit.
+    length = 1 if spec.procedure else spec.duration_us / GENERATED_DURATION_US
+    rounds = math.inf if config.seeds == UNLIMITED else math.ceil(config.seeds / config.jobs)
+    return rounds * cost_s * (1 + length) / 2  # about half of a run is its start and its recovery
 
 
 def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig) -> Callable[[Campaign], None]:
@@ -136,8 +170,9 @@ def print_campaign(
     if (sweep := grid_of(campaign)) is not None:
         screen.listed("sweep", sweep.lines())
     if has_written_faults:
-        screen.listed("fault", totals.hit_lines(campaign.coverage.fault_roles), hang=2)
-        output.add_written_notes(screen, campaign.config.spec)
+        with screen.at_most(Shown.BACKGROUND):
+            screen.listed("fault", totals.hit_lines(campaign.coverage.fault_roles), hang=2)
+            output.add_written_notes(screen, campaign.config.spec)
     if output.is_brief(screen, _layout_of(campaign), campaign.conclusion().claims):
         if has_written_faults or campaign.config.spec.procedure:
             output.add_downtime_in_use(screen, campaign.downtime, cluster.times_divided_by)

@@ -124,7 +124,14 @@ def _as_released(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> 
     for breach in (breach for group in campaign.broken.by_flaw().values() for breach in group):
         rule = breach.violation.rule
         shrunk = smallest.get(rule) if shrunk_from.get(rule) is breach.outcome else None
-        groups.append(_of_breach(campaign, breach, f"{rule} ({breach.kind}; {cause_words(breach)})", shrunk))
+        groups.append(
+            _of_breach(
+                campaign,
+                breach,
+                f"{rule} ({'guarantee' if breach.kind is GUARANTEE else 'internal rule'}; {cause_words(breach)})",
+                shrunk,
+            )
+        )
     return groups
 
 

@@ -1,7 +1,7 @@
 """The output of `fencepost shrink`: progress, then the minimal failure.
 
 A *shrinker* repeats a failing run with fewer faults, operations and nodes, for as long as the same rule is broken.
-`Shrunk` is its result. The lines go to a `Screen`, which leaves out those of a low `Rank` if they do not fit.
+`Shrunk` is its result. The lines go to a `Screen`, which leaves out the less important ones if they do not fit.
 """
 
 from collections.abc import Callable, Mapping
@@ -9,6 +9,7 @@ from functools import partial
 
 from fencepost.harness.judging.shrinking.shrinker import Shrinker, Shrunk, Size
 from fencepost.harness.results.analysis.baseline.patch import finding_rows
+from fencepost.harness.results.runs.result import cluster_of
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.failure import FailureSummary
@@ -61,6 +62,7 @@ def sizes(before: Size, after: Size) -> str:
 def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
     """Print the minimal failure."""
     screen = Screen(verbose=verbose)
+    screen.fit()
     screen.heading(
         ("INVALID", output.COLOURS["invalid"]),
         f"  {shrunk.rule}",
@@ -69,6 +71,7 @@ def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
     (failure := failure_of(shrunk)).add_to(screen)
     for label, lines in finding_rows(failure.violation.kafka_findings):
         screen.listed(label, lines, hang=2)
+    output.add_header(screen, cluster_of(shrunk.result))
     screen.show()
 
 
@@ -108,8 +111,8 @@ def _add_size(shrunk: Shrunk, screen: Screen) -> None:
     elif not shrunk.finished:
         screen.listed("shrunk", ["the time limit was reached: a larger --budget may give less"], style="yellow")
     nodes = f"{shape_words(spec.mode, spec.shape)}, {count(spec.shape.clients, 'client')}"
-    screen.listed("shrunk", [nodes + (", constant latencies" if spec.steady else "")])
-    screen.listed("faults", schedule_lines(shrunk.result.spec.schedule), hang=2)
+    screen.listed("shrunk", [nodes + (", constant latencies" if spec.steady else "")], Shown.BACKGROUND)
+    screen.listed("faults", schedule_lines(shrunk.result.spec.schedule), Shown.USEFUL, hang=2)
     operations = spec.operations
     lines = [
         f"{rounded_duration(operation.at_us)}: client {operation.client}: {operation.f}{_rest(operation)}"

@@ -28,14 +28,15 @@ from fencepost.harness.results.analysis.causes.candidates import Candidates, not
 from fencepost.harness.results.analysis.causes.chain import Cause, StepChain
 from fencepost.harness.results.analysis.causes.contrast import PassingRun, unmatched
 from fencepost.harness.results.analysis.causes.exchanges import Exchanges
-from fencepost.harness.results.analysis.causes.in_force import faults_in_force
+from fencepost.harness.results.analysis.causes.in_force import effects_on, faults_in_force
 from fencepost.harness.results.analysis.causes.ranking import rank
 from fencepost.harness.results.analysis.causes.scope import Closeness, Scope
 from fencepost.harness.results.analysis.causes.situation import situation
-from fencepost.harness.results.analysis.causes.steps import Wording, choose
+from fencepost.harness.results.analysis.causes.steps import Wording, choose, up_to_last_change
 from fencepost.harness.results.analysis.causes.trace import Message, Trace
 from fencepost.harness.results.analysis.facts.remarks import MALFORMED
 from fencepost.harness.results.analysis.history_index import HistoryIndex
+from fencepost.harness.results.analysis.outages.measurement import RoleChange, availability
 from fencepost.harness.results.analysis.sentences import event_sentence
 from fencepost.harness.results.violations.explanation import Divergence, ExplanationStep, Situation
 from fencepost.harness.results.violations.reported import ReportedViolation
@@ -76,6 +77,13 @@ class Causes:
     def _exchanges(self) -> Exchanges | None:
         return None if self._trace is None else Exchanges(self.history_index, self._trace)
 
+    @cached_property
+    def _role_changes(self) -> list[RoleChange]:
+        try:
+            return availability(self.history_index, self.history_index.end_us).changes
+        except MALFORMED:
+            return []
+
     def scope(self, violation: ReportedViolation) -> Scope:
         """Return the partitions, groups and nodes that a violation is about."""
         indexes = list(violation.events)
@@ -99,9 +107,12 @@ class Causes:
             if _is_about_step(violation):
                 return self._of_procedure(violation, needed or {})
             scope = self.scope(violation)
-            ranked = rank(Candidates(self.history_index, scope, self._exchanges), passing, needed or {})
+            effects = effects_on(self.history_index, scope, self._role_changes)
+            ranked = rank(Candidates(self.history_index, scope, self._exchanges), passing, needed or {}, effects)
             # The experiments list the faults too, so these take fewer of the steps.
             chosen = choose(ranked, max_faults=2 if needed else 3)
+            if scope.is_overdue and scope.partitions:
+                chosen = up_to_last_change(chosen)
             steps = Wording(self.history_index, scope, self._exchanges).steps(chosen)
             return self.with_faults(self._with_decision(steps, scope, overrides), needed or {})
         except MALFORMED:
@@ -170,9 +181,11 @@ class Causes:
             return None
 
     def faults(self, violation: ReportedViolation) -> list[str]:
-        """Describe the faults that were in force for a violation's partition; none if an event is malformed."""
+        """Describe the faults that matter to a violation, the most telling first; none if an event is malformed."""
         try:
-            return list(map(self.history_index.fault_words, faults_in_force(self.history_index, self.scope(violation))))
+            scope = self.scope(violation)
+            effects = effects_on(self.history_index, scope, self._role_changes)
+            return list(map(self.history_index.fault_words, faults_in_force(self.history_index, scope, effects)))
         except MALFORMED:
             return []
 

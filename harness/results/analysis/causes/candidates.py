@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from fencepost.harness.results.analysis.causes.exchanges import Exchanges
 from fencepost.harness.results.analysis.causes.messages import error_of, is_late
+from fencepost.harness.results.analysis.causes.probes import is_probe, is_probing
 from fencepost.harness.results.analysis.causes.scope import Closeness, Scope
 from fencepost.harness.results.analysis.causes.trace import Message
 from fencepost.harness.results.analysis.facts.remarks import remarks_on
@@ -131,7 +132,14 @@ class Candidates:
         self._found: dict[int | tuple[Message, bool], Candidate] = {}
 
     def __iter__(self) -> Iterator[Candidate]:
-        return iter(self._found.values())
+        return (candidate for candidate in self._found.values() if not self._only_looks(candidate))
+
+    def _only_looks(self, candidate: Candidate) -> bool:
+        """Whether it is one of Fencepost's probes. The probe that a server answered wrongly is still a step."""
+        if candidate.event is None:
+            return candidate.message is not None and is_probing(candidate.message)
+        is_at_fault = candidate.event is self.scope.harm or (candidate.is_traced and not self.scope.is_overdue)
+        return not is_at_fault and is_probe(self.history_index.header, candidate.event)
 
     def ranked(self) -> list[Candidate]:
         """Return the possible causes, the highest score first."""

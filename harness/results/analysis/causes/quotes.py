@@ -2,6 +2,8 @@
 
 A line qualifies if it is near a step, and names one of the violation's partitions, groups or transactional ids. Of
 those, the best name both a partition and a group or an id, are rare in this run, or warn.
+
+The most frequent errors and warnings about the same objects are quoted too, whenever they were logged.
 """
 
 import re
@@ -9,13 +11,14 @@ from collections import Counter
 from collections.abc import Sequence
 
 from fencepost.harness.results.analysis.causes.scope import Scope
-from fencepost.harness.results.violations.explanation import ExplanationStep, LogLine, Quote
+from fencepost.harness.results.violations.explanation import ExplanationStep, FrequentLine, LogLine, Quote
 from fencepost.harness.runtime.text.words import NodeNames
 
 #: A line that is further from a step is usually about other work.
 _NEAR_US = 50_000
 #: More quotes would hide the steps. Without the second limit, one step could get them all.
 _MOST_LINES, _MOST_OF_STEP = 4, 2
+_MOST_KINDS = 3
 #: Longer lines are cut. They print whole objects, which also makes them less likely to be chosen.
 _MOST_LETTERS = 300
 #: The names of partitions, ids and numbers, in which the lines of one statement differ.
@@ -32,7 +35,7 @@ def quotes(
 ) -> list[Quote]:
     """Return the quotes in time order. frequency: the `statement_counts` of the lines."""
     kinds = scope.partitions, [key for key in scope.keys if key not in scope.partitions]
-    patterns = [re.compile(rf"(?<![\w.-])({'|'.join(map(re.escape, keys))})(?![\w-])") for keys in kinds if keys]
+    patterns = [_pattern_of(keys) for keys in kinds if keys]
     scored: list[tuple[float, int, int]] = []
     for position, line in enumerate(lines if steps else ()):
         distance_us, number = min((abs(step.time_us - line.time_us), number) for number, step in enumerate(steps, 1))
@@ -53,6 +56,29 @@ def quotes(
     return [_quote(lines[position], number, names) for position, number in sorted(chosen.values())]
 
 
+def frequent_lines(lines: Sequence[LogLine], scope: Scope, names: NodeNames) -> list[FrequentLine]:
+    """Return the commonest kinds of ERROR and then of WARN line up to a violation, each with its first line.
+
+    A line counts if it names one of the violation's partitions, topics, groups or ids; without any, if its node is one
+    of the violation's.
+    """
+    pattern = _pattern_of([*scope.keys, *sorted(scope.topics)]) if scope.keys else None
+    kinds: dict[str, list[LogLine]] = {}
+    for line in lines:
+        is_complaint = 0 <= line.time_us <= scope.time_us and line.text.startswith(("ERROR", "WARN"))
+        if is_complaint and (pattern.search(_in_one_line(line)) if pattern else line.node in scope.nodes):
+            kinds.setdefault(_statement(line), []).append(line)
+    ordered = sorted(kinds.values(), key=lambda same: (same[0].text.startswith("WARN"), -len(same)))
+    return [
+        FrequentLine(len(same), same[0].time_us, names(same[0].node), _shortened(same[0]))
+        for same in ordered[:_MOST_KINDS]
+    ]
+
+
+def _pattern_of(keys: Sequence[str]) -> re.Pattern[str]:
+    return re.compile(rf"(?<![\w.-])({'|'.join(map(re.escape, keys))})(?![\w-])")
+
+
 def _statement(line: LogLine) -> str:
     """Return what the lines of one logging statement have in common."""
     return _VARYING.sub("", line.text[: _MOST_LETTERS // 2])[: _MOST_LETTERS // 5]
@@ -63,8 +89,10 @@ def _in_one_line(line: LogLine) -> str:
     return " ".join(line.text.partition("\n\tat ")[0].split())
 
 
-def _quote(line: LogLine, step: int, names: NodeNames) -> Quote:
+def _shortened(line: LogLine) -> str:
     text = _in_one_line(line)
-    return Quote(
-        step, line.time_us, names(line.node), text if len(text) <= _MOST_LETTERS else f"{text:.{_MOST_LETTERS}}..."
-    )
+    return text if len(text) <= _MOST_LETTERS else f"{text:.{_MOST_LETTERS}}..."
+
+
+def _quote(line: LogLine, step: int, names: NodeNames) -> Quote:
+    return Quote(step, line.time_us, names(line.node), _shortened(line))

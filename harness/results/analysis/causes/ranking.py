@@ -16,6 +16,7 @@ from fencepost.harness.results.analysis.causes.candidates import (
     weight_of,
 )
 from fencepost.harness.results.analysis.causes.contrast import PassingRun, repetitions, unmatched
+from fencepost.harness.results.analysis.causes.in_force import Effect
 from fencepost.harness.results.analysis.causes.origins import Origins
 from fencepost.harness.results.analysis.causes.request_scores import RequestScores
 from fencepost.harness.results.analysis.causes.scope import Closeness
@@ -25,7 +26,7 @@ from fencepost.harness.results.analysis.history_index import (
     EXCHANGES,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import FAULT, OBSERVE, Event
+from fencepost.histories.event import FAULT, INFO, OBSERVE, OK, Event
 
 #: Routine events that only repeat what others say.
 _UNREMARKABLE = EXCHANGES | {"raft-append", "raft-fetch", "metadata-applied", "authorised", "zk-append", "zk-apply"}
@@ -44,7 +45,7 @@ _IN_NO_PASSING_RUN = 1.5
 _BACKGROUND, _REPEATED = 0.3, 0.5
 #: The score of a fault on the scope. One that the violation is known to need has a minimum, and less on top of that.
 _FAULT, _NEEDED_FAULT_MINIMUM, _NEEDED_FAULT = 5.5, 4, 2
-#: A fault's score is multiplied by this for each later fault.
+#: Among faults that did the same to the scope, the later one wins: this is the factor for each later fault.
 _FAULT_DECAY = 0.97
 #: The bonus of the moment next to the onset, and its factor for each further moment.
 _RECENT, _RECENT_DECAY = 3.0, 0.7
@@ -56,17 +57,20 @@ _NAMED_TIME_US, _ONSET_US, _MOMENT_US = 500, 1_000, 20_000
 _SETTLED_US = 500_000
 
 
-def rank(candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[int, bool]) -> list[Candidate]:
+def rank(
+    candidates: Candidates, passing: Sequence[PassingRun], needed: Mapping[int, bool], effects: Mapping[int, Effect]
+) -> list[Candidate]:
     """Score the events and messages that may have caused a violation. Return them, the likeliest first.
 
     passing: variations of the run that pass.
     needed: for each fault that was left out in an experiment, whether the violation needs it.
+    effects: what faults did to the violation's partitions, by the index of their events.
     """
     scope = candidates.scope
     events = [event for event in candidates.history_index.events if event.index < scope.end and event.type != FAULT]
     _add_changes(candidates, events)
     _add_routine(candidates, events)
-    _add_faults(candidates, needed)
+    _add_faults(candidates, needed, effects)
     if candidates.exchanges is not None:
         RequestScores(candidates, candidates.exchanges).add_all()
     elif scope.is_overdue:
@@ -154,17 +158,22 @@ def _add_routine(candidates: Candidates, events: Sequence[Event]) -> None:
         candidates.of_event(event)
 
 
-def _add_faults(candidates: Candidates, needed: Mapping[int, bool]) -> None:
+def _add_faults(candidates: Candidates, needed: Mapping[int, bool], effects: Mapping[int, Effect]) -> None:
     scope = candidates.scope
     faults = [fault for fault in candidates.history_index.faults if fault.time_us <= scope.last_us]
     for age, fault in enumerate(reversed(faults)):
-        if fault.fault is None or fault.fault not in needed:
-            score = _FAULT * scope.closeness(fault)
-        elif needed[fault.fault]:
-            score = _NEEDED_FAULT_MINIMUM + _NEEDED_FAULT * scope.closeness(fault)
+        decay, effect = _FAULT_DECAY**age, effects.get(fault.index)
+        if fault.fault is not None and fault.fault in needed:
+            score = (
+                (_NEEDED_FAULT_MINIMUM + _NEEDED_FAULT * scope.closeness(fault)) * decay if needed[fault.fault] else 0
+            )
+        elif effect is Effect.DESTROYED_DATA:
+            score = _FAULT + _LINKED
+        elif effect is Effect.MOVED_ROLE:
+            score = _FAULT + decay
         else:
-            score = 0
-        candidates.add_fault(fault, score * _FAULT_DECAY**age)
+            score = _FAULT * scope.closeness(fault) * decay
+        candidates.add_fault(fault, score)
 
 
 def _add_repeated_errors(candidates: Candidates, events: Sequence[Event]) -> None:
@@ -211,10 +220,19 @@ def _trace(candidates: Candidates) -> None:
             path[0] for path in paths if (path[0].node, path[0].time_us) != (paths[0][0].node, paths[0][0].time_us)
         ]
         traced += [*paths[0][:2], *others[:1], *origins.between(evidence[0], evidence[-1])]
+    if scope.is_about_reassignment:
+        traced += map(candidates.of_event, _last_reassignments(candidates))
     for candidate in traced:
         candidate.is_traced = True
     for candidate in dict.fromkeys([*traced, *(cause for path in paths for cause in path)]):
         candidate.score += _LINKED
+
+
+def _last_reassignments(candidates: Candidates) -> list[Event]:
+    """Return the request that began the scope's last move of replicas, and the one that changed it."""
+    scope = candidates.scope
+    requests = (event for event in candidates.history_index.events[: scope.end] if isinstance(event, ev.Reassign))
+    return [event for event in requests if event.key in scope.partitions and event.type in (OK, INFO)][-2:]
 
 
 def _prefer_origins(candidates: Candidates) -> None:

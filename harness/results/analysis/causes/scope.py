@@ -116,6 +116,7 @@ class Scope:
     """The partitions, groups and nodes of one violation.
 
     is_overdue: something did not happen in time.
+    is_about_reassignment: a move of replicas went wrong.
     evidence: the events that the checker has cited.
     has_coordinator: one of its keys is a group or a transactional id.
     last_us, end: the time of the last event that can be a cause, and the index after it.
@@ -136,6 +137,7 @@ class Scope:
         is_loss = any(isinstance(event, ev.Produce | ev.ProduceAnswered) for event in evidence)
         is_at_end = any(isinstance(event, ev.QuietEnd) for event in evidence)
         self.is_overdue = bool(_DEADLINE.search(violation.rule)) or (is_at_end and not is_loss)
+        self.is_about_reassignment = "Reassignment" in violation.rule
         self.last_us = self.time_us - (1 if self.is_overdue else 0)
         self.end = next(
             (event.index + 1 for event in reversed(history_index.events) if event.time_us <= self.last_us), 0

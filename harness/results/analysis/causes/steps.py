@@ -129,6 +129,18 @@ def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]
     return sorted(steps, key=lambda step: (step[0].time_us, step[0].position))
 
 
+def up_to_last_change(steps: list[list[Candidate]]) -> list[list[Candidate]]:
+    """Leave out the last steps as far as they are ordinary, and came after the partition had got stuck."""
+
+    def is_ordinary(candidate: Candidate) -> bool:
+        is_nearby = candidate.event is not None and candidate.closeness < Closeness.IN_SCOPE
+        return is_nearby and not (candidate.is_traced or candidate.remarks or _is_fault(candidate))
+
+    return steps[
+        : max((number for number, step in enumerate(steps, 1) if not all(map(is_ordinary, step))), default=None)
+    ]
+
+
 def _novelty(other: Candidate, chosen: Candidate) -> float:
     """Return the factor for a possible cause's score: 1 if it is new, and less if it repeats a chosen step."""
     is_retry = _has_retry(chosen.remarks)

@@ -134,13 +134,18 @@ def append(history_index: HistoryIndex, event: ev.LogAppend) -> Iterator[Remark]
 
 
 def _is_committed(history_index: HistoryIndex, state: ev.TxnStateWritten, before: int) -> bool:
-    """A history of whole Kafka shows a high watermark only some time after the write that it has completed."""
-    answers = history_index.earlier(before, ev.ProduceAnswered, key=state.partition)
-    if history_index.header.is_real_kafka and any(
-        one > state and one.end_offset > state.record_offset for one in answers
-    ):
+    """Whole Kafka shows a high watermark only later, so there a member of the ISR must be seen to lack the record."""
+    if history_index.logs(state.partition).at(before).committed.end > state.record_offset:
         return True
-    return history_index.logs(state.partition).at(before).committed.end > state.record_offset
+    if not history_index.header.is_real_kafka:
+        return False
+    answers = history_index.earlier(before, ev.ProduceAnswered, key=state.partition)
+    if any(answer > state and answer.end_offset > state.record_offset for answer in answers):
+        return True
+    appends = takewhile(lambda append: append > state, history_index.earlier(before, ev.LogAppend, key=state.partition))
+    holders = {append.node for append in appends if append.base_offset + len(append.records) > state.record_offset}
+    leader = history_index.replicas(state.partition).at(before).get(state.node)
+    return leader is not None and leader.leads and {state.node, *holders}.issuperset(leader.isr)
 
 
 def missing_marker(history_index: HistoryIndex, event: ev.LogAppend) -> Iterator[Remark]:

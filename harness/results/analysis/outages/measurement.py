@@ -42,6 +42,7 @@ CONTROLLER, LEADER, WRITES, COORDINATOR, CLIENTS = SERVICES
 SHORTEST_US = 20_000
 #: Used in place of a setting while a new coordinator is still loading its groups.
 _LOADING = "loading"
+_LAG_TIME = "replica.lag.time.max.ms"
 _OF_CONTROLLERS = (*CLAIM_EVENTS, ev.RaftVoters, ev.RaftHighWatermark, ev.MigrationState, *ROLLBACK_EVENTS)
 _OF_FAULTS = (ev.Injected, ev.Heal, ev.EndedEarly)
 
@@ -54,9 +55,10 @@ class Outage:
     key: the topic-partition; None for the controller.
     ended: False if the outage lasted to the end of the run.
     fault: the kind of the fault that caused it, or else the step of a procedure, such as "step 2 (restart 1)". None if
-        no fault has hit the nodes involved, and no step had begun.
-    setting: the property that determines its length, as `name=value`; None if it lasts until the nodes return.
+        no fault had just hit the nodes involved, and no step had begun.
+    setting: the property that determined its length, as `name=value`; None unless the history shows that.
     until_back: in a procedure, too few replicas ran for a write, so no failover could end it.
+    is_cut_off: the leader ran and kept its session all the time, but no client could reach it.
     """
 
     what: str
@@ -67,6 +69,7 @@ class Outage:
     fault: str | None
     setting: str | None
     until_back: bool = False
+    is_cut_off: bool = False
 
     @property
     def length_us(self) -> int:
@@ -137,9 +140,9 @@ def _observed(
 
 
 def _cause_of(stall: Stall, timeline: Timeline, reach: Reachability) -> str | None:
-    """Return the kind of a fault during a stall: at a replica or the client, or else at another server.
+    """Return the kind of a fault during a stall: at a replica or the client, or else in the control plane.
 
-    Without one, return a procedure's last step, or else the latest fault before the stall.
+    Without one, return a procedure's last step, or else a fault that had just ended at a node that was needed.
     """
     header, began = timeline.header, stall.first.index
     replicas = timeline.replicas(stall.key).at(began) if stall.key else {}
@@ -147,13 +150,14 @@ def _cause_of(stall: Stall, timeline: Timeline, reach: Reachability) -> str | No
     nodes.append(client_of(header, stall.first))
     later = [fault for fault in timeline.faults if began < fault.index < stall.last.index]
     moments = [(began, stall.from_us), *((fault.index, fault.time_us) for fault in later)]
-    for needed in (nodes, [timeline.controller.at(began).node, *header.servers]):
+    control_plane = [timeline.controller.at(began).node, *header.controllers, *header.zookeepers]
+    for needed in (nodes, control_plane):
         for index, time_us in moments:
             reach.move_to(index, time_us)
             if kind := reach.fault_at(needed, time_us):
                 return kind
     reach.move_to(began, stall.from_us)
-    return _last_step(timeline, began) or reach.latest_fault_at(nodes) or reach.latest_fault_at(header.servers)
+    return _last_step(timeline, began) or reach.recent_fault_at(nodes if stall.key else control_plane, stall.from_us)
 
 
 def _last_step(timeline: Timeline, index: int) -> str | None:
@@ -218,6 +222,8 @@ class _Observer:
         #: Both are by (service, partition): the services that have ever worked, and the outages that have not ended.
         self._served: set[tuple[str, str | None]] = set()
         self._open: dict[tuple[str, str | None], Outage] = {}
+        #: For each of these, who had the service's roles when it began.
+        self._holders: dict[tuple[str, str | None], frozenset[tuple[str, int | None]]] = {}
         self._found: list[Outage] = []
         self.changes: list[RoleChange] = []
         self._asked_to_delete: set[str | None] = set()
@@ -233,7 +239,7 @@ class _Observer:
         self._wait_until(end_us)
         for outage in self._open.values():
             outage.until_us, outage.ended = end_us, False
-            if ".ms=" in (outage.setting or ""):
+            if self._timeout_us(outage) is not None:
                 outage.setting = None  # No timeout has ended it.
         count = int(self._properties.get("offsets.topic.num.partitions", 50))
         with_groups = {
@@ -405,8 +411,9 @@ class _Observer:
         if serving := list(filter(self._serves, partition.leaders)):
             partition.led = serving[-1]
         nodes = (partition.led, *gone)
-        takes_over = None if serving else self._failover_setting(name, partition)
-        self._record(LEADER, name, bool(serving), nodes, takes_over)
+        is_cut_off = not serving and any(map(self._keeps_session, partition.leaders[-1:]))
+        takes_over = None if serving or is_cut_off else self._failover_setting(name, partition)
+        self._record(LEADER, name, bool(serving), nodes, takes_over, is_cut_off)
         blocked = [self._blocks_writes(name, leader) for leader in serving]
         can_commit = None in blocked
         blocks_newest = blocked[-1] if blocked else None
@@ -417,7 +424,7 @@ class _Observer:
             outage.until_back |= sum(map(self._reach.runs, assigned)) < min(min_isr, len(assigned))
         if name.startswith(OFFSETS_TOPIC):
             works = any(replica.is_coordinator and self._serves(node) for node, replica in partition.replicas.items())
-            self._record(COORDINATOR, name, works, nodes, _LOADING if serving else takes_over)
+            self._record(COORDINATOR, name, works, nodes, _LOADING if serving else takes_over, is_cut_off)
 
     def _blocks_writes(self, name: str, leader: int) -> tuple[list[int], str | None] | None:
         """Return the replicas and the setting that prevent a leader from committing; None if it can commit."""
@@ -431,8 +438,13 @@ class _Observer:
             return [*missing, *(replica for replica in assigned if replica not in isr)], "min.insync.replicas"
         if not missing:
             return None
+        if all(
+            member in partition.replicas and partition.replicas[member].role and self._keeps_session(member)
+            for member in missing
+        ):
+            return missing, _LAG_TIME
         # The shorter of two timeouts removes an unresponsive replica from the ISR.
-        timeouts = self._session_timeout, "replica.lag.time.max.ms"
+        timeouts = self._session_timeout, _LAG_TIME
         return missing, min(timeouts, key=lambda name: float(self._properties.get(name, "inf")))
 
     def _isr_of(self, name: str, leader: int, own: Replica) -> Sequence[int]:
@@ -454,6 +466,12 @@ class _Observer:
             return False
         return reach.connected(leader, member) and replica.epoch <= partition.replicas[leader].epoch
 
+    def _keeps_session(self, broker: int) -> bool:
+        """Whether a broker runs, and reaches the nodes that would end its session."""
+        header, active = self._header, self._controller.node
+        keepers = header.zookeepers if self._controller.on_zookeeper else header.voters if active is None else [active]
+        return any(self._reach.connected(broker, keeper) for keeper in keepers)
+
     @property
     def _session_timeout(self) -> str:
         return "zookeeper.session.timeout.ms" if self._controller.on_zookeeper else "broker.session.timeout.ms"
@@ -471,7 +489,13 @@ class _Observer:
         return None
 
     def _record(
-        self, what: str, key: str | None, works: bool, nodes: Iterable[int | None], setting: str | None
+        self,
+        what: str,
+        key: str | None,
+        works: bool,
+        nodes: Iterable[int | None],
+        setting: str | None,
+        is_cut_off: bool = False,
     ) -> None:
         """Close the outage of a service if it works. Otherwise open one, or update the open one.
 
@@ -485,18 +509,46 @@ class _Observer:
             if outage is not None:
                 del self._open[service]
                 outage.until_us = self._now_us
+                if not self._has_setting_acted(outage, self._holders.pop(service)):
+                    outage.setting = None
                 self._found.append(outage)
         elif outage is not None:
             # The latest obstacle counts. Example: writes wait for a replica to leave the ISR, which is then too small.
             outage.setting = outage.setting if setting == _LOADING else self._with_value(setting, key)
+            outage.is_cut_off &= is_cut_off
         elif service in self._served:
+            self._holders[service] = self._holders_of(key)
             nodes = list(nodes)
             fault = self._reach.fault_at(nodes, self._now_us)
             decides = None if fault is None or setting == _LOADING else self._with_value(setting, key)
-            fault = fault or _last_step(self._timeline, self._index) or self._reach.latest_fault_at(nodes)
+            fault = fault or _last_step(self._timeline, self._index) or self._reach.recent_fault_at(nodes, self._now_us)
             self._open[service] = Outage(
-                what, key, self._now_us, self._now_us, ended=True, fault=fault, setting=decides
+                what, key, self._now_us, self._now_us, ended=True, fault=fault, setting=decides, is_cut_off=is_cut_off
             )
+
+    def _holders_of(self, key: str | None) -> frozenset[tuple[str, int | None]]:
+        """Return the controller's epoch, or a partition's leader and the members of its ISR."""
+        if key is None:
+            return frozenset({("epoch", self._controller.epoch)})
+        latest = self._partitions[key].latest
+        leader = None if latest.start is None else latest.start.node
+        isr = latest.isr if leader is None else self._isr_of(key, leader, latest)
+        return frozenset({("leader", leader), *(("isr", member) for member in isr)})
+
+    def _has_setting_acted(self, outage: Outage, holders: frozenset[tuple[str, int | None]]) -> bool:
+        """A timeout has ended an outage only if a node lost its role, after about that time.
+
+        The timeout counts from the last heartbeat or fetch, which was before the outage began.
+        """
+        timeout_us = self._timeout_us(outage)
+        return timeout_us is None or (
+            not holders <= self._holders_of(outage.key) and 2 * outage.length_us >= timeout_us
+        )
+
+    def _timeout_us(self, outage: Outage) -> float | None:
+        """Return the value of an outage's setting in the run's own time, or None if that is no timeout."""
+        name = (outage.setting or "").partition("=")[0]
+        return float(self._properties.get(name, 0)) * 1_000 if name.endswith(".ms") else None
 
     def _with_value(self, setting: str | None, key: str | None) -> str | None:
         if setting is None:

@@ -1,6 +1,6 @@
 """The times in which the simulated clients' operations failed or got no answer, whatever the servers' roles were."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -82,6 +82,8 @@ def _attempts(timeline: Timeline, events: Sequence[Event]) -> dict[str | None, l
         invocation = invoked.pop(event.process, None)
         if invocation is None or (event.type != OK and event.error not in _UNAVAILABLE):
             continue
+        if event.type != OK and _is_futile(timeline, invocation, event, deleted):
+            continue
         if isinstance(invocation, ev.Produce):
             if not invocation.acks or topic_of(invocation.key) in deleted:
                 continue
@@ -95,6 +97,24 @@ def _attempts(timeline: Timeline, events: Sequence[Event]) -> dict[str | None, l
         if _has_run(timeline, client_of(header, invocation), invocation, event):
             found.setdefault(key, []).append(_Attempt(invocation, event))
     return found
+
+
+def _is_futile(timeline: Timeline, invocation: Event, completion: Event, deleted: Container[str]) -> bool:
+    """Whether a healthy cluster would have refused the request too, so that its failure is no downtime.
+
+    deleted: the topics that a client has asked to delete.
+    """
+
+    def start_of(partition: str) -> Event | None:
+        return timeline.last(completion.index, ev.LeaderStart, ev.LeaderSeen, key=partition)
+
+    if isinstance(invocation, ev.CommitOffsets):
+        return any(start_of(name) is None or topic_of(name) in deleted for name in invocation.offsets or ())
+    if not isinstance(invocation, ev.Produce):
+        return False
+    start = timeline.last(completion.index, ev.LeaderStart, key=invocation.key)
+    lacks_replicas = start is not None and (start.min_isr or 1) > len(start.replicas)
+    return start_of(invocation.key) is None or (lacks_replicas and completion.error == "NOT_ENOUGH_REPLICAS")
 
 
 def client_of(header: Header, operation: Event) -> int:

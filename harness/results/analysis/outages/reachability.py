@@ -109,11 +109,13 @@ class Reachability:
                     return next((fault for fault in reversed(active) if not _only_delays(fault)), active[0]).f
         return None
 
-    def latest_fault_at(self, nodes: Iterable[int | None]) -> str | None:
-        """Return the kind of the latest fault so far at one of the nodes, even if it has ended."""
-        faults = (fault for node in nodes if node is not None for fault, _ in self._faults.get(node, ()))
-        earlier = [fault for fault in faults if fault.index <= self._index]
-        return max(earlier, key=lambda fault: (not _only_delays(fault), fault.index)).f if earlier else None
+    def recent_fault_at(self, nodes: Iterable[int | None], now_us: int) -> str | None:
+        """Return the kind of the latest fault at one of the nodes that has ended at most a session timeout ago."""
+        timing = self._timeline.header.timing
+        session_us = max(timing.get("broker_session_timeout_us", 0), timing.get("zookeeper_session_timeout_us", 0))
+        faults = (entry for node in nodes if node is not None for entry in self._faults.get(node, ()))
+        recent = [fault for fault, end_us in faults if fault.index <= self._index and now_us <= end_us + session_us]
+        return max(recent, key=lambda fault: (not _only_delays(fault), fault.index)).f if recent else None
 
 
 def _only_delays(fault: Injected) -> bool:

@@ -14,6 +14,7 @@ from fencepost.harness.results.analysis.outages.measurement import (
     WRITES,
     Outage,
 )
+from fencepost.harness.runtime.text.fault_words import kind_words
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -23,12 +24,13 @@ from fencepost.histories.text.durations import rough_duration
 #: service -> (its label, the sentence for one outage)
 _WORDS = {
     CONTROLLER: ("controller", "there was no active controller for {time}"),
-    LEADER: ("leaders", "{key} had no leader for {time}"),
+    LEADER: ("leaders", "{key} had no leader{reachable} for {time}"),
     WRITES: ("acks=all", "{key} could not commit acks=all writes for {time}"),
-    COORDINATOR: ("groups", "the groups of {key} had no coordinator for {time}"),
+    COORDINATOR: ("groups", "the groups of {key} had no coordinator{reachable} for {time}"),
     CLIENTS: ("as clients saw", "requests for {key} failed or got no answer for {time}"),
 }
-#: The fault name for outages that no fault caused.
+CUT_OFF_WORDS = " that clients could reach"
+#: In JSON and tables, the fault name for outages whose cause the history does not show.
 NO_FAULT = "no fault"
 #: Beyond this many different lengths for one service and fault, they are rounded down to three digits.
 _MOST_LENGTHS = 6000
@@ -160,7 +162,9 @@ class Downtime:
             what: {
                 **service.lengths.to_data(),
                 "worst": {
-                    name: value for name, value in asdict(service.worst).items() if name not in ("what", "until_back")
+                    name: value
+                    for name, value in asdict(service.worst).items()
+                    if name not in ("what", "until_back") and (name != "is_cut_off" or value)
                 },
                 "by_fault": {fault: lengths.to_data() for fault, lengths in service.by_fault.items()},
             }
@@ -203,13 +207,13 @@ class Downtime:
 def outage_words(outage: Outage, times: int, with_cause: bool = True) -> str:
     """Describe an outage: "orders-0 had no leader for 0.9 s (kill, broker.session.timeout.ms=900)"."""
     time = rough_duration(outage.length_us * times)
-    why = ", ".join(text for text in (outage.fault or NO_FAULT, outage.setting) if text)
+    why = ", ".join(text for text in (outage.fault and kind_words(outage.fault), outage.setting) if text)
     to_the_end = "" if outage.ended else ", until the run ended"
     if outage.ended and outage.until_back:
         to_the_end = ", until a broker was back"
-    return f"{_WORDS[outage.what][1].format(key=outage.key or 'the controller', time=time)}{to_the_end}" + (
-        f" ({why})" if with_cause else ""
-    )
+    reachable = CUT_OFF_WORDS if outage.is_cut_off else ""
+    sentence = _WORDS[outage.what][1].format(key=outage.key or "the controller", time=time, reachable=reachable)
+    return sentence + to_the_end + (f" ({why})" if with_cause and why else "")
 
 
 def start_notes(header: Header, events: Iterable[Event]) -> list[str]:

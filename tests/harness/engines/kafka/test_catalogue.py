@@ -8,10 +8,12 @@ import json
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from io import StringIO
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
+from oracles.explanations import assert_explained, assert_fits_screen
 from suite.command_line import Command, in_process
 from suite.documents import DOCS
 from suite.prerequisites import providing
@@ -19,7 +21,12 @@ from suite.prerequisites import providing
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.judging import explanation
+from fencepost.harness.results.report.writing import stored_run
 from fencepost.harness.results.runs.on_real_brokers import release_for
+from fencepost.harness.results.runs.server_logs import stored_lines
+from fencepost.harness.results.terminal.output import add_commands, add_header, add_verdict
+from fencepost.harness.results.terminal.screen import Screen
+from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.spec.obstacles.virtual_obstacles import virtual_obstacles
 from fencepost.harness.spec.schedules.bug_reproductions import FOLDER, bug_reproduction
 from fencepost.harness.spec.whole_kafka import WholeKafka
@@ -132,6 +139,18 @@ Report = dict[str, Any]
 
 def _events(report: Report) -> Sequence[Event]:
     return read_history(Path(report["run_directory"], "history.jsonl")).events
+
+
+def _assert_explained(data: Report) -> None:
+    if data["violations"]:
+        run = stored_run(Path(data["run_directory"]))
+        assert_explained(run.report, run.events, stored_lines(run.directory, run.header, run.report.digest))
+        screen = Screen(Printer(text := StringIO(), 100))
+        add_verdict(screen, run.report)
+        add_header(screen, run.report.run and run.report.run.cluster)
+        add_commands(screen, data["replay"], run.directory, has_failed=True)
+        screen.show()
+        assert_fits_screen(run.report, text.getvalue())
 
 
 def _has_busy_observer(report: Report) -> bool:
@@ -252,6 +271,7 @@ def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: st
     assert out, err
     report = json.loads(out)
     assert not [gap for gap in report["gaps"] if gap["kind"] == "crash"]
+    _assert_explained(report)
     if rule := (SHOWN | SHOWN_EARLIER | BROKEN_BY_OWN_SEED).get(name):
         assert report["verdict"] == "invalid", report["figures"]
         assert not [gap for gap in report["gaps"] if gap["kind"] == "environment"]
@@ -301,6 +321,7 @@ def test_whole_kafka_shows_a_flaw_only_with_all_its_steps(fencepost: Command, na
     _, out, err = fencepost(*command, "--json", *options)
     assert out, err
     report = json.loads(out)
+    _assert_explained(report)
     if is_control:
         assert report["verdict"] == control_verdict, (report["violations"], report["gaps"])
     if callable(harm):

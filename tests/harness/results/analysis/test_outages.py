@@ -127,7 +127,7 @@ def test_a_controller_without_a_majority_is_unavailable(history: HistoryBuilder)
     setting = "controller.quorum.fetch.timeout.ms=2000"
     assert history.outages() == [
         ("controller", None, 5, 7, "isolate", setting),
-        ("controller", None, 20, 24, "isolate", setting),
+        ("controller", None, 20, 24, "isolate", None),  # the fault has ended it, and no election
     ]
 
 
@@ -336,3 +336,45 @@ def test_on_whole_kafka_a_poll_shows_that_the_controller_has_shrunk_an_isr(isr, 
     history.reaches(1, 0, 0, (1, 2, 3))
     *_, blocked = (one for one in outages(history.header, history.events, shortest_us=0) if one.what == "writes")
     assert blocked.ended == has_ended
+
+
+def test_a_leader_that_only_clients_cannot_reach_waits_for_no_timeout(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.injects(5, "cut-roles", [1], 20, links=[[1, 1001]])
+    assert {outage[-1] for outage in history.outages()} == {None}
+    lines = OutageStats.of(outages(HEADER, history.recorder.events)).summary().lines(verbose=True)
+    assert "orders-0 had no leader that clients could reach for 20 s (network cut)" in lines
+
+
+def test_a_handover_long_before_the_session_timeout_is_not_its_work(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.kills(5, 1)
+    history.leads(6, 2, 1, [2, 3])
+    assert {outage[-1] for outage in history.outages()} == {None}
+
+
+def test_a_follower_that_keeps_its_session_leaves_the_isr_by_its_lag(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.observes(1, "follower-start", 2, "orders-0", {"topic_id": "t", "leader": 1}, leader_epoch=0)
+    history.injects(5, "link", [1], 50, links=[[1, 2], [2, 1]])
+    history.observes(36, "isr-changed", 1, "orders-0", {"topic_id": "t", "isr": [1, 3], "why": "answer"})
+    assert history.outages() == [("writes", "orders-0", 5, 36, "link", "replica.lag.time.max.ms=30000")]
+
+
+def test_a_fault_that_ended_long_ago_is_not_the_cause(history: HistoryBuilder) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.injects(2, "slow", [1], 1, links=[[1, 2]], latency_us=500)
+    history.observes(30, "follower-start", 1, "orders-0", {"topic_id": "t", "leader": 2}, leader_epoch=1)
+    history.leads(32, 2, 1, [1, 2, 3])
+    assert {outage[-2:] for outage in history.outages()} == {(None, None)}
+
+
+@pytest.mark.parametrize(("partition", "is_downtime"), [("orders-0", True), ("missing-0", False)])
+def test_a_commit_that_cannot_succeed_is_no_downtime(
+    history: HistoryBuilder, partition: str, is_downtime: bool
+) -> None:
+    history.leads(1, 1, 0, [1, 2, 3])
+    history.injects(1, "clock-skew", [2], 1)
+    history.recorder.client(2_000_000, INVOKE, "commit-offsets", 0, "billing", {"offsets": {partition: 1}})
+    history.recorder.client(11_000_000, "info", "commit-offsets", 0, "billing", None, "TIMED_OUT")
+    assert bool(history.outages()) == is_downtime

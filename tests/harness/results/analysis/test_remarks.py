@@ -71,3 +71,22 @@ def test_a_late_claim_of_an_older_epoch_is_no_takeover() -> None:
     history_index = HistoryIndex(Header.of({**HEADER, "controllers": [101, 102, 103]}), recorder.events)
     assert history_index.successor(103, 2) is None
     assert history_index.successor(103, 3) == recorder.events[2]
+
+
+@pytest.mark.parametrize("has_replicated", [True, False])
+def test_on_whole_kafka_a_decision_is_early_only_if_a_member_of_the_isr_lacks_it(has_replicated: bool) -> None:
+    recorder, log, epoch = Recorder(), "__transaction_state-0", {"leader_epoch": 0}
+    start = {"topic_id": "t", "isr": [1, 2], "replicas": [1, 2], "end_offset": 0, "high_watermark": 0}
+    batch = {"topic_id": "t", "base_offset": 0, "records": ["app"]}
+    state = {"partition": log, "partitions": ["orders-0"], "record_offset": 0, "state": "PrepareAbort"}
+    recorder.observe(0, "leader-start", 1, log, start, None, epoch)
+    recorder.observe(1, "log-append", 1, log, batch | {"role": "leader"}, None, epoch)
+    recorder.observe(1, "txn-state-written", 1, "app", state, None, {"producer_id": 0, "producer_epoch": 1})
+    if has_replicated:
+        recorder.observe(2, "log-append", 2, log, batch | {"role": "follower"}, None, epoch)
+    marker = {"role": "leader", "marker": ["ABORT", 0], "producer": [0, 1, -1]}
+    recorder.observe(3, "log-append", 2, "orders-0", batch | marker, None, epoch)
+    remarks = remarks_on(
+        HistoryIndex(Header.of({**HEADER, "target": "kafka"}), recorder.events), recorder.events[-1], ()
+    )
+    assert any("not yet committed" in remark.words for remark in remarks) != has_replicated

@@ -11,6 +11,7 @@ from fencepost.harness.results.analysis.coverage import coverage
 from fencepost.harness.results.analysis.skips import skip_counts, skipped_faults
 from fencepost.histories.recorder import Recorder, SkipReason, event_line
 from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.schedule.reading import parse_fault
 
 _SCHEDULE = [
     {"kind": "shutdown", "at": "1s", "duration": "2s", "target": "node 1"},
@@ -132,3 +133,24 @@ def test_nothing_is_printed_without_skipped_faults(fencepost: Command, tmp_path:
     path.write_text(json.dumps(_SCHEDULE[:1]))
     _, printed, _ = fencepost("run", "--seed", 1, "--schedule", path, "--duration", "4s", "--store", tmp_path / "store")
     assert not any(line.startswith("skipped") for line in printed.splitlines())
+
+
+@pytest.mark.parametrize(
+    ("target", "starts_s", "remark"),
+    [
+        ("leader orders-0", [4], "; orders-0 did not exist until 4.000 s"),
+        ("follower orders-0", [], "; orders-0 did not exist until the run ended"),
+        ("leader orders-0", [1, 4], "; orders-0 had no leader until 4.000 s"),
+        ("follower orders-0", [1], ""),
+    ],
+)
+def test_a_skipped_fault_says_when_its_target_came_to_exist(target: str, starts_s: list[int], remark: str) -> None:
+    recorder = Recorder()
+    for second in sorted([*starts_s, 3]):
+        if second == 3:
+            recorder.fault(3_000_000, "kill", None, {"fault": 0, "nodes": []}, "no node fits the target")
+        else:
+            recorder.observe(second * 1_000_000, "leader-start", 1, "orders-0", {}, None, {"leader_epoch": second})
+    fault = parse_fault({"kind": "kill", "at": "3s", "duration": "1s", "target": target}, "test")
+    (skip,) = skipped_faults([fault], recorder.events, 9_000_000, ended=True)
+    assert skip.why == f"no node fits the target{remark}"

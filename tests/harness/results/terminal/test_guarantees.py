@@ -117,7 +117,8 @@ def test_downtime_is_credited_to_a_fault_that_has_ended(
 ) -> None:
     options = ("--fault", "power-loss brokers at 5s for 2s", "--producer-property", "acks=all", "--duration", "10s")
     out = in_process(monkeypatch, capsys)("run", *options, "--store", tmp_path, "--verbose")[1]
-    assert ("(power-loss" in out, "(no fault)" in out) == (True, False)
+    assert "(power-loss" in out
+    assert not re.search(r"(?m)(had no|could not commit|got no answer) .* for [\d.]+ s$", out)
 
 
 def test_the_balance_says_which_records_came_after_the_final_read() -> None:

@@ -29,10 +29,10 @@ CUT = {
 @pytest.mark.parametrize(
     ("fault", "words"),
     [
-        (CUT, "cut-roles of the leader of payments-0 for 5.301 s (others: brokers)"),
+        (CUT, "network cut of the leader of payments-0 for 5.301 s (others: brokers)"),
         (
             {"kind": "kill", "remains": True, "target": {"role": "broker", "but": CUT["name"]}},
-            "kill of a broker other than the node of cut-roles at 2 s until the end",
+            "kill of a broker other than the node of network cut at 2 s until the end",
         ),
         (
             {
@@ -41,7 +41,7 @@ CUT = {
                 "delay_us": 20_000,
                 "target": {"role": "struck", "name": CUT["name"]},
             },
-            "slow-fsync of the node of cut-roles at 2 s for 0.00004 s (delay: 0.02 s)",
+            "slow-fsync of the node of network cut at 2 s for 0.00004 s (delay: 0.02 s)",
         ),
         ({"kind": "delete-topic", "duration_us": 0, "topic": "orders"}, "delete-topic (topic: orders)"),
     ],
