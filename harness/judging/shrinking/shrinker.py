@@ -26,6 +26,7 @@ from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import ReportedViolation, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.runtime.workers import Workers
+from fencepost.harness.spec.generated_cluster import release_of
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.validation import check_spec
 from fencepost.histories.errors import FencepostError, InputError
@@ -149,13 +150,17 @@ class CandidateRunner(Workers[CandidateSpec, FailedRun | None]):
 
 @dataclass(frozen=True, slots=True)
 class Size:
-    """The size of a failure: faults, client operations, nodes (without clients), duration and steps."""
+    """The size of a failure: faults, client operations, nodes (without clients), duration and steps.
+
+    release: a smaller run may lack the one that its seed had chosen.
+    """
 
     faults: int
     operations: int
     nodes: int
     duration_us: int
     steps: int = 0
+    release: str = field(default="", compare=False)
 
 
 def size_of(spec: RunSpec) -> Size:
@@ -165,7 +170,7 @@ def size_of(spec: RunSpec) -> Size:
     zookeepers = 0 if spec.mode == "kraft" else shape.zookeepers
     nodes = shape.brokers + controllers + zookeepers
     steps = len(spec.procedure.steps) if spec.procedure else 0
-    return Size(len(spec.schedule), len(spec.operations), nodes, spec.duration_us, steps)
+    return Size(len(spec.schedule), len(spec.operations), nodes, spec.duration_us, steps, release_of(spec))
 
 
 @dataclass(slots=True)

@@ -55,7 +55,7 @@ def skipped_faults(schedule: Sequence[Fault], events: Sequence[Event], heal_us: 
         return skipped
     begun = {event.fault for event in fault_events}
     never = [
-        SkippedFault(index, fault.kind, None, _untriggered_reason(fault, heal_us))
+        SkippedFault(index, fault.kind, None, _untriggered_reason(fault, schedule, heal_us))
         for index, fault in enumerate(schedule)
         if index not in begun
     ]
@@ -84,13 +84,18 @@ def _about_target(schedule: Sequence[Fault], skip: ev.Injected, events: Sequence
     return f"; {subject} " + ("until the run ended" if later is None else f"until {seconds(later.time_us)}")
 
 
-def _untriggered_reason(fault: Fault, heal_us: int) -> str:
+def _untriggered_reason(fault: Fault, schedule: Sequence[Fault], heal_us: int) -> str:
+    def named(name: str) -> str:
+        """The name of a generated fault means nothing to a reader."""
+        numbers = (number for number, other in enumerate(schedule) if other.name == name and other.is_generated)
+        return next((f"fault {number}" for number in numbers), repr(name))
+
     trigger = fault.at_point
     if trigger is None:
         return f"it was due at {duration(fault.begin_us)}, but the fault period ended at {duration(heal_us)}"
     often = "" if trigger.count == 1 else f" {trigger.count} times"
-    by = f" by the target of {trigger.by!r}" if trigger.by else ""
-    after = f" after {trigger.after!r}" if trigger.after else ""
+    by = f" by the target of {named(trigger.by)}" if trigger.by else ""
+    after = f" after {named(trigger.after)}" if trigger.after else ""
     since = f" from {duration(trigger.from_us)} on" if trigger.from_us else ""
     return f"{trigger.point} was not hit{often}{by}{after}{since} in the fault period"
 

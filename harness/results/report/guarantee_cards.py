@@ -6,6 +6,7 @@ from typing import Any
 from fencepost.checkers.core.claims import OF_COMMITTED_DATA, Claim, ClaimKind, Status
 from fencepost.harness.results.terminal import guarantees
 from fencepost.harness.results.terminal.summary import Guarantee, Summary
+from fencepost.harness.runtime.text.words import joined
 from fencepost.histories.text.plurals import count
 
 #: The four invariants, each with its claims and its statement.
@@ -71,5 +72,10 @@ def untried_lines(claims: Sequence[Claim], not_checked: Sequence[str] = ()) -> l
     has_faults = guarantees.faults_in(claims) > 0
     settled = [claim for claim in guarantees.leading(claims) if claim.status in (Status.HELD, Status.WAIVED)]
     lines = [f"{claim.title}: {why}" for claim in settled if (why := guarantees.why_untried(claim, has_faults))]
+    lines += [
+        f"{claim.title}: no stale {joined(epochs, 'or')} epoch arrived"
+        for claim in settled
+        if not guarantees.why_untried(claim, has_faults) and (epochs := guarantees.untried_epochs(claim))
+    ]
     skipped = [*Summary(claims).unread, *not_checked, *guarantees.notable_skips(claims)]
     return lines + [f"not checked: {phrase}" for phrase in skipped]

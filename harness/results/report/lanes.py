@@ -4,6 +4,7 @@ A lane is one row of the HTML report's timeline, and a span is a stretch of it i
 `history_index` answers what the state of a node or a partition was at any point of the history.
 """
 
+from collections.abc import Iterator
 from functools import partial
 from itertools import groupby, pairwise
 from typing import Any
@@ -29,7 +30,7 @@ _STEPS = 400
 def node_lanes(history_index: HistoryIndex) -> list[dict[str, Any]]:
     """Return the lanes of all controllers, ZooKeeper servers and brokers, and that of the store.
 
-    roles: spans with "leads" | "follows" | "elects", and the epoch.
+    roles: spans with "leads" | "follows" | "elects" | "unknown", and the epoch.
     epoch: what its epochs are called; empty for a broker that only observes the quorum.
     conditions: spans with "paused" | "down" | "cut" | "slow". At all other times it is up and connected.
     """
@@ -41,14 +42,36 @@ def node_lanes(history_index: HistoryIndex) -> list[dict[str, Any]]:
             "name": history_index.names(node),
             "kind": "broker" if node in brokers and not history_index.quorum else "server",
             "epoch": _epoch_name(history_index, node),
-            "roles": [
-                [from_us, to_us, *role]
-                for from_us, to_us, role in history_index.node(node).spans(_role, history_index.end_us)
-            ],
+            "roles": list(_roles(history_index, node)),
             "conditions": _conditions(history_index, node),
         }
         for node in dict.fromkeys((*history_index.quorum, *history_index.header.zookeepers, *brokers, *stores))
     ]
+
+
+def _roles(history_index: HistoryIndex, node: int) -> Iterator[list[Any]]:
+    """Yield a node's roles. Where the history cannot show a role's end, it is unknown once a later epoch has begun."""
+    successions = _unseen_successions(history_index, node)
+    for from_us, to_us, (role, epoch) in history_index.node(node).spans(_role, history_index.end_us):
+        over_us = min((time_us for time_us, later in successions if later > epoch), default=to_us)
+        known_us = min(max(from_us, over_us), to_us)
+        if known_us > from_us or known_us == to_us:
+            yield [from_us, known_us, role, epoch]
+        if known_us < to_us:
+            yield [known_us, to_us, "unknown", epoch]
+
+
+def _unseen_successions(history_index: HistoryIndex, node: int) -> list[tuple[int, int]]:
+    """Return (time, epoch) of each new leader of the node's group, unless the node shows when it learns of one."""
+    header = history_index.header
+    if header.shows_server_state:
+        return []
+    if history_index.all(ev.ZkState, node=node):  # they are polled
+        return [(state.time_us, state.current_epoch) for state in history_index.all(ev.ZkState)]
+    if history_index.all(ev.RaftState, node=node):
+        states = [] if header.is_tapped else history_index.all(ev.RaftState)
+        return [(state.time_us, state.leader_epoch) for state in states]
+    return [(claim.time_us, claim.controller_epoch) for claim in history_index.all(ev.ControllerClaimed)]
 
 
 def _role(node: Node) -> tuple[str, int] | None:

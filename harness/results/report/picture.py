@@ -35,6 +35,7 @@ from fencepost.harness.results.report.lanes import node_lanes, partition_lanes
 from fencepost.harness.results.report.panels import panels, shown_partitions
 from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.results.violations.reported import ReportedViolation
+from fencepost.harness.runtime.text.fault_words import kind_words
 from fencepost.harness.runtime.text.words import NodeNames
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.header import Header
@@ -89,7 +90,7 @@ def _with_outages(lanes: list[dict[str, Any]], all_outages: Sequence[Outage]) ->
 
 def _outage_span(outage: Outage) -> list[Any]:
     """Return [from_us, to_us, service, description]."""
-    words = _OUTAGE_WORDS[outage.what] + (f", after {outage.fault}" if outage.fault else "")
+    words = _OUTAGE_WORDS[outage.what] + (f", after {kind_words(outage.fault)}" if outage.fault else "")
     return [outage.from_us, outage.until_us, outage.what, words]
 
 
@@ -136,6 +137,7 @@ def explained_violations(
                 "is_cluster_healthy": is_cluster_healthy,
                 "difference": violation.explanation.difference and violation.explanation.difference.to_data(),
                 "log_lines": [quote._asdict() for quote in violation.explanation.log_lines],
+                "frequent_lines": [line._asdict() for line in violation.explanation.frequent_lines],
                 "logged": violation.logged or [],
                 "means": None if rule is None else rule.statement.replace("`", ""),
                 # A violation without steps gets panels only if it is the first.

@@ -19,12 +19,13 @@ from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.harness.results.report.campaign.files import stored_campaign_page
 from fencepost.harness.results.report.campaign.summary import SUMMARIES
 from fencepost.harness.results.report.page import page
-from fencepost.harness.results.report.writing import report_page, stored_run
+from fencepost.harness.results.report.writing import SHRUNK, report_page, stored_run
 from fencepost.harness.results.runs.loading import load_run, stored_report
 from fencepost.harness.results.runs.recheck import recheck
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.runs.store import stored_runs
 from fencepost.harness.results.terminal.output import replay_line
+from fencepost.harness.results.violations.order import explained_first
 from fencepost.harness.spec.plugins.plugin import changed_words
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.store import HISTORY, REPLAY, RESULTS, read_json, run_file
@@ -74,17 +75,22 @@ class _Handler(BaseHTTPRequestHandler):
             elif campaign is not None:
                 self._answer(_campaign_page(campaign, self.server.runs()), "text/html")
             elif run is not None and parts[2] == "report":
-                self._answer(report_page(stored_run(run), home="/"), "text/html")
+                self._answer(_report_page(run, _versions(run)), "text/html")
             elif run is not None and parts[2] == "check":
                 self._answer(json.dumps(_rechecked(run), default=to_json_data), "application/json")
             else:
-                self.send_error(HTTPStatus.NOT_FOUND, "There is no such run in this store")
+                why = "It may have been deleted, or replaced by a later run."
+                self._refuse(HTTPStatus.NOT_FOUND, "There is no such run in this store", why)
         except FencepostError as error:
-            self.send_error(HTTPStatus.UNPROCESSABLE_ENTITY, "This run cannot be read", str(error))
+            self._refuse(HTTPStatus.UNPROCESSABLE_ENTITY, "This run cannot be read", str(error))
 
-    def _answer(self, text: str, kind: str) -> None:
+    def _refuse(self, status: HTTPStatus, title: str, why: str) -> None:
+        text = page(f"{title} - Fencepost", {"title": title, "why": why}, "store.html", ("words.js", "missing.js"))
+        self._answer(text, "text/html", status)
+
+    def _answer(self, text: str, kind: str, status: HTTPStatus = HTTPStatus.OK) -> None:
         body = text.encode()
-        self.send_response(HTTPStatus.OK)
+        self.send_response(status)
         for name, value in (
             ("Content-Type", f"{kind}; charset=utf-8"),
             ("Content-Length", str(len(body))),
@@ -100,6 +106,22 @@ class _Handler(BaseHTTPRequestHandler):
 
     def log_error(self, *args: Any) -> None:
         """Do not log errors."""
+
+
+@lru_cache(maxsize=16)
+def _report_page(run: Path, versions: tuple[tuple[Path, int], ...]) -> str:
+    """Return a run's page. It is made again only if one of its files has changed."""
+    return report_page(stored_run(run), home="/")
+
+
+def _versions(run: Path) -> tuple[tuple[Path, int], ...]:
+    """Return when each file of a run, and of its shrunk or original run, last changed."""
+    original = run.with_name(run.name.removesuffix(SHRUNK))
+    files = (file for folder in (original, run.with_name(original.name + SHRUNK)) for file in folder.rglob("*"))
+    try:
+        return tuple((file, file.lstat().st_ctime_ns) for file in sorted(files))
+    except OSError as error:
+        raise InputError(f"{run}: it changed while it was read; load the page again") from error
 
 
 def _rechecked(run: Path) -> dict[str, Any]:
@@ -160,7 +182,7 @@ def _verdict(run: Path, changed_ns: tuple[int, ...]) -> Verdict:
 
 
 def _rules(report: RunReport) -> str:
-    return ", ".join(dict.fromkeys(violation.rule for violation in report.violations))
+    return ", ".join(dict.fromkeys(violation.rule for violation in explained_first(report.violations)))
 
 
 def _campaign_row(path: Path) -> dict[str, Any] | None:

@@ -20,6 +20,7 @@ from fencepost.harness.results.report.page import packed, page
 from fencepost.harness.results.report.picture import explained_violations, picture
 from fencepost.harness.results.report.run_linearization import SEARCHED_RULES, run_linearization_page
 from fencepost.harness.results.report.run_summary import run_summary
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest
 from fencepost.harness.results.runs.header_rows import header_lines
 from fencepost.harness.results.runs.loading import load_run
 from fencepost.harness.results.runs.on_real_brokers import real_command
@@ -48,6 +49,8 @@ if TYPE_CHECKING:
 SHRUNK = "-shrunk"
 #: The limit for the packed histories of one page, so that the page stays below 3 MB.
 MAX_BYTES = 2_600_000
+#: A link names a run by so many digits of its digest.
+_DIGEST_DIGITS = 12
 _REPORT = OutputKind("a report", REPORT_SIGNATURE)
 
 
@@ -132,8 +135,11 @@ def report_page(run: CheckedRun, home: str | None = None) -> str:
             pictures.append(
                 {
                     "name": name,
+                    "run": (version.report.digest or "")[:_DIGEST_DIGITS],
                     "packed": text,
                     "facts": _facts(version, original),
+                    "settings": header_lines(_cluster(version), verbose=True),
+                    "commands": _commands(version),
                     "notes": [*_notes(version), *left_out],
                     "summary": run_summary(version.report),
                 }
@@ -236,25 +242,38 @@ def malformed_events_reported(run: CheckedRun) -> Iterator[None]:
         ) from None
 
 
+def _cluster(run: CheckedRun) -> ClusterUnderTest | ServersUnderTest | None:
+    return run.report.run.cluster if run.report.run else None
+
+
 def _facts(run: CheckedRun, original: CheckedRun | None) -> str:
     """Return the line that summarises the run.
 
     original: the run that it was shrunk from, or itself.
     """
-    report, end_us = run.report, run.events[-1].time_us if run.events else 0
-    seed, before = ("?" if one.report.seed is None else one.report.seed for one in (run, original or run))
+    end_us = run.events[-1].time_us if run.events else 0
+    seed, before = ("?" if version.report.seed is None else version.report.seed for version in (run, original or run))
+    now, then = _cluster(run), _cluster(original or run)
+    has_other_release = now is not None and then is not None and now.release != then.release
     return " · ".join(
         [
             f"{run.header.mode or 'history'}, seed {seed}"
             + (f" (shrinking changed it from {before})" if before != seed else ""),
-            *header_lines(report.run.cluster if report.run else None, verbose=True),
+            *header_lines(now),
+            *([f"shrinking changed the release from {then.release}"] if then and has_other_release else []),
             f"{duration(end_us)}, {count(len(run.events), 'event')}",
-            f"fencepost {'replay' if run.header.virtual_time or not run.header.target else 'check'} "
-            + shlex.quote(_shown(run.directory))
-            + plugin_options(plugins_in(run.header), kafka_code_in(run.header)),
-            *filter(None, [real_command(run.directory, _shown(run.directory)) if report.violations else None]),
         ]
     )
+
+
+def _commands(run: CheckedRun) -> list[tuple[str, str]]:
+    """Return the commands that the reader can copy, each with the words of its button."""
+    verb = "replay" if run.header.has_virtual_clock else "check"
+    options = plugin_options(plugins_in(run.header), kafka_code_in(run.header))
+    commands = [(f"Copy {verb} command", f"fencepost {verb} {shlex.quote(_shown(run.directory))}{options}")]
+    if run.report.violations and (real := real_command(run.directory, _shown(run.directory))):
+        commands.append(("Copy command for whole Kafka", real))
+    return commands
 
 
 def _shown(directory: Path) -> str:

@@ -240,11 +240,16 @@ def _epochs(claim: Claim, were_tried: bool) -> list[str]:
     return [kind for kind in MAIN_EPOCHS if bool(claim.stale_requests[kind]) == were_tried]
 
 
+def untried_epochs(claim: Claim) -> list[str]:
+    """Return the kinds of epoch for which no stale request came, if the claim counts such requests."""
+    return _epochs(claim, were_tried=False) if claim.kind == ClaimKind.EPOCH_FENCING and claim.stale_requests else []
+
+
 def _fencing_words(claim: Claim, is_simulated: bool) -> str:
     """Say for which kinds of epoch a stale request was refused, and for which none came."""
     if not claim.stale_requests:  # the result of an earlier release
         return f"{count(claim.counts[Count.CHALLENGES], 'stale request')} refused, of unknown kinds of epoch"
-    untried = _epochs(claim, were_tried=False)
+    untried = untried_epochs(claim)
     return (
         f"held for {joined(_epochs(claim, were_tried=True))} epochs"
         + (f"; not tried: no stale {joined(untried, 'or')} epoch arrived" if untried else "")

@@ -54,6 +54,7 @@ def sizes(before: Size, after: Size) -> str:
         (before.operations != after.operations, f"{count(before.operations, 'operation')} to {after.operations}"),
         (before.nodes != after.nodes, f"{count(before.nodes, 'node')} to {after.nodes}"),
         (before.duration_us != after.duration_us, f"{duration(before.duration_us)} to {duration(after.duration_us)}"),
+        (before.release != after.release, f"Kafka {before.release} to {after.release}"),
     ]
     still = f"still {count(after.faults, 'fault')} and {count(after.operations, 'operation')}"
     return ", ".join(words for has_changed, words in changes if has_changed) or still

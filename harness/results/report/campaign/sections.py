@@ -96,6 +96,7 @@ def _violation(violation: ReportedViolation, overview: Overview) -> dict[str, An
         "causes": [*flaw_lines([violation]), *change_lines([violation]), *java_lines([violation])],
         "steps": [step.to_data() for step in violation.shown_steps],
         "log_lines": [quote._asdict() for quote in explanation.log_lines],
+        "frequent_lines": [line._asdict() for line in explanation.frequent_lines],
         "keys": violation.keys or [],
         "sources": violation.source_lines,
         "before": explanation.before._asdict() if explanation.before and not violation.story else None,

@@ -1,7 +1,9 @@
 "use strict";
 /* The report's state in the fragment of its address, so that Back, a reload and a copy keep it.
-   picture, violation, step, event, from and to are numbers; a step counts from 1. Another page names a violation by its
-   `rule`, and perhaps by its time, `at`. The other fields are the values of the controls with these ids. */
+   `run` is the start of the history's digest, and `event` an index in that history, so a link keeps its meaning when the
+   page gets a shrunk run. violation, step, from and to are numbers; a step counts from 1. `line` names a log line.
+   Another page names a violation by its `rule`, and perhaps by its time, `at`. The other fields are the values of the
+   controls with these ids. */
 
 const CONTROLS = ["all-lanes", "all-messages", "node", "partition", "client", "search", "journal-search"];
 /** Browsers limit how often the address may change, and a drag changes the view all the time. */
@@ -10,15 +12,32 @@ let remembering = 0;
 
 function address() {
   const given = [...new URLSearchParams(location.hash.slice(1))];
-  return Object.fromEntries(given.map(([name, value]) => [name, [...CONTROLS, "rule"].includes(name) ? value : Number(value)]));
+  return Object.fromEntries(given.map(([name, value]) => [name, [...CONTROLS, "rule", "run", "line"].includes(name) ? value : Number(value)]));
 }
 
-/** Return the fragment for the current view. */
-function link() {
+/** Return the parts of an address that name a run. The page of a foreign history has only one, without a name. */
+function runPart(place) {
+  return report.pictures[place].run ? {run: report.pictures[place].run} : {};
+}
+
+/** Return the place of the run that an address names, and what is left of the address if the page lacks that run. */
+function wantedRun(wanted) {
+  const own = report.own ?? 0;
+  // Earlier releases named a run by its place, which shrinking changes.
+  if (wanted.run === undefined && wanted.picture === undefined) return {place: own, wanted};
+  const place = report.pictures.findIndex(each => each.run && each.run === wanted.run);
+  if (place >= 0) return {place, wanted};
+  const which = wanted.run ? `the run ${wanted.run}, which this report does not have` : "an earlier version of this report";
+  return {place: own, wanted: {}, misfit: `This link is for ${which}. The report shows its own run from the start.`};
+}
+
+/** Return the fragment for the current view. withDefault: name the selected event even if the page has chosen it. */
+function link(withDefault = false) {
   const {from, to} = timeline.view();
-  const parts = {picture: shown, violation, from: Math.round(from), to: Math.round(to)};
+  const parts = {...runPart(shown), violation, from: Math.round(from), to: Math.round(to)};
   if (chosenStep !== null) parts.step = chosenStep + 1;
-  else if (timeline.selected !== null) parts.event = timeline.selected;
+  if (timeline.selected !== null && (isChosen || withDefault)) parts.event = timeline.events[timeline.selected][INDEX];
+  if (journal.anchor.line) parts.line = journal.anchor.line;
   for (const id of CONTROLS) {
     const control = document.getElementById(id);
     const value = control?.type === "checkbox" ? Number(control.checked) : control?.value;

@@ -19,11 +19,11 @@ function headline() {
       "p",
       {class: "facts"},
       `Fencepost · ${campaign.name} `,
-      campaign.home ? element("a", {href: campaign.home}, "All runs") : null,
+      campaign.home ? homeLink(campaign.home) : null,
     ),
     element("h1", {}, element("span", {class: campaign.verdict}, campaign.verdict.toUpperCase()), ` ${campaign.headline}`),
     ...campaign.setup.map(line => note(line)),
-    ...campaign.notes.map(line => element("p", {class: "caveat"}, capital(line))),
+    ...campaign.notes.map(line => element("p", {class: "caveat"}, ...withCode(capital(line)))),
     ...seedGrid(campaign.grid),
   );
 }
@@ -33,10 +33,11 @@ function explanation(violation) {
   return [
     element("p", {class: "message"}, unbroken(violation.message)),
     element("dl", {class: "lead"}, ...recordTerms(violation)),
-    ...violation.causes.map(line => element("p", {}, capital(line))),
+    ...violation.causes.map(line => element("p", {}, ...withCode(capital(line)))),
     ...differenceTable(violation.difference, "h4"),
     violation.steps.length ? element("h4", {}, "What came before") : null,
     element("ol", {class: "steps"}, ...violation.steps.map((step, index) => stepItem(step, index))),
+    ...frequentLines(violation.frequent_lines, "h4"),
     ...quotedLines(violation.log_lines, "h4"),
     ...situationWords(violation.before, "h4"),
   ];

@@ -78,6 +78,11 @@ function nodeName(picture, node) {
   return (picture.nodes.find(lane => lane.node === node) || {name: `node ${node}`}).name;
 }
 
+function writeDetails(...content) {
+  fill(places.details, ...content);
+  places.details.scrollTop = 0;
+}
+
 function writeEvent(picture, event) {
   const value = event[VALUE],
     given = [
@@ -90,8 +95,7 @@ function writeEvent(picture, event) {
       ...(isNested(value) && !Array.isArray(value) ? [] : [["value", value]]),
     ].filter(([, fact]) => fact !== null);
   const fields = isNested(value) && !Array.isArray(value) ? Object.entries(value) : [];
-  fill(
-    places.details,
+  writeDetails(
     element("h2", {}, event[F]),
     picture.means[event[F]] ? element("p", {}, picture.means[event[F]]) : null,
     fieldTable([...given, ...Object.entries(event[EPOCHS] || {}), ...fields, ["event", event[INDEX]]]),
@@ -99,12 +103,19 @@ function writeEvent(picture, event) {
   );
 }
 
-/** A link to the current view. The address already has it, so a click changes nothing. */
+/** A link to the current view. A click copies it. */
 function ownLink(words) {
+  const status = element("span", {class: "facts", role: "status"});
   const renew = event => {
-    event.currentTarget.href = link();
+    event.currentTarget.href = link(true);
   };
-  return element("p", {}, element("a", {href: link(), onclick: renew, oncontextmenu: renew}, words));
+  const onclick = async click => {
+    click.preventDefault();
+    isChosen = true;
+    remember();
+    status.textContent = (await copied(location.href)) ? " Copied" : " It is in the address bar";
+  };
+  return element("p", {}, element("a", {href: link(true), onclick, oncontextmenu: renew}, words), status);
 }
 
 /** Show a step that is a message, and has no event. */
@@ -117,5 +128,5 @@ function writeMessage(picture, step) {
     ["read", seconds(read, 1)],
   ];
   const table = step.message ? fieldTable(fields) : null;
-  fill(places.details, element("h2", {}, "message"), element("p", {}, step.words), table, ownLink("Link to this step"));
+  writeDetails(element("h2", {}, "message"), element("p", {}, step.words), table, ownLink("Link to this step"));
 }

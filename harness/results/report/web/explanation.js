@@ -4,7 +4,7 @@
 /** Write the top of the page. */
 function writeWords(picture) {
   const broken = picture.violations[violation],
-    {facts, notes, summary} = report.pictures[shown];
+    {facts, settings = [], commands = [], notes, summary} = report.pictures[shown];
   const size = summary?.size ? `: ${summary.size}` : "";
   const title = (broken ? `${broken.rule} at ${seconds(broken.time_us)}` : report.title + size) + (report.changed ?? "");
   const head = [
@@ -14,8 +14,16 @@ function writeWords(picture) {
       element("h1", {}, element("span", {class: report.verdict}, report.verdict.toUpperCase()), ` ${title}`),
       element("span", {class: "choices"}, ...choices(picture)),
     ),
-    element("p", {class: "facts"}, ...(report.home ? [element("a", {href: report.home}, "All runs"), " · "] : []), facts),
-    ...notes.map(note => element("p", {}, note)),
+    element("p", {class: "facts"}, ...(report.home ? [homeLink(report.home), " · "] : []), ...withCode(facts)),
+    commands.length
+      ? element(
+          "div",
+          {class: "actions facts", "aria-live": "polite"},
+          ...commands.map(([words, command]) => copyButton(words, command)),
+          settings.length ? folded("All settings", bullets(settings)) : null,
+        )
+      : null,
+    ...notes.map(note => element("p", {}, ...withCode(note))),
   ];
   if (!broken) return fill(places.words, ...head, ...summarySections(summary, false));
   const [what, why] = broken.headings || [
@@ -38,9 +46,10 @@ function writeWords(picture) {
     ...differenceTable(broken.difference),
     broken.steps.length ? element("h2", {}, why) : null,
     element("ol", {class: "steps"}, ...broken.steps.map((step, index) => stepItem(step, index, chooseStep))),
+    ...frequentLines(broken.frequent_lines, "h2", chooseQuote),
     ...quotedLines(broken.log_lines, "h2", chooseQuote),
     ...situationWords(broken.before),
-    ...(broken.faults?.length ? [element("h2", {}, "Faults at that time"), bullets(broken.faults)] : []),
+    ...(broken.faults?.length ? [element("h2", {}, "Faults that may matter"), bullets(broken.faults)] : []),
     ...(broken.logged?.length
       ? [element("h2", {}, "The error that it logged"), element("pre", {}, broken.logged.join("\n"))]
       : []),

@@ -87,14 +87,21 @@ function drawSelected(timeline, view) {
   timeline.context.fillRect(view.x(timeline.events[timeline.selected][TIME]) - 1.5, row.top - 1, 3, BAR + 2);
 }
 
-/** Draw the texts that the rows have written, each on a patch of its own ground. */
+/** Draw the texts that the rows have written, each on a patch of its own ground. Return the boxes of those drawn.
+    Spans of one row may overlap. A text that would cover another is left out; hovering still shows it. */
 function drawTexts({context, texts}) {
+  const lines = new Map();
   for (const {text, left, middle, ground, colour} of texts) {
+    const box = {text, left, right: left + context.measureText(text).width, middle};
+    if (!lines.has(middle)) lines.set(middle, []);
+    if (lines.get(middle).some(other => other.left <= box.right && box.left <= other.right)) continue;
+    lines.get(middle).push(box);
     context.fillStyle = ground;
-    context.fillRect(left - 1, middle - 7, context.measureText(text).width + 2, 14);
+    context.fillRect(left - 1, middle - 7, box.right - left + 2, 14);
     context.fillStyle = colour;
     context.fillText(text, left, middle + 0.5);
   }
+  return [...lines.values()].flat();
 }
 
 function arrow(context, x, y, toX, toY) {

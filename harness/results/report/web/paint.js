@@ -59,6 +59,7 @@ function legend(place, {paint, rows}) {
     follows: ["follower", paint.follows],
     elects: ["candidate", paint.follows, ["paused", paint.leads]],
     outside: ["follower outside the ISR", paint.line],
+    unknown: ["role not observed", paint.paper, ["info", paint.line]],
     paused: ["paused", paint.paper, ["paused", paint.fault]],
     cut: ["cut off, or messages held", paint.paper, ["cut", paint.fault]],
     slow: ["slow", paint.paper, ["slow", paint.fault]],

@@ -1,6 +1,7 @@
 "use strict";
 /* The report page: the summary, the toolbar, the timeline and the selected event.
-   Its data: {title, changed, verdict, home, own, pictures: [{name, facts, notes: [text, ...], summary, packed}, ...]}.
+   Its data: {title, changed, verdict, home, own, pictures: [{name, run, facts, notes: [text, ...], summary, packed}, ...]}.
+   A run's picture also has `settings`, a list of lines, and `commands`, each as [its button's words, the command].
    `own` is the place of the run that the page belongs to, and `home` the address of the list of runs. A picture is packed as
    gzipped JSON in base 64, and unpacked when it is looked at (`picture.py` says what it holds).
    `frames` may have a page for each picture, which draws its violations of linearizability. */
@@ -18,14 +19,16 @@ let timeline = null,
   shown = 0,
   violation = 0,
   /** The place of the selected step among those of the violation, or null. */
-  chosenStep = null;
+  chosenStep = null,
+  /** The reader or the address has selected the event, and not the page. */
+  isChosen = false;
 
 /** Show what the address names. */
 async function open() {
-  const wanted = address(),
+  const {place, wanted, misfit} = wantedRun(address()),
     focused = document.activeElement.id;
   delete document.documentElement.dataset.ready;
-  shown = wanted.picture in report.pictures ? wanted.picture : (report.own ?? 0);
+  shown = place;
   const picture = await unpack(report.pictures[shown].packed);
   if (timeline) timeline.close();
   clock.own = Boolean(picture.own_time);
@@ -50,11 +53,32 @@ async function open() {
   restoreControls(wanted);
   if (wanted.to > wanted.from) timeline.show(wanted.from, wanted.to);
   fill(places.details, element("p", {}, "Click an event to see its details."));
-  if (broken?.steps[wanted.step - 1]) chooseStep(broken.steps[wanted.step - 1]);
-  else if (picture.events[wanted.event]) choose(wanted.event, {moves: wanted.event !== decisiveEvent(picture, broken)});
-  else choose(decisiveEvent(picture, broken), {moves: false});
+  const lacking = showWanted(picture, broken, wanted);
+  if (misfit || lacking) {
+    places.words.prepend(element("p", {id: "misfit", role: "alert"}, misfit || lacking));
+    window.scrollTo(0, 0);
+  }
   if (focused) document.getElementById(focused)?.focus({preventScroll: true});
   document.documentElement.dataset.ready = "yes";
+}
+
+/** Select the step, event or log line of an address, or else the decisive event. Return what the run lacks, if anything. */
+function showWanted(picture, broken, wanted) {
+  const position = picture.events.findIndex(event => event[INDEX] === wanted.event),
+    step = broken?.steps[wanted.step - 1];
+  // Another release may explain the run by other steps. The event decides then.
+  const fitsStep = step && (wanted.event === undefined || step.events.includes(position));
+  if (fitsStep) chooseStep(step);
+  else if (position >= 0) choose(position);
+  else {
+    choose(decisiveEvent(picture, broken), {moves: false});
+    isChosen = false;
+  }
+  if (wanted.line && !journal.showLine(wanted.line)) return "This link names a log line that this report does not have.";
+  if (wanted.rule && broken?.rule !== wanted.rule) return `This link names ${wanted.rule}, which this run does not break.`;
+  if (fitsStep || position >= 0) return null;
+  if (wanted.event !== undefined) return `This link names event ${wanted.event}, which this report does not have.`;
+  return wanted.step === undefined ? null : `This link names step ${wanted.step}, which this violation does not have.`;
 }
 
 /** The last event of a violation may only mark a deadline, so the last step that has an event then says more. */
@@ -82,11 +106,20 @@ function writeLinearization(encoded) {
 function choose(position, {moves = true, followed = true, step = null} = {}) {
   if (position === undefined) return; // a long history may have dropped it
   chosenStep = step;
+  isChosen = true;
   if (moves && !timeline.rowOf(position)) restoreControls({"all-lanes": "1"});
   timeline.select(position, moves);
-  if (followed) journal.goTo({time: timeline.events[position][TIME], position});
+  if (moves) keepFocusVisible();
+  journal[followed ? "goTo" : "mark"]({time: timeline.events[position][TIME], position});
   writeEvent(timeline.picture, timeline.events[position]);
   remember();
+}
+
+/** The page has scrolled to the timeline. If that has hidden what had the focus, the timeline takes it. */
+function keepFocusVisible() {
+  const {top, bottom} = document.activeElement.getBoundingClientRect();
+  if (document.activeElement !== document.body && (bottom < 0 || top > window.innerHeight))
+    places.canvas.focus({preventScroll: true});
 }
 
 function chooseStep(step) {
@@ -95,6 +128,7 @@ function chooseStep(step) {
   chosenStep = place;
   timeline.select(null);
   timeline.reveal(step.time_us, timeline.rowOfStep(step));
+  keepFocusVisible();
   journal.goTo({time: step.time_us});
   writeMessage(timeline.picture, step);
   return remember();
@@ -102,17 +136,28 @@ function chooseStep(step) {
 
 /** Show a quoted log line among its neighbours. */
 function chooseQuote({time_us, who, text}) {
+  const beginning = `${who}: ${text.replace(/\.\.\.$/, "")}`;
+  const found = journal.entries.find(entry => entry.time === time_us && entry.text.replace(/\s+/g, " ").startsWith(beginning));
   journal.search.value = "";
-  journal.anchor = {time: time_us, text: `${who}: ${text.replace(/\.\.\.$/, "")}`};
-  journal.filter();
-  journal.list?.focus();
+  if (found) journal.showLine(found.line);
+  else journal.goTo({time: time_us});
+  remember();
 }
 
 document.addEventListener("keydown", event => {
   const typing = event.target instanceof HTMLInputElement || event.target instanceof HTMLSelectElement;
+  if (typing && event.key === "Escape") {
+    event.preventDefault(); // the browser would clear the search
+    (event.target === journal.search ? journal.list : places.canvas).focus({preventScroll: true});
+    return;
+  }
   if (typing || event.ctrlKey || event.metaKey || event.altKey || !keys[event.key] || !timeline) return;
   keys[event.key]();
   event.preventDefault();
+});
+// In a narrow window the details cover the lower part, where the browser would put what gets the focus.
+places.canvas.addEventListener("keyup", event => {
+  if (event.key === "Tab" && places.canvas.getBoundingClientRect().top > window.innerHeight / 3) places.tools.scrollIntoView();
 });
 window.addEventListener("hashchange", open);
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => {

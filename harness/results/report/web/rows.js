@@ -29,11 +29,12 @@ function written(view, texts, left, width, middle, ground, colour = view.paint.i
   return text !== undefined;
 }
 
-/** Draw the bar of a role: "leads", "follows", "elects", "outside" or "runs". */
+/** Draw the bar of a role: "leads", "follows", "elects", "outside", "unknown" or "runs". */
 function drawRole(view, role, texts, left, top, width) {
   const {context, paint} = view,
-    ground = {leads: paint.leads, outside: paint.line, runs: paint.panel}[role] || paint.follows;
-  for (const style of [ground, ...(role === "elects" ? [paint.texture("paused", paint.leads)] : [])]) {
+    ground = {leads: paint.leads, outside: paint.line, runs: paint.panel, unknown: paint.paper}[role] || paint.follows;
+  const texture = {elects: ["paused", paint.leads], unknown: ["info", paint.line]}[role];
+  for (const style of [ground, ...(texture ? [paint.texture(...texture)] : [])]) {
     context.fillStyle = style;
     context.fillRect(left, top, width > 4 ? width - 1.5 : width, BAR);
   }
@@ -71,6 +72,7 @@ class NodeRow {
 
   words([, , role, epoch]) {
     if (role === "runs") return [];
+    if (role === "unknown") return [`not known; last seen in ${this.lane.epoch} ${epoch}`, "not known", "?"];
     const roles = this.lane.epoch === "controller epoch" ? ["active", "obeys"] : ["leader", "follower"],
       name = {leads: roles[0], follows: roles[1], elects: "candidate"}[role];
     return [`${name}, ${this.lane.epoch} ${epoch}`, `${this.lane.epoch} ${epoch}`, `${epoch}`];

@@ -38,14 +38,7 @@ function actions(row) {
       check.textContent = "The server has stopped; try again";
     }
   });
-  const copy = button(
-    "Copy replay command",
-    async () => {
-      await navigator.clipboard.writeText(row.replay);
-      copy.textContent = "Copied";
-    },
-    {title: row.replay},
-  );
+  const copy = copyButton("Copy replay command", row.replay);
   return element("span", {class: "actions", "aria-live": "polite"}, check, copy);
 }
 
@@ -69,7 +62,7 @@ const campaigns = table(store.campaigns, "campaign", [
 fill(
   document.getElementById("store"),
   element("h1", {}, store.store),
-  element("p", {}, search),
+  element("p", {class: "actions"}, search, ...FILTERED.map(name => columnFilter(name, store.runs))),
   ...(store.campaigns.length ? campaigns : []),
   ...runs,
 );

@@ -12,7 +12,7 @@ function summarySections(summary, isFolded) {
     element(
       "div",
       {},
-      ...causes.map(cause => element("p", {}, element("strong", {}, capital(cause)))),
+      ...causes.map(cause => element("p", {}, element("strong", {}, ...withCode(capital(cause))))),
       consequences.length ? folded(counted(consequences.length, "consequence"), lines(consequences)) : null,
     ),
   );

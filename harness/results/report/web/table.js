@@ -1,8 +1,14 @@
 "use strict";
-/* The tables of the store page, which can be sorted, and the field that filters them. The address holds both choices. */
+/* The tables of the store page, which can be sorted, and the controls that filter them. The address holds all choices. */
 
 /** The words of a filter that mean a verdict. As parts of a text, "valid" would also match "invalid". */
-const VERDICTS = new Map([...["valid", "invalid", "unknown"].map(word => [word, word]), ["passed", "valid"], ["failed", "invalid"]]);
+const VERDICTS = [
+  [/^(valid|pass(ed|es|ing)?)$/, "valid"],
+  [/^(invalid|fail(ed|s|ing|ures?)?)$/, "invalid"],
+  [/^unknown$/, "unknown"],
+];
+/** The columns that have a filter of their own. */
+const FILTERED = ["verdict", "engine"];
 
 function chosen() {
   return new URLSearchParams(location.hash.slice(1));
@@ -23,7 +29,28 @@ function verdictCell(row) {
 }
 
 function matches(row, word) {
-  return VERDICTS.has(word) ? row.verdict === VERDICTS.get(word) : Object.values(row).join(" ").toLowerCase().includes(word);
+  const verdict = VERDICTS.find(([pattern]) => pattern.test(word))?.[1];
+  if (verdict) return row.verdict === verdict;
+  // The option for whole Kafka is --real-kafka.
+  if (/^real(-kafka)?$/.test(word)) return /real|whole/.test(row.engine ?? "");
+  return Object.values(row).join(" ").toLowerCase().includes(word);
+}
+
+/** A choice among the values that a column has. */
+function columnFilter(name, rows) {
+  const values = [...new Set(rows.map(row => row[name]).filter(value => value))].sort();
+  const select = element(
+    "select",
+    {id: name, "aria-label": `Filter by ${name}`, onchange: () => choose(name, select.value)},
+    element("option", {value: ""}, `any ${name}`),
+    ...values.map(value => element("option", {value}, value)),
+  );
+  const show = () => {
+    select.value = chosen().get(name) ?? "";
+  };
+  window.addEventListener("hashchange", show);
+  show();
+  return select;
 }
 
 /** A sortable table, with the number of visible rows above it.
@@ -40,7 +67,9 @@ function table(rows, thing, columns) {
   const show = () => {
     const [, minus, by] = (chosen().get(order) ?? "").match(/^(-?)(.*)$/s);
     const words = searchWords(chosen().get("filter") ?? "");
-    const kept = rows.filter(row => words.every(word => matches(row, word)));
+    const fits = row => FILTERED.every(name => [null, row[name]].includes(chosen().get(name)));
+    const kept = rows.filter(row => fits(row) && words.every(word => matches(row, word)));
+    sessionStorage.setItem(LIST_STATE, location.hash);
     const compare = (one, other) => String(one[by]).localeCompare(String(other[by]), "en", {numeric: true});
     if (by) kept.sort((one, other) => (minus ? -1 : 1) * compare(one, other));
     heads.forEach((head, place) => {

@@ -4,7 +4,7 @@
 /** The choice between the shrunk and the original run, and between the violations. */
 function choices(picture) {
   const runs = report.pictures.map((each, number) =>
-    button(each.name, () => visit({picture: number}), {id: `picture-${number}`, "aria-pressed": String(number === shown)}),
+    button(each.name, () => visit(runPart(number)), {id: `picture-${number}`, "aria-pressed": String(number === shown)}),
   );
   const subject = ({key, node}) => {
     const parts = [key, node === null ? null : nodeName(picture, node)].filter(part => part);
@@ -17,7 +17,7 @@ function choices(picture) {
       `${place + 1} of ${picture.violations.length}: ${each.rule} at ${seconds(each.time_us)}${subject(each)}`,
     ),
   );
-  const change = event => visit({picture: shown, violation: event.target.value});
+  const change = event => visit({...runPart(shown), violation: event.target.value});
   return [
     ...(runs.length > 1 ? runs : []),
     options.length > 1 ? element("select", {id: "violation", "aria-label": "Violation", onchange: change}, ...options) : null,
@@ -99,11 +99,29 @@ function writeTools(picture) {
   places.keys.textContent = KEYS;
 }
 
+/** Return for each event all that the page says about it, and its fields under their names in the history. */
+function searchedTexts(picture) {
+  const texts = picture.events.map((event, position) => [
+    JSON.stringify(event),
+    seconds(event[TIME]),
+    seconds(event[TIME], 1),
+    event[NODE] === null ? "" : nodeName(picture, event[NODE]),
+    spaced(JSON.stringify([event[VALUE], event[EPOCHS]])),
+    picture.sentences?.[position] ?? "",
+  ]);
+  for (const [, , words, position] of picture.faults) texts[position]?.push(words);
+  for (const {steps, events, message} of picture.violations) {
+    for (const step of steps) for (const position of step.events) texts[position].push(step.words, ...step.remarks);
+    texts[events.at(-1)]?.push(message);
+  }
+  return texts.map(parts => parts.join(" ").toLowerCase());
+}
+
 /** Mark the events that contain all the words, and return a text with their number. */
 function find(text) {
   const words = searchWords(text),
     {events} = timeline;
-  timeline.texts ||= events.map(event => JSON.stringify(event).toLowerCase());
+  timeline.texts ||= searchedTexts(timeline.picture);
   timeline.found =
     words.length === 0
       ? []

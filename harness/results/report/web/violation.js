@@ -6,7 +6,7 @@ const FIRST_ENTRIES = 3;
 const STATUS_MARKS = {held: "✓", violated: "✕", unknown: "?"};
 
 function note(text) {
-  return element("p", {class: "facts"}, text);
+  return element("p", {class: "facts"}, ...withCode(text));
 }
 
 function claimCards(claims) {
@@ -73,8 +73,19 @@ function quotedLines(quotes, heading = "h2", onChoose = null) {
   return [element(heading, {}, "Logged near these steps"), element("ol", {class: "steps quotes"}, ...quotes.map(item))];
 }
 
+/** The commonest errors and warnings about a violation's objects. onChoose: as for `quotedLines`. */
+function frequentLines(lines, heading = "h2", onChoose = null) {
+  if (!lines?.length) return [];
+  const item = line => {
+    const words = element("code", {}, `${line.who}: ${line.text}`);
+    const content = onChoose ? button(words, () => onChoose(line), {class: "step"}) : words;
+    return element("li", {}, `${counted(line.times, "time")} from ${seconds(line.time_us)}: `, content);
+  };
+  return [element(heading, {}, "Errors and warnings in the logs"), element("ul", {class: "frequent"}, ...lines.map(item))];
+}
+
 function bullets(lines) {
-  return element("ul", {}, ...lines.map(line => element("li", {}, unbroken(line))));
+  return element("ul", {}, ...lines.map(line => element("li", {}, ...withCode(unbroken(line)))));
 }
 
 /** The terms of a list that name an application's affected records, and the source lines that handled the first. */

@@ -28,6 +28,42 @@ function button(words, pressed, attributes = {}) {
   return element("button", {type: "button", onclick: pressed, ...attributes}, words);
 }
 
+/** Put a text on the clipboard, and return whether the browser has allowed that. */
+async function copied(text) {
+  try {
+    await navigator.clipboard.writeText(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** A button that copies a command. If the browser forbids that, it shows the command. */
+function copyButton(words, command) {
+  const copy = button(
+    words,
+    async () => {
+      if (await copied(command)) copy.textContent = "Copied";
+      else copy.replaceWith(element("code", {}, command));
+    },
+    {title: command},
+  );
+  return copy;
+}
+
+/** Split a text into plain parts, and code for what is between backticks. */
+function withCode(text) {
+  return text.split(/`([^`]+)`/).map((part, place) => (place % 2 ? element("code", {}, part) : part));
+}
+
+/** The list of runs keeps its filters and its order under this name, for as long as the tab lives. */
+const LIST_STATE = "fencepost-list";
+
+/** The link to the list of runs, as the reader has left it. */
+function homeLink(home) {
+  return element("a", {href: home + (sessionStorage.getItem(LIST_STATE) ?? "")}, "All runs");
+}
+
 /** Replace an element's content. Nulls are ignored. */
 function fill(place, ...content) {
   place.replaceChildren(...content.filter(each => each !== null));

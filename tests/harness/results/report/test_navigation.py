@@ -1,15 +1,20 @@
 """The pages in Chromium: what they say, where their links lead, and what their addresses keep."""
 
+import json
+import shutil
 import subprocess
 import sys
 import threading
 from collections.abc import Iterator
+from itertools import combinations
 from pathlib import Path
 
 import pytest
 from suite.browser import Tab, tab
 
 from fencepost.harness.results.report.store_server import StoreServer
+from fencepost.harness.results.report.writing import CheckedRun, stored_run, write_report
+from fencepost.histories.header import Header
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium")]
 ZOMBIE, WIDTH = "zk-ZOMBIE-CTRL-1", 800
@@ -22,6 +27,8 @@ class Site:
         self.browser, self.server, self.value = browser, server, browser.value
 
     def open(self, path: str) -> None:
+        if "#" in path:  # a change of the fragment alone loads no page
+            self.browser.open(f"http://127.0.0.1:{self.server.server_address[1]}/?", WIDTH)
         self.browser.open(f"http://127.0.0.1:{self.server.server_address[1]}{path}", WIDTH)
         self.settle()
 
@@ -96,6 +103,7 @@ def test_a_valid_report_says_what_held_and_what_was_not_tried(site: Site) -> Non
     assert site.value("document.querySelectorAll('#invariants .claim').length") == 4
     assert "Held through 1 failover" in site.text("#invariants")
     assert "Committed offsets" in site.text("#untried")
+    assert site.value("document.querySelector('button[title]').title").startswith("fencepost replay ")
     assert site.browser.overflow() == 0
 
 
@@ -139,7 +147,6 @@ def test_each_card_of_a_campaign_opens_its_own_rule(site: Site, store: Path) -> 
     )
     assert len(cards) > 1
     for rule, address in cards:
-        site.open("/")
         site.open(address)
         assert site.text("h1").startswith(f"INVALID {rule} at")
 
@@ -152,3 +159,128 @@ def test_the_selector_of_violations_keeps_the_focus_and_back_returns(site: Site,
     site.value("history.back()")
     site.settle()
     assert site.value("violation") == 0
+
+
+def on_screen(site: Site, element: str) -> bool:
+    """Whether the top left corner of an element is in the window, and nothing covers it."""
+    corner = f"(({{left, top}}) => document.elementFromPoint(left + 5, top + 5))({element}.getBoundingClientRect())"
+    return site.value(f"{element}.contains({corner})")
+
+
+def test_a_link_keeps_its_event_after_a_shrink(site: Site, store: Path) -> None:
+    site.open(f"/runs/{ZOMBIE}/report#step=4")
+    details, link = site.text("#details"), site.value("document.querySelector('#details a').hash")
+    site.value("document.querySelector('#details a').click()")
+    site.settle()
+    assert site.text("#details [role=status]").strip() in ("Copied", "It is in the address bar")
+    shrunk = store / f"{ZOMBIE}-shrunk"
+    shutil.copytree(next(store.glob("*KAFKA-1211-[0-9]")), shrunk)
+    try:
+        results, original = (json.loads((run / "results.json").read_text()) for run in (shrunk, store / ZOMBIE))
+        (shrunk / "results.json").write_text(json.dumps(results | {"shrunk_from": original["digest"]}))
+        for name in (shrunk.name, ZOMBIE):
+            site.open(f"/runs/{name}/report{link}")
+            assert (site.text("#details"), site.text("[aria-pressed=true]")) == (details, "Original run")
+            assert site.value("document.getElementById('misfit')") is None
+    finally:
+        shutil.rmtree(shrunk)
+
+
+@pytest.mark.parametrize(
+    ("fragment", "words"),
+    [
+        ("run=0123456789ab&event=5", "the run 0123456789ab"),
+        ("picture=0&event=5", "an earlier version"),
+        ("event=999999", "event 999999"),
+        ("step=99", "step 99"),
+        ("rule=StrongIsr", "StrongIsr"),
+        ("line=1.1.1", "a log line"),
+    ],
+)
+def test_a_link_that_does_not_fit_says_so(site: Site, fragment: str, words: str) -> None:
+    site.open(f"/runs/{ZOMBIE}/report#{fragment}")
+    assert words in site.text("#misfit")
+
+
+def test_a_link_to_the_violation_shows_its_event(site: Site) -> None:
+    site.open(f"/runs/{ZOMBIE}/report")
+    link = site.value("document.querySelector('#details a').hash")
+    assert site.value("[scrollY, location.hash.includes('event')]") == [0, False]
+    site.open(f"/runs/{ZOMBIE}/report{link}")
+    assert 0 < site.value("places.canvas.getBoundingClientRect().top + timeline.rowOf(timeline.selected).top") < 450
+
+
+def test_what_has_the_focus_stays_visible(site: Site) -> None:
+    site.open(f"/runs/{ZOMBIE}/report")
+    site.value("document.getElementById('search').focus()")
+    site.press("Tab", 9)
+    assert site.value("document.activeElement.id") == "canvas"
+    assert on_screen(site, "places.canvas")
+    site.value("places.details.scrollTop = 50")
+    site.press("n")
+    assert site.value("places.details.scrollTop") == 0
+    site.value("{ const step = document.querySelector('.steps button'); step.focus(); step.click(); }")
+    assert site.value("document.activeElement.getBoundingClientRect().bottom > 0")
+    site.press("/")
+    site.press("Escape", 27)
+    assert site.value("document.activeElement.id") == "canvas"
+
+
+@pytest.mark.parametrize(("words", "is_found"), [("killed", True), ("14.620", True), ("murdered", False)])
+def test_search_finds_the_words_and_times_of_the_page(site: Site, words: str, is_found: bool) -> None:
+    site.open(f"/runs/{ZOMBIE}/report#search={words}")
+    assert site.value("timeline.found.length > 0") == is_found
+
+
+def test_labels_of_overlapping_faults_do_not_cover_each_other(site: Site) -> None:
+    site.open("/runs/kraft-1/report")
+    site.value(
+        "timeline.picture.faults = Array.from({length: 20}, (_, n) => [n * 5e4, 4e6, `fault number ${n}`, 0]);"
+        "timeline.arrange(); places.canvas.scrollIntoView(); timeline.draw()"
+    )
+    labels = [label for label in site.value("timeline.labels") if label["text"].startswith("fault number")]
+    assert len(labels) >= 6, "each row has one"
+    for first, second in combinations(labels, 2):
+        assert first["middle"] != second["middle"] or first["right"] < second["left"] or second["right"] < first["left"]
+
+
+def test_the_list_filters_by_verdict_and_engine_and_all_runs_returns_to_it(site: Site) -> None:
+    for fragment, number in (("filter=fail", 2), ("filter=real", 0), ("verdict=unknown", 1), ("engine=other", 0)):
+        site.open(f"/#{fragment}")
+        assert len(site.names()) == number
+    site.value("location.hash = ''")
+    site.settle()
+    site.value("document.getElementById('verdict').value = 'valid'")
+    site.value("document.getElementById('verdict').dispatchEvent(new Event('change'))")
+    site.browser.follow("td[data-label=name] a[href^='/runs']")
+    site.browser.follow("p.facts a")
+    assert (site.names(), site.value("document.getElementById('verdict').value")) == (["kraft-1"], "valid")
+
+
+def test_a_deleted_run_leads_back_to_the_list(site: Site) -> None:
+    before = len(site.browser.errors)
+    site.open("/runs/deleted/report")
+    assert (site.text("h1"), site.text("a")) == ("There is no such run in this store", "All runs")
+    assert ["404" in str(error) for error in site.browser.errors[before:]] == [True]
+    del site.browser.errors[before:]
+
+
+def test_the_journal_marks_its_selection_and_a_log_line_has_a_link(site: Site, store: Path, tmp_path: Path) -> None:
+    run = stored_run(store / "kraft-1")
+    (tmp_path / "logs").mkdir()
+    (tmp_path / "logs" / "1.log").write_text("[1.000 s] INFO first\n[1.000 s] ERROR second\n")
+    header = Header.of({**run.header, "target": "kafka", "virtual_time": True})
+    page = write_report(CheckedRun(tmp_path, run.report, header, run.events, ["see `fencepost debug`"]))
+    site.browser.open(f"{page.as_uri()}#line=1000000.1.2", WIDTH)
+    site.settle()
+    assert "ERROR second" in site.text(".journal [aria-current]")
+    assert site.text("#words > p > code") == "fencepost debug"
+    site.value("document.querySelector('.journal .event button').click()")
+    assert site.value("[...document.querySelectorAll('.journal [aria-current]')].map(row => row.className)") == [
+        "event"
+    ]
+    site.value("document.querySelector('.journal .line a').click()")
+    assert (
+        "INFO first" in site.text(".journal [aria-current]"),
+        "line=1000000.1.1" in site.value("location.hash"),
+    ) == (True, True)

@@ -197,10 +197,10 @@ def test_a_browser_opens_it_at_the_violation_and_shows_hostile_names_as_text(tmp
 @pytest.mark.soak
 def test_a_link_restores_its_event_and_time_range(tmp_path: Path) -> None:
     page = write_report(CheckedRun(tmp_path, _results(), HEADER, _zombie()))
-    document, console = opened(f"{page.as_uri()}#picture=0&violation=0&from=20&to=70&event=7", tmp_path / "profile")
+    document, console = opened(f"{page.as_uri()}#violation=0&from=20&to=70&event=7", tmp_path / "profile")
     assert console == []
     assert "<h2>controller-claimed</h2>" in document
-    assert "picture=0&amp;violation=0&amp;from=20&amp;to=70&amp;event=7" in document
+    assert "violation=0&amp;from=20&amp;to=70&amp;event=7" in document
 
 
 @pytest.mark.soak
