@@ -49,11 +49,14 @@ class ClientCalls:
 
     def __init__(self, header: Header, events: EventIndex) -> None:
         self._clients, self._events = header.clients, events
+        self._found: dict[tuple[type, ...], list[ClientCall[Any]]] = {}
 
     def of[K: ev.KafkaOperation](self, *kinds: type[K]) -> list[ClientCall[K]]:
         """Return the operations of these kinds, in the order of their last events."""
-        found = [call for kind, calls in self._by_kind.items() if issubclass(kind, kinds) for call in calls]
-        return sorted(found, key=lambda call: call.answer.index)
+        if kinds not in self._found:
+            found = [call for kind, calls in self._by_kind.items() if issubclass(kind, kinds) for call in calls]
+            self._found[kinds] = sorted(found, key=lambda call: call.answer.index)
+        return list(self._found[kinds])
 
     @cached_property
     def _by_kind(self) -> dict[type, list[ClientCall[Any]]]:

@@ -46,6 +46,8 @@ class Disturbances:
         self._header, self._events, self._calls, self._limits = header, events, calls, limits
         self._stale: dict[frozenset[int] | None, list[Span]] = {}
         self._of_reach: dict[frozenset[int] | None, list[Span]] = {}
+        self._of_clients: dict[int | None, list[Span]] = {}
+        self._of_leaders: dict[str, list[Span]] = {}
         self._elected: dict[str, list[Span]] = {}
         self._of_objects: dict[str, list[Span]] = {}
 
@@ -107,6 +109,11 @@ class Disturbances:
         In KRaft mode a broker serves its partitions without the controllers and the other brokers. So their faults
         count only once a replica is hit, or the partition has changed: they can then delay the repair, or its news.
         """
+        if partition not in self._of_leaders:
+            self._of_leaders[partition] = self._find_for_known_leader(partition)
+        return self._of_leaders[partition]
+
+    def _find_for_known_leader(self, partition: str) -> list[Span]:
         header, replicas, everything = (
             self._header,
             self._shortages.replicas_of(partition),
@@ -131,8 +138,12 @@ class Disturbances:
 
     def of_client(self, client: int | None) -> list[Span]:
         """Return when a fault on a client, or on its links, may fail its requests."""
-        own = (fault for fault in self._faults if not self._hits_server(fault) and client in _nodes_of(fault))
-        return merged(self._settled(self._time_of(fault), self._after_us(fault)) for fault in own)
+        if client not in self._of_clients:
+            own = (fault for fault in self._faults if not self._hits_server(fault) and client in _nodes_of(fault))
+            self._of_clients[client] = merged(
+                self._settled(self._time_of(fault), self._after_us(fault)) for fault in own
+            )
+        return self._of_clients[client]
 
     def of_absent_brokers(self) -> list[Span]:
         """Return when a request may fail that needs every broker, such as a deletion in ZooKeeper mode."""
