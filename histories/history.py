@@ -15,6 +15,7 @@ from typing import IO, Any
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.header import Header
+from fencepost.histories.old_headers import upgraded
 from fencepost.histories.recorder import digest
 from fencepost.histories.text.decoding import encoding_of
 
@@ -93,7 +94,7 @@ def _read(name: str, lines: Iterable[str]) -> History:
         if events and event.index != events[-1].index + 1 and len(gaps) < 3:
             gaps.append(f"line {number}: event {event.index} follows event {events[-1].index}")
         events.append(event)
-    history = History(header, events, digest(events), end is not None, gaps)
+    history = History(upgraded(header), events, digest(events), end is not None, gaps)
     if end is None:
         history.notes.append("unfinished: there is no end line, so its writer was killed or the file was truncated")
     elif end.get("digest") != history.digest:

@@ -59,8 +59,6 @@ def plugin_claims(header: Header, injected: Collection[int]) -> list[Claim]:
         leave_untested_open(claims)
         claims += (_compared(rule, rule in header.waived_rules) for rule in header.much_worse)
     gaps = [Gap(GapKind(kind), message) for kind, message in header.plugin_gaps]
-    if header.calls_of_changes and header.different_answers is None:
-        gaps.append(Gap(GapKind.NOT_CHECKED, "the run was stored without a comparison with Kafka; run it again"))
     return [*claims, Claim(ClaimKind.COMPLETE_RUN, gaps=gaps)] if gaps else claims
 
 

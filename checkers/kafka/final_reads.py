@@ -4,7 +4,7 @@ The header says beforehand what the clients will read at the end. If such a read
 must show why. Example: broker 3 stays down, and it was the only replica of orders-0 in the ISR.
 
 The checkers that account for each acknowledged write ask here. A `Reason` lets them leave the write out; without one,
-the run cannot be VALID. A header without `claims` is from an earlier release, and demands no final read.
+the run cannot be VALID.
 """
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -22,7 +22,7 @@ from fencepost.histories.header import Header
 def why_records_unread(header: Header, state: SharedState, partition: str) -> Reason | None:
     """Return why no final read of a partition has succeeded, or None if one had to."""
     is_announced = header.final_reads is None or partition in header.final_reads
-    if header.claims is None or not is_announced:
+    if not is_announced:
         return NO_FINAL_READ
     return _why_unavailable(header, state, partition)
 
@@ -30,7 +30,7 @@ def why_records_unread(header: Header, state: SharedState, partition: str) -> Re
 def why_offset_unread(header: Header, state: SharedState, group: str, partition: str) -> Reason | None:
     """Like `why_records_unread`, for a group's offset of a partition."""
     is_announced = header.final_offsets is None or partition in header.final_offsets.get(group, ())
-    if header.claims is None or not is_announced:
+    if not is_announced:
         return NO_FINAL_READ
     return _why_unavailable(header, state, state.metadata.home(OFFSETS_TOPIC, group))
 

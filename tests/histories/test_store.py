@@ -11,7 +11,9 @@ import pytest
 
 from fencepost.histories.errors import HistoryError, InputError, StoreError
 from fencepost.histories.event import Event
+from fencepost.histories.header import Header
 from fencepost.histories.history import read_history, write_history
+from fencepost.histories.old_headers import upgraded
 from fencepost.histories.recorder import Recorder, digest
 from fencepost.histories.store import HISTORY, UNFINISHED, RunWriter, history_file, read_json, run_file
 
@@ -41,7 +43,7 @@ def stored(tmp_path):
 def test_a_history_round_trips(stored):
     history = read_history(stored)
     assert history.events == some_events()
-    assert history.header == {"format": 1, **HEADER}
+    assert history.header == upgraded(Header.of({"format": 1, **HEADER}))
     assert history.digest == digest(some_events())
     assert history.finished
     assert history.notes == []

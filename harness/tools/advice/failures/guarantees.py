@@ -56,7 +56,8 @@ def check_guarantees(header: dict[str, Any], events: Sequence[Event]) -> Finding
 
     `CommittedRecords` prepares the state that `_Guarantees` reads.
     """
-    suite = CheckerSet(header, (CommittedRecords, _Guarantees))
+    # Without a successful final read, no record is compared. That has its own gap below.
+    suite = CheckerSet({**header, "final_reads": []}, (CommittedRecords, _Guarantees))
     suite.feed_all(events)
     results = suite.finish()
     losses = [loss for checker in suite.checkers if isinstance(checker, _Guarantees) for loss in checker.losses]

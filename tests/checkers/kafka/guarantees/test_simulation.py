@@ -14,7 +14,7 @@ class Logs(PartitionHistory):
     """Broker 1 leads orders-0 in epoch 0 with a full ISR, and clients produce and poll."""
 
     def __init__(self, **header: object) -> None:
-        super().__init__(**header)
+        super().__init__(**{"final_reads": [], **header})
         self.leads(1, 0, (1, 2, 3))
 
     def begins(self, record: str, process: int = 1, acks: int = -1, idempotent: bool = False) -> None:
