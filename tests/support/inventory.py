@@ -142,7 +142,7 @@ def pytest_names() -> dict[str, list[str]]:
     """The plugin's fixtures and options, the arguments of its markers, and the members of what the fixtures give."""
     pytest_plugin.pytest_addoption(parser := mock.MagicMock(), mock.MagicMock())
     of_applications = sorted(deployments._ARGUMENTS)
-    markers = {"fencepost": sorted(marker.OPTIONS), "live_cluster": [*of_applications, "schedule"]}
+    markers = {"fencepost": sorted(marker.ARGUMENTS), "live_cluster": [*of_applications, "schedule"]}
     return {
         "fixtures": re.findall(r"^@pytest.fixture.*\ndef ([a-z]\w*)", inspect.getsource(fixtures), re.MULTILINE),
         "options": [call.args[0] for call in parser.getgroup().addoption.call_args_list],

@@ -75,7 +75,8 @@ OPTIONS: Mapping[str, Any] = vars(_Arguments())
 _OF_RUN = tuple(name for name in TYPES if name not in OPTIONS)
 #: With one of these, the run is built as the command line builds it, and has the defaults of that.
 FROM_FILES = ("schedule", *_OF_RUN)
-_ALL = (*OPTIONS, *_OF_RUN)
+#: The names of all its arguments.
+ARGUMENTS = (*OPTIONS, *_OF_RUN)
 _OF_MODEL = ("bug", "as_released", "kafka_parts")
 #: The marker's arguments that `fencepost run` takes under the same name and with the same value.
 _SAME_OPTIONS = ("mode", "brokers", "controllers", "zookeepers", "clients", "profile", "kafka_version", "as_released")
@@ -88,8 +89,8 @@ def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> l
     Raises InputError, prefixed with `where`, for an unknown or invalid argument.
     """
     for name in options:
-        if name not in _ALL:
-            raise InputError(f"{where}: unknown argument {name}; it takes {', '.join(_ALL)}")
+        if name not in ARGUMENTS:
+            raise InputError(f"{where}: unknown argument {name}; it takes {', '.join(ARGUMENTS)}")
     given = _Arguments(**{name: value for name, value in options.items() if name in OPTIONS})
     seeds = [only_seed] if only_seed is not None else _seeds(given.seeds, where)
     _check(given, where)
@@ -159,7 +160,7 @@ def _spec_as_in_run(given: _Arguments, named: Mapping[str, Any], seed: int | Non
         )
         built = plan_run(DEFAULT_SEED if seed is None else seed, options, Purpose.TEST, has_seed=seed is not None)
     for line in (*built.notes, *built.caveats):
-        warn(f"{where}: {with_argument_names(line, _ALL)}")
+        warn(f"{where}: {with_argument_names(line, ARGUMENTS)}")
     return built.spec.with_user_rules(user_rules)
 
 
@@ -196,7 +197,7 @@ def _located(where: str) -> Iterator[None]:
     try:
         yield
     except FencepostError as error:
-        raise InputError(f"{where}: {with_argument_names(str(error), _ALL)}") from None
+        raise InputError(f"{where}: {with_argument_names(str(error), ARGUMENTS)}") from None
 
 
 def read_properties(properties: Mapping[str, Any], where: str, earlier: Mapping[str, str]) -> dict[str, str]:
