@@ -100,7 +100,7 @@ def _failure(result: RunResult, rule: str) -> FailedRun:
     causes = Causes(result.header, result.events)
     scope = causes.scope(violation)
     # Those in force come first, and then the latest. A fault after the state went wrong is no cause of it.
-    in_force = {fault.fault for fault in faults_in_force(causes.history_index, scope)}
+    in_force = {fault.fault for fault in faults_in_force(causes.history_index, scope, effects={})}
     related = [
         place
         for place, fault in faults.items()
