@@ -199,7 +199,7 @@ def can_be_waived(rule: Rule, claim: ClaimKind) -> bool:
 def waived_words(claims: Iterable[Claim]) -> str:
     """Return what a headline adds for the rules that a change has broken and waives, or nothing."""
     rules = sorted(rule for rule, checks in checks_by_rule(claims).items() if checks.tolerated[WAIVED])
-    return f"; broken and waived: {', '.join(rules)}" if rules else ""
+    return f"; waived by the change: {', '.join(rules)}" if rules else ""
 
 
 def change_words(name: str) -> str:

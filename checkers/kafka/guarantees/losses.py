@@ -33,6 +33,7 @@ NOT_READ = "acknowledged records were not read back in the end"
 REMOVED = "acknowledged records are missing below the log start offset (lost, or removed by retention or DeleteRecords)"
 COMPACTED = "acknowledged records are missing where the log is compacted"
 BEYOND_END = "acknowledged records are missing beyond the end of the final read"
+_NOT_BY_ACKS = "acks=1 permits a loss only if a new leader or a disk fault takes a record before it is replicated"
 
 #: A setting that permits a loss -> how it does so, and what helps.
 _SETTINGS = {
@@ -199,7 +200,9 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
     setting = cause.setting
     if setting is None and send.acks != ACKS_ALL and cause != NO_CAUSE:
         setting = f"acks={send.acks}"
-    blame = Party.CLUSTER.blamed() if setting is None else Party.SETTING.blamed(*_SETTINGS.get(setting, ()))
+    # The same run may lose other records with acks=1 by design, so the reader needs to know the difference.
+    why = _NOT_BY_ACKS if send.acks == 1 else ""
+    blame = Party.CLUSTER.blamed(why) if setting is None else Party.SETTING.blamed(*_SETTINGS.get(setting, ()))
     others = (*send.events, *(() if leader is None else (leader.index,)))
     node = None if leader is None else leader.node
     return Damage(

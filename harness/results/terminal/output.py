@@ -272,7 +272,7 @@ def add_commands(screen: Screen, replay: str, run_directory: str | Path | None, 
         screen.path("stored", run_directory)
     screen.command("replay", replay)
     if has_failed and debug_line(replay) != replay:
-        screen.command("debug", debug_line(replay), Shown.USEFUL)
+        screen.command("debug", debug_line(replay))
         if run_directory is not None and (real := real_command(Path(run_directory))) is not None:
             screen.command("confirm", real)
     if (path := report_file(run_directory)) is not None:

@@ -82,7 +82,7 @@ _EXAMPLES = {
 def announce_duration(config: CampaignConfig, is_on_this_machine: bool) -> None:
     """Say on stderr how long the seeds will take. In a pipe, a short campaign says nothing."""
     expected = expected_seconds(config)
-    if expected is None or not (sys.stderr.isatty() or expected >= _ANNOUNCED_S):
+    if expected is None or not (sys.stderr.isatty() or min(expected, config.time_limit_s or expected) >= _ANNOUNCED_S):
         return
     if config.time_limit_s is not None and config.time_limit_s <= expected:
         remark(f"the campaign will take {clock(config.time_limit_s)}, which is its --time-limit")

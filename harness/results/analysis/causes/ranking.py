@@ -228,7 +228,7 @@ def _trace(candidates: Candidates) -> None:
         candidate.score += _LINKED
 
 
-def _last_reassignments(candidates: Candidates) -> list[Event]:
+def _last_reassignments(candidates: Candidates) -> Sequence[Event]:
     """Return the request that began the scope's last move of replicas, and the one that changed it."""
     scope = candidates.scope
     requests = (event for event in candidates.history_index.events[: scope.end] if isinstance(event, ev.Reassign))

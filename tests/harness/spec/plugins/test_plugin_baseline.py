@@ -83,7 +83,7 @@ def test_a_campaign_shows_more_loss_with_its_seed_and_stays_valid(fencepost: Com
     code, printed, _ = fencepost(*campaign)
     words = " ".join(printed.split())
     assert code == 0
-    assert "broken and waived: NoEarlyTimeout" in words
+    assert "waived by the change: NoEarlyTimeout" in words
     assert "acknowledged records with the change, and 0 without it; it loses more in" in words
     assert "see it fencepost run --mode kraft --seed" in words
     (page,) = Path("store").glob("campaign-*.html")

@@ -148,7 +148,7 @@ def test_a_waiver_is_named_and_covers_no_guarantee() -> None:
     source = Path("repaired.py").read_text()
     faults = [{"kind": "pause", "at": "800ms", "duration": "1s", "target": "follower orders-0"}]
     waived = run_with(source, faults=faults)
-    assert (waived.verdict, waived_words(waived.claims)) == ("valid", "; broken and waived: NoEarlyTimeout")
+    assert (waived.verdict, waived_words(waived.claims)) == ("valid", "; waived by the change: NoEarlyTimeout")
     assert run_with(source.replace("waives", "_unused"), faults=faults).verdict == "invalid"
     rule = "@user_rule\ndef never(events, check): check(False, events[0])"
     assert run_with(f"{rule}\n{LAST}\n waives = ['never']").verdict == "invalid"
