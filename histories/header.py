@@ -148,6 +148,10 @@ class Header(_TypedObject):
     kafka_findings: Mapping[str, Any] | None = None
     #: The rules that the run breaks only with a flaw that no real server has shown, as an extra run has found.
     doubted_rules: Sequence[str] = ()
+    #: In a run with damage: its checks, those within damage, and those within damage that the user has not asked for.
+    damaged_checks: Sequence[int] = ()
+    #: That run is not one of a campaign or of a test's examples, so it must have enough other checks itself.
+    is_judged_alone: bool = False
     #: Whether an extra run has confirmed the known flaw that violations name. None if there was no such run.
     is_flaw_confirmed: bool | None = None
     #: [rule, deadline, node, key, what was observed] of each finding that an earlier version cleared as only slow.

@@ -182,6 +182,11 @@ class Count(StrEnum):
     STRICT_ATTEMPTS = "strict_attempts"
     FAILED_ATTEMPTS = "failed_attempts"
     STRICT_FAILED_ATTEMPTS = "strict_failed_attempts"
+    #: Only in a run with damage: the clients' operations, those within damage, and those within damage that the user
+    #: has not asked for.
+    OPERATIONS = "operations"
+    WITHIN_DAMAGE = "within_damage"
+    WITHIN_UNASKED_DAMAGE = "within_unasked_damage"
 
 
 @dataclass(slots=True)

@@ -1,7 +1,7 @@
 """What a violation's message says, as data, so that no code has to read the message.
 
 A violation has a node, a key and its events anyway. A checker adds details only where those do not show them. They
-help to choose the steps of an explanation, and to keep the same failure while shrinking. No verdict depends on them.
+help to choose the steps of an explanation, to keep the same failure while shrinking, and to recognise known flaws.
 """
 
 from collections.abc import Mapping

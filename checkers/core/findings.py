@@ -7,15 +7,28 @@ A claim counts, for each rule, the checks that were made, violated or skipped. `
 """
 
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from fencepost.checkers.core.claims import Checks, Claim, checks_by_rule
 from fencepost.checkers.core.details import NO_DETAILS, Details
+from fencepost.checkers.core.gaps import Gap
 from fencepost.checkers.core.outcomes import OutcomeCount
 from fencepost.checkers.core.story import StoryStep
 from fencepost.checkers.core.verdict import INVALID, NOT_APPLICABLE, UNKNOWN, VALID, PartVerdict, verdict_word
 
-#: The number of findings of one rule that are kept with their message. Further ones are only counted.
+#: The number of findings of one rule that a result lists.
 KEPT_PER_RULE = 20
+
+#: The rule, key, node, time and events of a violation.
+type ViolationId = tuple[str, str | None, int | None, int, tuple[int, ...]]
+
+
+class Offsets(NamedTuple):
+    """The records of a partition that a finding is about. epoch: the newest of their leader epochs; -1 if unknown."""
+
+    first: int
+    last: int
+    epoch: int = -1
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +46,8 @@ class Violation:
     client_bug: the id of the known bug of a client library that explains it, if any.
     details: what else the message names, as data.
     story: what happened to the first of `records`.
+    setting: the user's setting that permits it, such as `min.insync.replicas=1`.
+    offsets: the records that a log lacks, or in which two logs differ.
     """
 
     rule: str
@@ -46,6 +61,13 @@ class Violation:
     client_bug: str | None = None
     details: Details = NO_DETAILS
     story: tuple[StoryStep, ...] = ()
+    setting: str | None = None
+    offsets: Offsets | None = None
+
+    @property
+    def identity(self) -> ViolationId:
+        """What tells it from the other violations of its run."""
+        return self.rule, self.key, self.node, self.time_us, self.events
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +84,7 @@ class LossByDesign:
     time_us: int = 0
     node: int | None = None
     key: str | None = None
+    offsets: Offsets | None = None
 
 
 @dataclass(slots=True)
@@ -74,6 +97,8 @@ class Result:
     crashed: it raised an exception, so its violations are listed but do not count.
     outcomes: what became of the inputs of an application.
     routes: where each fed input went, by pipeline, so that another run can be compared with this one.
+    unlisted: the violations beyond the first few of their rule.
+    gap_subjects: for some gaps, the partitions, groups and topics that have stayed unchecked.
     """
 
     checker: str
@@ -85,6 +110,8 @@ class Result:
     crashed: bool = False
     outcomes: list[OutcomeCount] = field(default_factory=list)
     routes: dict[str, list[str]] = field(default_factory=dict)
+    unlisted: list[Violation] = field(default_factory=list)
+    gap_subjects: dict[Gap, tuple[str, ...]] = field(default_factory=dict)
 
     @property
     def checks(self) -> dict[str, Checks]:

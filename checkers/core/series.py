@@ -2,8 +2,8 @@
 
 A series is INVALID if a run is. It is UNKNOWN if a run is, unless that run is set aside. A run is set aside only if
 chance explains each of its gaps, and only up to a share of all runs. Its comparisons do not count.
-A run that failed only because of accepted flaws of Kafka is set aside too. It has tested something, so no share limits
-these, but some other run must have passed. With a patch, its changed lines and its other checks count.
+A run that failed only because of accepted flaws of Kafka counts for what held in it, unless it has another gap. The
+series is UNKNOWN if, on average, more than half of a run's checks fell within damage that the user has not asked for.
 
 Example: no generated fault is injected in 2 of 24 runs. They are set aside, and the other 22 make the campaign VALID.
 If a checker had crashed in one of the two, the campaign would be UNKNOWN.
@@ -14,8 +14,9 @@ The series adds up the counts of equal claims, and takes its verdict from the to
 import math
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 
-from fencepost.checkers.core.claims import Claim, ClaimId, ClaimKind, Claims
+from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Claims, Count
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.plugin_claims import leave_untested_open
@@ -27,6 +28,10 @@ MOST_SET_ASIDE = 0.75
 #: A series with a margin may exceed that share by this many standard deviations. One whose true share is within the
 #: limit then fails about once in a thousand times.
 MARGIN = 3
+#: At most this share of the checks may fall within damage.
+MOST_DAMAGED = 0.5
+#: The reason for which the violations of an accepted run count as not checked.
+AFTER_FLAW = "accepted-flaw"
 
 #: What chance explains if the faults are generated, and if the operations or the input are too.
 OF_GENERATED_FAULTS = (GapKind.NO_FAULT, GapKind.NOT_TRIGGERED, GapKind.IDLE_RULE)
@@ -59,6 +64,44 @@ def _without_violations(claims: Iterable[Claim]) -> Iterator[Claim]:
             yield Claim(*claim.id, rules=held)
 
 
+def _outside_damage(claims: Sequence[Claim]) -> Iterator[Claim]:
+    """Yield the claims of an accepted run, in which each violation is a check that was not judged.
+
+    A patch's lines do not count in a run with damage, because they may have run only where nothing was judged.
+    """
+    has_damage = any(Count.OPERATIONS in claim.counts for claim in claims)
+    for claim in claims:
+        if has_damage and claim.kind == ClaimKind.CHANGED_CODE and claim.subject:
+            yield Claim(*claim.id, waivers=Counter([AFTER_FLAW]))
+        elif claim.gaps:
+            yield from _without_violations([claim])
+        else:
+            rules = {
+                rule: Checks(
+                    max(0, checks.compared - checks.violated),
+                    tolerated=checks.tolerated,
+                    skipped=checks.skipped + Counter({AFTER_FLAW: checks.violated}),
+                )
+                for rule, checks in claim.rules.items()
+            }
+            counts, waivers = claim.counts.copy(), claim.waivers.copy()
+            if lost := counts.pop(Count.LOST, 0):
+                counts[Count.NOT_READ] += lost
+            waivers += Counter({AFTER_FLAW: lost + claim.refuted + claim.refuted_by.total()})
+            yield replace(claim, rules=rules, refuted=0, refuted_by=Counter(), counts=counts, waivers=waivers)
+
+
+def damaged_share(claims: Iterable[Claim], within: Count = Count.WITHIN_DAMAGE) -> float:
+    """Return the share of one run's checks that fell within damage, from 0 to 1."""
+    return sum(claim.counts[within] / max(claim.counts[Count.OPERATIONS], 1) for claim in claims)
+
+
+def gaps_of_damage(share: float) -> list[Gap]:
+    """Return the gap of a run or a series in which this share of the checks fell within damage, if that is too much."""
+    words = f"{share:.0%} of the checks fell within damage, and at most half may; use more seeds or milder faults"
+    return [Gap(GapKind.NOT_CHECKED, words)] if share > MOST_DAMAGED else []
+
+
 class Series:
     """Adds up runs. Its size does not grow with their number.
 
@@ -66,7 +109,7 @@ class Series:
     has_margin: the runs are a random sample that may be small, such as the examples of a property test.
     share: at most this part of the runs may be set aside.
     verdicts: the number of runs with each verdict, including those that are set aside.
-    set_aside: the number of runs that are set aside, by their first gap.
+    set_aside: the number of runs that are set aside, by their first gap, and under ACCEPTED_FLAW the accepted ones.
     """
 
     def __init__(self, by_chance: Collection[GapKind], has_margin: bool = False, share: float = MOST_SET_ASIDE) -> None:
@@ -77,6 +120,8 @@ class Series:
         self._claims = Claims()
         self._examples: dict[GapKind, Gap] = {}
         self._first_unknown: Gap | None = None
+        #: The sums of the runs' shares of checks within damage.
+        self._damaged = self._unasked = 0.0
 
     def add(self, verdict: Verdict, gaps: Sequence[Gap] = (), claims: Iterable[Claim] = (), name: str = "") -> None:
         """Count a run.
@@ -85,14 +130,21 @@ class Series:
         """
         self.verdicts[verdict] += 1
         claims = list(claims)
-        if verdict == UNKNOWN and any(claim.violations for claim in claims):  # the cause of its failure is open
+        has_flaw = any(gap.kind == GapKind.ACCEPTED_FLAW for gap in gaps)
+        gaps = [gap for gap in gaps if gap.kind != GapKind.ACCEPTED_FLAW]
+        if verdict != UNKNOWN or (has_flaw and not gaps):
+            self._damaged += damaged_share(claims)
+            self._unasked += damaged_share(claims, Count.WITHIN_UNASKED_DAMAGE)
+        elif any(claim.violations for claim in claims):  # its failure is accepted, or its cause is open
             claims = list(_without_violations(claims))
-        if verdict == UNKNOWN and is_by_chance(gaps, self.by_chance):
+        if has_flaw and not gaps:
+            self.set_aside[GapKind.ACCEPTED_FLAW] += 1
+            claims = list(_outside_damage(claims))
+        elif verdict == UNKNOWN and is_by_chance(gaps, self.by_chance):
             reason = next((gap for gap in gaps if gap.kind == GapKind.ACCEPTED), gaps[0])
             self.set_aside[reason.kind] += 1
             self._examples.setdefault(reason.kind, reason)
-            has_patch = any(claim.kind == ClaimKind.PATCH for claim in claims)
-            claims = _without_violations(claims) if has_patch and reason.kind == GapKind.ACCEPTED_FLAW else ()
+            claims = []
         elif verdict == UNKNOWN and self._first_unknown is None:
             causes = [gap for gap in gaps if gap.kind not in self.by_chance]
             kind, message = causes[0] if causes else Gap(GapKind.NOT_CHECKED, "its verdict is unknown")
@@ -109,8 +161,13 @@ class Series:
 
     @property
     def tested(self) -> int:
-        """The number of runs that are valid or invalid."""
-        return self.verdicts[VALID] + self.verdicts[INVALID]
+        """The number of runs that are valid, invalid or accepted."""
+        return self.verdicts[VALID] + self.verdicts[INVALID] + self.accepted_flaws
+
+    @property
+    def damaged_share(self) -> float:
+        """The mean share of a tested run's checks that fell within damage, from 0 to 1."""
+        return self._damaged / max(self.tested, 1)
 
     @property
     def accepted_flaws(self) -> int:
@@ -132,10 +189,8 @@ class Series:
             share = f"{self.set_aside.total() - self.accepted_flaws} of {count(self.runs, 'run')} tested nothing"
             limit = f"at most {self.share:.0%} may do so"
             gaps.append(Gap(kind, f"{share}, and {limit}; the usual reason: {self._examples[kind].message}"))
-        if self.accepted_flaws and not self.tested:
-            gaps.append(
-                Gap(GapKind.NOT_CHECKED, "no run has passed, because each met a flaw that you accept; try more seeds")
-            )
+        if not self.verdicts[INVALID]:
+            gaps += gaps_of_damage(self._unasked / max(self.tested, 1))
         return gaps
 
     @property
@@ -175,5 +230,5 @@ class Series:
         )
         conclusion.evidence.leave_out("runs whose operations tested nothing", self.set_aside[GapKind.IDLE_WORKLOAD])
         conclusion.evidence.leave_out("runs with an accepted bug of a client", accepted)
-        conclusion.evidence.leave_out("runs with an accepted flaw of Kafka", self.accepted_flaws)
+        conclusion.evidence.check("runs with an accepted flaw of Kafka", self.accepted_flaws)
         return conclusion

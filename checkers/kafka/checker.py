@@ -12,7 +12,7 @@ from typing import ClassVar
 
 from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Claims
 from fencepost.checkers.core.details import NO_DETAILS, Details
-from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Result, Violation
+from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Offsets, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.plugin_claims import can_be_waived
 from fencepost.checkers.core.routing import EventRouter
@@ -73,9 +73,11 @@ class BaseChecker(EventRouter):
         "__dict__",
         "_checks",
         "_current_claim",
+        "_gap_subjects",
         "_kept",
         "_left_out",
         "_seen",
+        "_unlisted",
         "claims",
         "excused",
         "header",
@@ -119,6 +121,8 @@ class BaseChecker(EventRouter):
         self._checks: dict[Rule, Checks] = {}
         #: (rule, whether they are violations) -> the number of findings
         self._kept: dict[tuple[str, bool], int] = {}
+        self._unlisted: list[Violation] = []
+        self._gap_subjects: dict[Gap, tuple[str, ...]] = {}
         self._seen: set[tuple[Hashable, ...]] = set()
         self._left_out = frozenset(self.rules).difference(self.rules_on_whole_kafka()) if header.is_tapped else ()
 
@@ -188,6 +192,7 @@ class BaseChecker(EventRouter):
         against: Event | None = None,
         details: Details = NO_DETAILS,
         overdue: int | None = None,
+        offsets: Offsets | None = None,
     ) -> Reason | None:
         """Report that `event` shows a breach of `rule`. The policy makes it a violation or a loss by design.
 
@@ -201,6 +206,7 @@ class BaseChecker(EventRouter):
         against: the earlier event that has what `event` was compared with. It is only shown; unlike `others`, it cannot
         make the finding a loss by design.
         overdue: the time of the missed deadline, if not that of `event`. Stored runs name a slow finding by it.
+        offsets: the records that a log lacks or has wrongly. Damage to other offsets does not cover the finding.
         Returns the reason of a loss by design, or None for a violation.
         Raises ValueError if the rule is not in `rules`.
         """
@@ -241,7 +247,8 @@ class BaseChecker(EventRouter):
         self._count_in_claims(rule, key or event.key, decision.reason)
         kind = rule.name, decision.reason is None
         self._kept[kind] = self._kept.get(kind, 0) + 1
-        if self._kept[kind] > KEPT_PER_RULE:
+        is_listed = self._kept[kind] <= KEPT_PER_RULE
+        if not is_listed and decision.reason is not None:
             return decision.reason
         message = _sentences(decision.before, message, cause.explanation, decision.after)
         if against is not None and against.index not in events:
@@ -253,11 +260,21 @@ class BaseChecker(EventRouter):
         place = event.time_us, *shown
         if decision.reason is None:
             flaw = cause.explanation if cause.is_flaw else ""
-            self.violations.append(
-                Violation(rule.name, message, events, *place, tuple(records), flaw=flaw, details=details)
+            (self.violations if is_listed else self._unlisted).append(
+                Violation(
+                    rule.name,
+                    message,
+                    events,
+                    *place,
+                    tuple(records),
+                    flaw,
+                    details=details,
+                    setting=cause.setting,
+                    offsets=offsets,
+                )
             )
         else:
-            self.excused.append(LossByDesign(rule.name, decision.reason.name, message, events, *place))
+            self.excused.append(LossByDesign(rule.name, decision.reason.name, message, events, *place, offsets))
         return decision.reason
 
     def _stored_slowness(self, *finding: str | int | None) -> Cause | None:
@@ -337,9 +354,15 @@ class BaseChecker(EventRouter):
         checks.compared = max(0, checks.compared - 1)
         self.skip(rule, reason)
 
-    def gap(self, reason: str, kind: GapKind | None = None) -> None:
-        """Record why something could not be checked. The claim then stays open, and the verdict cannot be VALID."""
-        self.claims[self._current_claim].leave_open(Gap(kind or self.gap_kind, reason))
+    def gap(self, reason: str, kind: GapKind | None = None, about: Iterable[str] = ()) -> None:
+        """Record why something could not be checked. The claim then stays open, and the verdict cannot be VALID.
+
+        about: what was out of the clients' reach. `--accept` covers the gap if accepted flaws have damaged all of that.
+        """
+        gap = Gap(kind or self.gap_kind, reason)
+        self.claims[self._current_claim].leave_open(gap)
+        if subjects := tuple(about):
+            self._gap_subjects[gap] = subjects
         self.notes.append(reason)
 
     def turn_to(self, claim: ClaimId) -> Claim:
@@ -377,7 +400,9 @@ class BaseChecker(EventRouter):
 
     def _result(self, is_applicable: bool) -> Result:
         claims = list(self.claims.values())
-        return Result(self.name, self.violations, self.excused, self.notes, claims, is_applicable)
+        result = Result(self.name, self.violations, self.excused, self.notes, claims, is_applicable)
+        result.unlisted, result.gap_subjects = self._unlisted, self._gap_subjects
+        return result
 
 
 def _sentences(*parts: str) -> str:

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from fencepost.checkers.core.plugin_claims import WAIVED
+from fencepost.checkers.core.series import AFTER_FLAW
 from fencepost.histories.text import flags
 
 
@@ -223,6 +224,11 @@ SUSPENDED = Reason(
     "A step of a procedure changed a setting or the membership that the rule assumes.",
 )
 ALLOWED = Reason("allowed", flags.ALLOW + " accepts it", "`--allow` accepts this damage.")
+ACCEPTED_FLAW = Reason(
+    AFTER_FLAW,
+    "an accepted flaw had done damage",
+    "A known flaw that `--accept` names caused the finding, or damaged its subject.",
+)
 NOTHING_TO_COMPARE = Reason(
     "nothing-to-compare", "nothing to compare", "No event of the run called for a check of the claim."
 )
@@ -288,7 +294,7 @@ OF_UNAVAILABILITY = (
     NOT_YET_DUE,
 )
 #: These waive a claim or a part of it, and never explain a finding.
-WAIVERS = (NO_FINAL_READ, AFTER_FINAL_READ, ALLOWED, NOTHING_TO_COMPARE)
+WAIVERS = (NO_FINAL_READ, AFTER_FINAL_READ, ALLOWED, ACCEPTED_FLAW, NOTHING_TO_COMPARE)
 
 
 def reason_words(name: str) -> str:

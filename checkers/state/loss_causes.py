@@ -262,7 +262,9 @@ class LossCauses:
         if not fault.was_in_isr:
             return Cause(None, f"{lost}, while it was outside the ISR. It rejoined the ISR without the record", events)
         if not fault.was_last_replica:
-            isr = "unknown" if fault.isr_at_registration is None else str(list(fault.isr_at_registration))
+            if fault.isr_at_registration is None:
+                return Cause(None, f"{lost}, and led before a controller had handled its restart", events)
+            isr = list(fault.isr_at_registration)
             why = f"When it registered again the ISR was {isr}, so another replica should have become the leader"
             return Cause(None, f"{lost}. {why}", events)
         if self._has_eligible_leader_replicas(partition):

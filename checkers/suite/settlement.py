@@ -10,11 +10,12 @@ that may have nothing to compare is waived instead, such as that about groups if
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Claims, Status
+from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Claims, Count, Status
 from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.plugin_claims import plugin_claims
+from fencepost.checkers.core.series import gaps_of_damage
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
 from fencepost.checkers.kafka.run.requested_faults import injected_faults
@@ -82,6 +83,7 @@ def conclude(
             claims.add(plugin_claims(header, injected_faults(events)))
         _close(header, requested, claims)
         count_challenges(header, grouped, claims)
+        _count_damage(header, claims)
     except Exception as error:  # An event lacks a field. The violations that the checkers have found still count.
         whole.leave_open(Gap(GapKind.CRASH, f"the claims could not be settled: {type(error).__name__}: {error}"))
     return Conclusion.of(claims.in_order(), sum(not result.is_applicable for result in results))
@@ -91,11 +93,25 @@ def _with_name(checker: str, claim: Claim) -> Claim:
     """Return a copy of a checker's claim in which the gaps begin with the checker's name."""
     named = Claim(*claim.id)
     named.add(claim)
-    if checker not in (*OWN_CHECKERS, USER_CHECKER):
-        named.gaps = [
-            gap if gap.kind == GapKind.NO_FAULT else Gap(gap.kind, f"{checker}: {gap.message}") for gap in claim.gaps
-        ]
+    named.gaps = [named_gap(checker, gap) for gap in claim.gaps]
     return named
+
+
+def named_gap(checker: str, gap: Gap) -> Gap:
+    """Return a checker's gap as a result has it."""
+    is_plain = checker in (*OWN_CHECKERS, USER_CHECKER) or gap.kind == GapKind.NO_FAULT
+    return gap if is_plain else Gap(gap.kind, f"{checker}: {gap.message}")
+
+
+def _count_damage(header: Header, claims: Claims) -> None:
+    """Count the checks within damage. Too many keep a single run from passing."""
+    if header.damaged_checks:
+        whole, (checks, within, unasked) = claims[ClaimId(ClaimKind.COMPLETE_RUN)], header.damaged_checks
+        whole.counts.update(
+            {Count.OPERATIONS: checks, Count.WITHIN_DAMAGE: within, Count.WITHIN_UNASKED_DAMAGE: unasked}
+        )
+        if header.is_judged_alone and not any(claim.violations for claim in claims.values()):
+            whole.gaps += gaps_of_damage(unasked / max(checks, 1))
 
 
 def _discount(rules: Sequence[str], claims: Claims, doubt: Gap) -> None:

@@ -61,8 +61,8 @@ result says which was tested. `exec`, `client`, `advise` and `compare` use the r
 
 The first line counts the runs that broke a
 [guarantee](../results/verdicts.md#guarantees-and-mechanisms), and those that broke only an internal rule. The rules
-that no known flaw explains follow first, and only their runs are shrunk. The others are grouped by flaw. The counts are
-no rates in production. `--json` has them under `broken`.
+that no known flaw explains follow first, and only their runs are shrunk. The others are grouped by setting and by
+flaw. The counts are no rates in production. `--json` has them under `broken`.
 
 Both kinds of run are INVALID, and some flaws need no fault: in 4.1.0, deleting a topic that a share group reads
 triggers KAFKA-19695. To use the campaign as a gate, accept the flaws that you cannot avoid:
@@ -72,10 +72,10 @@ fencepost campaign --as-released --kafka-version 4.4 --accept known
 fencepost campaign --as-released --kafka-version 4.4 --accept ISR-EQUAL-EPOCH,COMPACTED-EPOCH-START
 ```
 
-An accepted run is stored but not counted, and the summary still shows its harm. Any number of runs can be accepted, but
-at least one must pass. A run is accepted only if all of this holds:
+An accepted run counts for [what lies outside its damage](real-servers.md#known-flaws), and the summary still shows its
+harm. In the model, a run is accepted only if all of this holds:
 
-- Each rule that it broke was traced to accepted flaws, in this very run, and no checker has crashed.
+- Each rule that it broke was traced to accepted flaws or their damage, in this very run, and no checker has crashed.
 - None of these rules breaks without those flaws, or with three other seeds of the repaired model.
 - If it has a `--bug`, a plugin's change or other flaws, then the accepted flaws alone break the same rules on the same
   partitions and groups.
@@ -85,7 +85,7 @@ at least six more.
 
 ### How a flaw is named
 
-A flaw is first [recognised by its trigger](real-servers.md#known-flaws), as on whole Kafka, unless the run has a
+A flaw is first [recognised by what it predicts](real-servers.md#known-flaws), as on whole Kafka, unless the run has a
 `--bug` or a change. Of the remaining rules, the worst is traced first.
 Only flaws whose code acted in the run are considered. If one is known to break
 the rule and does so alone, and the repaired model does not, it is named. Otherwise the run is shrunk for up to 100

@@ -1,4 +1,5 @@
-"""Decides whether `--accept` covers a failing run as released: only if accepted flaws explain all of its violations.
+"""Decides whether `--accept` covers a failing run as released. Accepted flaws must explain each violation, or it
+must lie within their damage.
 
 With a patch, `--accept known` also covers the violations that belong to its baseline.
 """
@@ -8,14 +9,14 @@ from dataclasses import replace
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import INVALID
-from fencepost.checkers.suite.settlement import DOUBTED
+from fencepost.checkers.suite.settlement import DOUBTED, named_gap
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.questions.known_flaws import recognised_in
 from fencepost.harness.judging.variants import with_flaws, without_any_change, without_flaws, without_patch
 from fencepost.harness.results.analysis.baseline.measures import COMPARISON_RULES
 from fencepost.harness.results.runs.extra_run import Answer
 from fencepost.harness.results.runs.result import RunResult
-from fencepost.harness.results.violations.reported import Subject, subjects_of
+from fencepost.harness.results.violations.reported import Subject, every_violation, subjects_of
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.spec.as_released import exact_release
 from fencepost.harness.spec.run_spec import RunSpec, is_own_build
@@ -60,39 +61,52 @@ def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:
     return tuple(flaw for flaw in simulated if flaw in ids)
 
 
-def acceptance_of(result: RunResult, accepted: Collection[str]) -> Gap | None:
-    """Return the gap that sets the run aside, or None if it still fails. Call `name_flaws` first, without reuse.
+def acceptance_of(result: RunResult, accepted: Collection[str]) -> list[Gap]:
+    """Return what a campaign or a test counts in place of a failure; nothing if the run still fails.
 
-    With Kafka's own code, a failure whose cause is open gets a gap that makes the campaign UNKNOWN.
+    The first gap of an accepted run names its flaws. The others lie outside the damage, and give what they would give
+    alone. With Kafka's own code, a failure whose cause is open gets a gap that makes the campaign UNKNOWN.
     """
     has_failed = result.verdict == INVALID or result.header.doubted_rules
     if not accepted or not has_failed or result.stopped_at is not None:
-        return None
-    if any(one.crashed for one in result.results):
-        return None  # it may have missed another failure, also in the baseline
+        return []
+    if any(checker.crashed for checker in result.results):
+        return []  # it may have missed another failure, also in the baseline
+    if any(sum(one.counts.values()) > len(one.violations) + len(one.unlisted) for one in result.results):
+        return []  # a user's rule keeps only its first violations
     inherited = result.inherited if KNOWN in accepted else set()
-    subjects, has_code = set(subjects_of(result.results)) - inherited, result.header.kafka_code is not None
+    violations = every_violation(result.results)
+    subjects = {(violation.rule, violation.key) for violation in violations} - inherited
     of_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}
     traced = [of_code.get(subject, result.flaws_by_subject.get(subject) or ()) for subject in subjects]
-    # On whole Kafka, no second run can show whether a flaw is the only cause.
-    is_whole = not result.spec.abilities.has_repairs
     if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in traced):
-        return None
-    if is_whole and subjects and any(sum(one.counts.values()) > len(one.violations) for one in result.results):
-        return None  # a checker keeps only its first violations, and the others may have another cause
-    gaps = [gap for gap in result.gaps if gap != DOUBTED]
-    if not subjects and result.header.different_decisions == 0:  # the baseline's run is the same, with the same gaps
+        return []
+    # On whole Kafka, no second run can show whether a flaw is the only cause.
+    needs_reruns = subjects and result.spec.abilities.has_repairs
+    if None in traced or (needs_reruns and not _has_no_other_cause(result, subjects - of_code.keys(), accepted)):
+        rules = joined(sorted({rule for rule, _ in subjects}))
+        why = f"it broke {rules}, and further runs did not show whether a known flaw is the only cause; shrink it"
+        return [] if result.header.kafka_code is None else [Gap(GapKind.NOT_CHECKED, why)]
+    named = sorted({flaw for flaws in traced for flaw in flaws or ()}) + (["its baseline"] if inherited else [])
+    gaps = _gaps_outside_damage(result, accepted)
+    if inherited and result.header.different_decisions == 0:  # the baseline's run is the same, with the same gaps
         gaps = [gap for gap in gaps if gap.kind not in _AFTER_FAILURE or list(gap) in result.header.plugin_gaps]
-    if gaps:
-        return Gap(GapKind.NOT_CHECKED, gaps[0].message) if has_code else None
-    if None not in traced and (
-        not subjects or is_whole or _has_no_other_cause(result, subjects - of_code.keys(), accepted)
-    ):
-        named = sorted({flaw for flaws in traced for flaw in flaws or ()}) + (["its baseline"] if inherited else [])
-        return Gap(GapKind.ACCEPTED_FLAW, f"it failed only because of {joined(named)}, which --accept covers")
-    rules = joined(sorted({rule for rule, _ in subjects}))
-    why = f"it broke {rules}, and further runs did not show whether a known flaw is the only cause; shrink it"
-    return Gap(GapKind.NOT_CHECKED, why) if has_code else None
+    return [Gap(GapKind.ACCEPTED_FLAW, f"it failed only because of {joined(named)}, which --accept covers"), *gaps]
+
+
+def _gaps_outside_damage(result: RunResult, accepted: Collection[str]) -> list[Gap]:
+    def is_damaged(subject: str) -> bool:
+        return any(flaw in accepted for flaw in result.account.flaws_behind_gap(subject))
+
+    within = {
+        named_gap(checker.checker, gap)
+        for checker in result.results
+        for gap, subjects in checker.gap_subjects.items()
+        if all(map(is_damaged, subjects))
+    }
+    # The result of a failure does not tell that no fault was injected.
+    without_fault = (gap for claim in result.claims for gap in claim.gaps if gap.kind == GapKind.NO_FAULT)
+    return [gap for gap in (*result.gaps, *without_fault) if gap != DOUBTED and gap not in within]
 
 
 def _has_no_other_cause(result: RunResult, of_model: set[Subject], accepted: Collection[str]) -> bool:

@@ -1,8 +1,8 @@
 """Finds which known flaws of Kafka cause each violation of a run on whole Kafka, or with `--as-released`.
 
-On both engines, a flaw is recognised by its trigger (see `judging.triggers`).
+On both engines, a flaw is recognised by the violation that it predicts (see `judging.damage`).
 
-For what no trigger explains, the model is repeated with fewer flaws switched on, to find the smallest set with which
+For what is left, the model is repeated with fewer flaws switched on, to find the smallest set with which
 the rule still breaks on the same object. Only flaws whose code has made a difference in the run are considered.
 
 In a large run, an unrelated flaw can seem necessary just because it shifts the timing. So the run is shrunk first.
@@ -20,18 +20,17 @@ from itertools import chain
 from typing import NamedTuple
 
 from fencepost.checkers.core.verdict import INVALID, VALID
+from fencepost.checkers.suite.damage import Relation
 from fencepost.harness.judging.extra_runs import ExtraRuns, fewest
 from fencepost.harness.judging.questions.known_flaws import recognised_in
 from fencepost.harness.judging.shrinking.passes import shrink
 from fencepost.harness.judging.shrinking.shrinker import CandidateRunner, begin
-from fencepost.harness.judging.triggers import flaws_in_run, triggered_flaws
-from fencepost.harness.judging.variants import as_extra_run, with_flaws, without_flaws
+from fencepost.harness.judging.variants import as_extra_run, is_changed, with_flaws, without_flaws
 from fencepost.harness.results.runs.extra_run import Answer, ExtraRun
 from fencepost.harness.results.runs.result import FlawsBySubject, RunResult
 from fencepost.harness.results.violations.order import worst_first
 from fencepost.harness.results.violations.reported import Subject, subjects_of, violations_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.spec.plugins.plugin import change_names
 from fencepost.harness.spec.run_spec import RunSpec, is_own_build
 from fencepost.histories.errors import FencepostError
 from fencepost.model.bugs.catalogue import all_entries, is_known_for
@@ -69,15 +68,20 @@ def name_flaws(
     causes, recognised = dict(result.controller_flaws), recognised_in(result)
     if not (spec := result.spec).abilities.has_repairs:
         causes = {} if spec.has_patch or is_own_build(spec) else dict.fromkeys(subjects_of(result.results), ())
-        causes = causes | _triggered(result) if result.verdict == INVALID else {}
+        causes = causes | dict(result.account.flaws_by_subject) if result.verdict == INVALID else {}
     elif result.spec.flaws is None:
         causes |= {subject: (_LATE_END_TXN,) for subject in recognised if causes.get(subject) == ()}
     else:
         causes |= {subject: (_LATE_END_TXN,) for subject in recognised if not causes.get(subject)}
-        # The user's own change can break the same rule beside a trigger, which only a second run tells apart.
-        if not _is_changed(spec):
-            causes |= {subject: flaws for subject, flaws in _triggered(result).items() if not causes.get(subject)}
+        causes |= {
+            subject: flaws for subject, flaws in result.account.flaws_by_subject.items() if not causes.get(subject)
+        }
         causes = _Tracer(result, causes, earlier).causes(rule, watch)
+    if causes:  # No flaw is named for what the user's own setting has caused, even if a flaw has led there.
+        permitted = (
+            found for found, standing in result.account.standings.items() if standing.relation is Relation.SETTING
+        )
+        causes |= {(broken, key): () for broken, key, *_ in permitted}
     result.flaws_by_subject = causes
     for broken in dict.fromkeys(other for other, _ in causes):
         each = [flaws for (other, _), flaws in causes.items() if other == broken]
@@ -85,14 +89,6 @@ def name_flaws(
             each = [causes.get(subject) for subject in subjects_of(result.results) if subject[0] == broken]
         if () in each or None not in each:
             result.flaws_by_rule[broken] = () if () in each else tuple(dict.fromkeys(chain(*filter(None, each))))
-
-
-def _triggered(result: RunResult) -> FlawsBySubject:
-    return dict(triggered_flaws(flaws_in_run(result.spec), violations_of(result.results), result.header, result.events))
-
-
-def _is_changed(spec: RunSpec) -> bool:
-    return bool(spec.bugs or change_names(spec.plugins) or spec.has_patch)
 
 
 class _Tracer:
@@ -104,7 +100,7 @@ class _Tracer:
         self._subjects = list(dict.fromkeys(one.subject for one in worst_first(violations_of(result.results))))
         self._found: FlawsBySubject = {}
         # With a bug or a change of the user's, the same rule may well have another cause than in an earlier run.
-        self._earlier = None if _is_changed(spec) else earlier
+        self._earlier = None if is_changed(spec) else earlier
         #: What shrinking has shown, by the rule and the flaws that were switched on.
         self._of_shrunk: dict[tuple[str, Flaws | None], Flaws | None] = {}
 

@@ -1,10 +1,14 @@
 """A run while `judge` asks its questions. Their answers go into a header of its own, so the run stays as it was."""
 
 from collections.abc import Sequence
+from functools import cached_property
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.suite.damage import Account
 from fencepost.harness.engines.engine import EngineRun
+from fencepost.harness.judging.damage.account import account_of
+from fencepost.harness.judging.triggers import flaws_to_recognise
 from fencepost.harness.spec.used_settings import overridden_settings
 from fencepost.histories.event import Event
 
@@ -31,6 +35,11 @@ class Examination:
     def results(self) -> list[Result]:
         """What the checkers have found."""
         return self.performed.results
+
+    @cached_property
+    def account(self) -> Account:
+        """The damage in the run."""
+        return account_of(flaws_to_recognise(self.spec), self.results, self.header, self.events)
 
     @property
     def has_failed(self) -> bool:

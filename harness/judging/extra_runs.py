@@ -9,11 +9,13 @@ from dataclasses import replace
 from io import StringIO
 from typing import Self
 
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.engine import EngineRun, Repetition
+from fencepost.harness.judging.damage.account import account_of
 from fencepost.harness.judging.examination import Examination
-from fencepost.harness.judging.triggers import flaws_in_parts, triggered_flaws
+from fencepost.harness.judging.triggers import flaws_to_recognise
 from fencepost.harness.judging.variants import as_extra_run, timings_of
 from fencepost.harness.results.analysis.baseline.measures import measured
 from fencepost.harness.results.runs.extra_run import Answer, ExtraRun
@@ -69,6 +71,9 @@ class ExtraRuns:
                 extra_run = replace(
                     extra_run, differs=self._first_missing(result.events) is not None, measures=measures
                 )
+                if baseline_of is not None and spec.has_patch:
+                    account = account_of(flaws_to_recognise(spec), result.results, result.header, result.events)
+                    extra_run = replace(extra_run, flaws=account.flaws)
             self._made.append(extra_run)
         return extra_run
 
@@ -147,9 +152,14 @@ def _summary(run: EngineRun, result: RunResult) -> ExtraRun:
         counts={rule: number for one in result.results for rule, number in one.counts.items()},
         compared=frozenset(rule for one in result.results for rule in one.compared),
         acted=run.acted_flaws,
-        triggered=triggered_flaws(flaws_in_parts(run.spec.kafka_code), violations, result.header, result.events),
+        is_idle=is_idle(result.results),
         differs=False,
     )
+
+
+def is_idle(results: Sequence[Result]) -> bool:
+    """Return whether a checker has found that a part of the workload tested nothing."""
+    return any(gap.kind == GapKind.IDLE_WORKLOAD for result in results for claim in result.claims for gap in claim.gaps)
 
 
 def _words_of(error: Exception, spec: RunSpec) -> str:

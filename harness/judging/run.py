@@ -17,6 +17,7 @@ from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.explanation import explain_by_messages
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.questions.baseline import add_baseline, ask_for_baseline
+from fencepost.harness.judging.questions.damage import ask_about_damage
 from fencepost.harness.judging.questions.determinism import ask_about_determinism, check_shared_state
 from fencepost.harness.judging.questions.kafka_code import ask_about_kafka_code
 from fencepost.harness.judging.questions.known_flaws import ask_about_doubted_flaws, ask_about_late_end
@@ -78,11 +79,12 @@ def run_with_triage(
     stops_at: Collection[str] | None = None,
     watch: ProgressListener = NO_PROGRESS,
     is_one_of_many: bool = False,
+    is_in_series: bool = False,
 ) -> RunResult:
     """Like `run`, for the commands and fixtures, which name known flaws. stops_at: rules; empty stands for any."""
     with infrequent_gc():
         performed = engine_of(spec).begin(spec, stops_at, is_one_of_many=is_one_of_many, watch=watch)
-        return judge(performed, watch=watch, triage=triage)
+        return judge(performed, watch=watch, triage=triage, is_in_series=is_in_series or is_one_of_many)
 
 
 def judge(
@@ -92,6 +94,7 @@ def judge(
     confirmed_rules: Container[str] = (),
     has_few_seeds: bool = False,
     triage: Triage | None = None,
+    is_in_series: bool = False,
 ) -> RunResult:
     """Run to the end, ask each question that applies, and return the result. Call it once.
 
@@ -99,10 +102,12 @@ def judge(
     confirmed_rules: earlier runs of the campaign have broken these without a known flaw, so that needs no repetition.
     has_few_seeds: its campaign is too short for the sign test, so the run is compared in several timings, as one alone.
     triage: without it, the result names no flaw, and nothing is accepted.
+    is_in_series: it is one of a campaign or of a test's examples, which limit the damage of all their runs together.
     """
     performed.advance()
     run, extra_runs = Examination(performed), ExtraRuns(performed.events, watch=watch)
     check_shared_state(run)
+    ask_about_damage(run, is_alone=not is_in_series)
     again = ask_about_determinism(run, extra_runs, position, confirmed_rules)
     baseline = ask_for_baseline(run, extra_runs)
     if has_few_seeds or not (run.header.is_one_of_many or run.has_failed):
@@ -113,7 +118,7 @@ def judge(
         ask_about_late_end(run, extra_runs)
         ask_about_doubted_flaws(run, extra_runs)
     result = performed.concluded(header=run.header)
-    result.controller_flaws = controller_flaws
+    result.controller_flaws, result.account = controller_flaws, run.account
     add_baseline(result, baseline)
     extra_runs.hand_over(performed, result)
     if triage is not None:

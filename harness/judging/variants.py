@@ -37,6 +37,11 @@ def without_flaws(spec: RunSpec, flaws: Iterable[str]) -> RunSpec:
     return with_flaws(spec, set(spec.flaws or ()).difference(flaws))
 
 
+def is_changed(spec: RunSpec) -> bool:
+    """Return whether a bug, a plugin's change or a patch is switched on."""
+    return bool(spec.bugs or change_names(spec.plugins) or spec.has_patch)
+
+
 def without_any_change(spec: RunSpec) -> RunSpec:
     """Return the spec without its plugins' changes. One that has none keeps its shortcuts, and so its timing."""
     return without_changes(spec) if change_names(spec.plugins) else spec

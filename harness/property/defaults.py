@@ -31,10 +31,12 @@ class ClusterSettings:
     """The cluster that a test asks for.
 
     given: the names of the marker's arguments that the test has set. A generated case may choose the others.
+    accept: the marker's argument, as the values of `--accept`.
     """
 
     spec: RunSpec
     given: frozenset[str]
+    accept: tuple[str, ...] = ()
 
     @property
     def is_whole_kafka(self) -> bool:

@@ -1,6 +1,7 @@
 """Counts the rules that the runs of a campaign have broken, and how many of those runs harmed clients."""
 
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from fencepost.checkers.core.rule import RuleKind
 from fencepost.checkers.core.verdict import INVALID
@@ -12,6 +13,13 @@ from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.search.outcome import SeedOutcome
 
 _KEPT_SEEDS = 100
+
+
+class FailureCause(NamedTuple):
+    """Why a rule broke: because of known flaws, or of the user's setting. With neither, the failure is new."""
+
+    flaws: tuple[str, ...] = ()
+    setting: str = ""
 
 
 @dataclass(slots=True)
@@ -34,12 +42,13 @@ class Breach:
 
     @property
     def flaw_ids(self) -> tuple[str, ...]:
-        """The known flaws behind it."""
-        return _flaw_ids(self.violation)
+        """The known flaws that explain it, or within whose damage it lies."""
+        return self.violation.known_flaws
 
-
-def _flaw_ids(violation: ReportedViolation) -> tuple[str, ...]:
-    return tuple(flaw["id"] for flaw in violation.flaws or ())
+    @property
+    def cause(self) -> FailureCause:
+        """Its group in a result."""
+        return FailureCause(self.flaw_ids, self.violation.setting or "")
 
 
 class BrokenRules:
@@ -60,7 +69,7 @@ class BrokenRules:
             return
         firsts: dict[tuple[object, ...], ReportedViolation] = {}
         for violation in worst_first(outcome.violations):
-            key = violation.rule, violation.flaws is None, _flaw_ids(violation), outcome.is_accepted
+            key = violation.rule, violation.flaws is None, violation.known_flaws, violation.setting, outcome.is_accepted
             firsts.setdefault(key, violation)
         for cause, violation in firsts.items():
             breach = self._breaches.setdefault(cause, Breach(outcome, violation))
@@ -69,7 +78,7 @@ class BrokenRules:
                 breach.seeds.append(outcome.seed)
         if any(map(is_guarantee, outcome.violations)):
             self.harmed += 1
-        elif firsts and all(violation.flaws for violation in firsts.values()):
+        elif firsts and all(violation.known_flaws for violation in firsts.values()):
             self.triggered += 1
         elif firsts:
             self.unexplained += 1
@@ -86,14 +95,16 @@ class BrokenRules:
             key=lambda breach: (*severity_rank(breach.violation.rule, breach.violation.checker), bool(breach.flaw_ids)),
         )
 
-    def by_flaw(self) -> dict[tuple[str, ...], list[Breach]]:
-        """Group the breaches by their known flaws. Those without any come first, and then the worst."""
-        groups: dict[tuple[str, ...], list[Breach]] = {}
-        for breach in sorted(self.worst_first(), key=lambda breach: bool(breach.flaw_ids)):
-            groups.setdefault(breach.flaw_ids, []).append(breach)
+    def by_cause(self) -> dict[FailureCause, list[Breach]]:
+        """Group the breaches: first the new ones, then those of each setting, and then those of each known flaw."""
+        groups: dict[FailureCause, list[Breach]] = {}
+        for breach in sorted(
+            self.worst_first(), key=lambda breach: (bool(breach.flaw_ids), bool(breach.cause.setting))
+        ):
+            groups.setdefault(breach.cause, []).append(breach)
         return groups
 
     def attributions_before(self, seed: int) -> tuple[Attribution, ...]:
         """Return what the seeds below this one have found. They must all be counted."""
-        early = (breach for breach in self._breaches.values() if breach.outcome.seed < seed and breach.flaw_ids)
+        early = (breach for breach in self._breaches.values() if breach.outcome.seed < seed and breach.violation.flaws)
         return tuple((breach.violation.rule, breach.flaw_ids) for breach in early)

@@ -133,14 +133,19 @@ class SeedOutcome:
     @property
     def reason(self) -> str | None:
         """The first reason why the run is not VALID, as a sentence, if it has any."""
-        return self.gaps[0].message if self.gaps else None
+        return self._open_gaps[0].message if self.gaps else None
+
+    @property
+    def _open_gaps(self) -> list[Gap]:
+        """An accepted flaw is the reason only if there is no other."""
+        return sorted(self.gaps, key=lambda gap: gap.kind == GapKind.ACCEPTED_FLAW)
 
     @property
     def reason_kind(self) -> ReasonKind | None:
         """The kind of `reason`, by which similar reasons of many seeds are shown once."""
         if not self.gaps:
             return None
-        first = self.gaps[0]
+        first = self._open_gaps[0]
         return first.kind, next((claim.kind for claim in self.claims if first in claim.gaps), None)
 
     def undecided(self, gaps: Sequence[Gap]) -> Self:

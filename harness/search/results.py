@@ -206,9 +206,9 @@ def _may_idle(spec: RunSpec) -> bool:
     """Return whether a seed may leave its workload with nothing to check.
 
     Its faults may defeat all of a few operations, and its retention may delete all output of whole Kafka's pipeline.
-    The user's patch or build could be the cause instead.
+    The user's build could be the cause instead. A run with a patch is compared with its baseline for that.
     """
-    is_released = spec.abilities.has_real_servers and not spec.has_patch and not is_own_build(spec)
+    is_released = spec.abilities.has_real_servers and (spec.has_patch or not is_own_build(spec))
     return names_own_workload(spec) or (is_released and spec.draws_cluster)
 
 
@@ -443,7 +443,7 @@ class Campaign:
         """As released, return by rule the runs to explain: those that no known flaw explains, or else the worst."""
         failed = [breach for breach in self.broken.worst_first() if not breach.outcome.is_accepted]
         told = [breach for breach in failed if breach.violation.flaws is not None and not breach.flaw_ids]
-        untraced = [breach for breach in failed if breach.violation.flaws is None]
+        untraced = [breach for breach in failed if breach.violation.flaws is None and not breach.flaw_ids]
         unaccepted = [breach for breach in failed if not set(breach.flaw_ids) <= set(self.config.accepted)]
         by_seed: dict[int, Breach] = {}
         for breach in told or untraced[:1] or unaccepted[:1] or failed[:1]:

@@ -60,6 +60,7 @@ def simulate_seed(
             confirmed_rules=confirmed_rules,
             has_few_seeds=config.seeds < FEWEST_SEEDS and not config.search_only,
             triage=Triage(config.accepted, earlier=earlier_flaws),
+            is_in_series=True,
         )
         outcome = outcome_of(config, result)
         outcome.refusals = run.refusals
@@ -106,14 +107,14 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
 
 def _unless_accepted(result: RunResult, outcome: SeedOutcome) -> SeedOutcome:
     """Return the outcome, set aside if accepted flaws explain the run's failure. The stored run stays INVALID."""
-    return outcome if result.acceptance is None else outcome.undecided([result.acceptance])
+    return outcome.undecided(result.acceptance) if result.acceptance else outcome
 
 
 def _with_branches(config: CampaignConfig, outcome: SeedOutcome, own: Execution, number: int) -> SeedOutcome:
     """Return the outcome of a seed and its branches. If one has failed, the verdict and the claims are its own."""
     for case, spec in branch_cases(own, number):
         run = CheckedExecution(spec, config.sought if config.search_only else None, is_search=True)
-        result = judge(run, triage=Triage(config.accepted))
+        result = judge(run, triage=Triage(config.accepted), is_in_series=True)
         outcome.refusals.update(run.execution.refusals)
         outcome.branches.handovers[case.failover.handover.value] += 1
         if len(own.spec.schedule) in injected_faults(result.events):

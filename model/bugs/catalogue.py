@@ -139,10 +139,3 @@ def is_known_for(flaw: str, rule: str) -> bool:
     """Return whether the catalogue says that a flaw itself can break a rule."""
     bug = all_entries()[flaw]
     return rule in bug.rules + bug.also
-
-
-@cache
-def rules_of(flaw: str) -> tuple[str, ...]:
-    """Return the rules for which a flaw is known, and those that can break in consequence."""
-    bug = all_entries()[flaw]
-    return bug.rules + bug.also + (bug.trigger.consequences if bug.trigger else ())

@@ -17,8 +17,7 @@ from fencepost.model.broker.groups.consumer_records import (
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.harms import FORGOTTEN_GROUPS, OFFLINE_PARTITION, WRONG_ASSIGNMENT
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.client.consumer import Consumer, PollFetches
 from fencepost.model.client.groups.heartbeat_member import HeartbeatMember
 from fencepost.model.client.groups.leader_assignment import LeaderAssignment, OwnedPartitions
@@ -327,11 +326,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.2.0",)),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a member that joins again is fenced until its session ends",
-        trigger=Trigger(
-            "A member that the group has joins again, and gets FENCED_MEMBER_EPOCH. It concerns the group until that "
-            "consumer changes its state.",
-            ("NoFalseRefusal", "NoLastingFailure"),
-        ),
+        trigger="A member that the group has joins again, and gets FENCED_MEMBER_EPOCH. It concerns the group until "
+        "that consumer changes its state.",
     ),
     KnownBug(
         "KAFKA-19335",
@@ -357,11 +353,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="partitions have no consumer after a static member downgrades its group",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A static member's replacement downgrades its group, which stays stable. It concerns the group until its "
-            "next assignment.",
-            WRONG_ASSIGNMENT,
-        ),
+        trigger="A static member's replacement downgrades its group, which stays stable. It concerns the group until "
+        "its next assignment.",
     ),
     KnownBug(
         "KAFKA-19720",
@@ -376,11 +369,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.0.2", "4.1.2", "4.2.0")),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a classic member keeps the pattern of the static member that it replaces",
-        trigger=Trigger(
-            "A classic static member replaces one that had a pattern. It concerns the group until that member sends "
-            "one, or is removed.",
-            WRONG_ASSIGNMENT,
-        ),
+        trigger="A classic static member replaces one that had a pattern. It concerns the group until that member "
+        "sends one, or is removed.",
     ),
     KnownBug(
         "KAFKA-19356",
@@ -420,9 +410,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="an application acts for partitions that it no longer owns",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A consumer of the consumer protocol is closed. It concerns the revocation that this close reports."
-        ),
+        trigger="A consumer of the consumer protocol is closed. It concerns the revocation that this close reports.",
     ),
     KnownBug(
         "KAFKA-21645",
@@ -437,10 +425,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="two consumers process the same records",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A classic group is upgraded while its last generation has no assignment. It concerns the partitions of "
-            "the assignment before, until the group's next epoch."
-        ),
+        trigger="A classic group is upgraded while its last generation has no assignment. It concerns the partitions "
+        "of the assignment before, until the group's next epoch.",
     ),
     KnownBug(
         "KAFKA-21458",
@@ -455,10 +441,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a new partition is not consumed until a member joins again",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A partition is created while all members of a consumer group use the classic protocol. It concerns that "
-            "partition until the group's next epoch."
-        ),
+        trigger="A partition is created while all members of a consumer group use the classic protocol. It concerns "
+        "that partition until the group's next epoch.",
     ),
     KnownBug(
         "KAFKA-20321",
@@ -475,10 +459,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="two consumers process the same records",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A consumer of the consumer protocol loses partitions during a poll. It concerns those partitions in that "
-            "poll.",
-        ),
+        trigger="A consumer of the consumer protocol loses partitions during a poll. It concerns those partitions in "
+        "that poll.",
     ),
     KnownBug(
         "STATIC-SELF-FENCE",
@@ -491,11 +473,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", read=("4.0.0", "4.3.1"), is_reported=True),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a static member that joins again gets a fatal error",
-        trigger=Trigger(
-            "A static member joins again, and gets UNRELEASED_INSTANCE_ID. It concerns the group until that consumer "
-            "changes its state.",
-            ("NoFalseRefusal", "NoLastingFailure"),
-        ),
+        trigger="A static member joins again, and gets UNRELEASED_INSTANCE_ID. It concerns the group until that "
+        "consumer changes its state.",
     ),
     KnownBug(
         "LATE-GROUP-HEARTBEAT",
@@ -511,11 +490,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a late heartbeat gives a partition to two members of a group",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A request that a later one of its member has overtaken changes the group. It concerns the group until "
-            "that member gives up partitions.",
-            ("AtMostOnceOwner", "NoRecordAfterRevocation", "CleanHandOver"),
-        ),
+        trigger="A request that a later one of its member has overtaken changes the group. It concerns the group until "
+        "that member gives up partitions.",
     ),
     KnownBug(
         "LATE-GROUP-COMMIT",
@@ -530,11 +506,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a late commit overwrites the offset of a partition's new owner",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A commit has its member's epoch, and a partition that the member no longer holds. It concerns that "
-            "commit.",
-            ("CommittedOffsetMonotonePerOwner",),
-        ),
+        trigger="A commit has its member's epoch, and a partition that the member no longer holds. It concerns that "
+        "commit.",
     ),
     KnownBug(
         "UPGRADE-KEEPS-ASSIGNMENT",
@@ -555,10 +528,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a partition has no consumer after a static member upgrades its group",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A static member's replacement upgrades its group. It concerns the group until its next assignment.",
-            WRONG_ASSIGNMENT,
-        ),
+        trigger="A static member's replacement upgrades its group. It concerns the group until its next assignment.",
     ),
     KnownBug(
         "UPGRADE-BEFORE-PROTOCOL",
@@ -580,11 +550,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a consumer that starts within seconds of a group's first classic members gets a fatal error",
         workaround="start KIP-848 members only after the classic ones have their partitions",
-        trigger=Trigger(
-            "A member of the consumer protocol gets UNKNOWN_SERVER_ERROR while its classic group rebalances. It "
-            "concerns the group until that rebalance ends.",
-            ("NoLastingFailure",),
-        ),
+        trigger="A member of the consumer protocol gets UNKNOWN_SERVER_ERROR while its classic group rebalances. It "
+        "concerns the group until that rebalance ends.",
     ),
     KnownBug(
         "REGEX-MATCHES-NOTHING",
@@ -601,11 +568,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="partitions have no consumer after a member's pattern has changed to one without topics",
         workaround="unsubscribe before the change, or create a matching topic first",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A member's pattern is resolved to no topic, and the group keeps its epoch. It concerns the group until "
-            "its next assignment.",
-            WRONG_ASSIGNMENT,
-        ),
+        trigger="A member's pattern is resolved to no topic, and the group keeps its epoch. It concerns the group "
+        "until its next assignment.",
     ),
     KnownBug(
         "STATIC-KEEPS-REGEX",
@@ -622,11 +586,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="partitions have no consumer after a static member has changed from a pattern to topic names",
         workaround="give that member a new group.instance.id",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A static member without a pattern replaces one that had one. It concerns the group until that member "
-            "sends one, or is removed.",
-            WRONG_ASSIGNMENT,
-        ),
+        trigger="A static member without a pattern replaces one that had one. It concerns the group until that member "
+        "sends one, or is removed.",
     ),
     KnownBug(
         "JOIN-WITHOUT-SESSION",
@@ -649,11 +610,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="partitions have no consumer after a classic member's join has timed out",
         workaround="move the leader of the group's partition of __consumer_offsets",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A classic member is added to a consumer group, and its join fails. It concerns the group until that "
-            "member's removal or a load.",
-            WRONG_ASSIGNMENT,
-        ),
+        trigger="A classic member is added to a consumer group, and its join fails. It concerns the group until that "
+        "member's removal or a load.",
     ),
     KnownBug(
         "LOAD-CHANGES-SESSION",
@@ -669,11 +627,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a classic member is expelled before its session ends, after a failover",
         workaround="give classic members the session timeout of the group",
-        trigger=Trigger(
-            "A classic member of a consumer group is loaded, and sends nothing until its session expires. It concerns "
-            "the group for as long.",
-            ("NoSpuriousMemberFencing",),
-        ),
+        trigger="A classic member of a consumer group is loaded, and sends nothing until its session expires. It "
+        "concerns the group for as long.",
     ),
     KnownBug(
         "DOWNGRADE-KEEPS-TIMER",
@@ -687,11 +642,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", read=("4.3.0",), note="The classes of 4.0.0 and 4.4.0 show it."),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a classic member is expelled if its group changes its protocol twice within max.poll.interval.ms",
-        trigger=Trigger(
-            "A classic member's rebalance timer expires in a group that was downgraded while it ran. It concerns that "
-            "expiry.",
-            ("NoSpuriousMemberFencing",),
-        ),
+        trigger="A classic member's rebalance timer expires in a group that was downgraded while it ran. It concerns "
+        "that expiry.",
     ),
     KnownBug(
         "DOWNGRADE-FORGETS-OWNERS",
@@ -706,10 +658,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="two consumers process the same records if a group changes its protocol twice within one rebalance",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A group is upgraded before the rebalance of its downgrade has ended. It concerns the group until its "
-            "next epoch."
-        ),
+        trigger="A group is upgraded before the rebalance of its downgrade has ended. It concerns the group until its "
+        "next epoch.",
     ),
     KnownBug(
         "DOWNGRADE-FORGETS-REBALANCE",
@@ -725,10 +675,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="partitions have no consumer after a group's downgrade and a failover",
         workaround="restart a member",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A group is loaded in the generation of its downgrade. It concerns the group until its next assignment.",
-            WRONG_ASSIGNMENT,
-        ),
+        trigger="A group is loaded in the generation of its downgrade. It concerns the group until its next "
+        "assignment.",
     ),
     KnownBug(
         "STATIC-LEAVE-REVOKING",
@@ -738,15 +686,14 @@ BUGS: tuple[KnownBug, ...] = (
         "GroupMetadataManager.consumerGroupStaticMemberGroupLeave and onLoaded of 4.0, from reading the source",
         ("NoSpuriousMemberFencing",),
         (TimesLeftMember,),
+        also=("NoEarlyTimeout",),
         consumer_properties=_NEW,
         releases=Affected(first="4.0", seen=("4.0.0", "4.4.0"), caveat="hand-made requests"),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a static member loses its place before its session ends",
         workaround="keep max.poll.interval.ms above the session timeout",
-        trigger=Trigger(
-            "A static member that has left while it was revoking is removed by its rebalance timeout. It concerns "
-            "that removal.",
-        ),
+        trigger="A static member that has left while it was revoking is removed by its rebalance timeout. It concerns "
+        "that removal.",
     ),
     KnownBug(
         "KAFKA-2942",
@@ -797,10 +744,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a coordinator can fail to load its groups",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A coordinator's load fails after a compaction. It concerns the groups of that partition.",
-            (*FORGOTTEN_GROUPS, *OFFLINE_PARTITION),
-        ),
+        trigger="A coordinator's load fails after a compaction. It concerns the groups of that partition.",
     ),
     KnownBug(
         "REFUSED-JOIN-HIDES-OFFSETS",
@@ -816,10 +760,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="after a refused join, an empty group seems to have no offsets until the next join",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A JoinGroup for an empty KIP-848 group gets UNKNOWN_MEMBER_ID. It concerns that coordinator's responses "
-            "without an offset, until the group next changes or is loaded."
-        ),
+        trigger="A JoinGroup for an empty KIP-848 group gets UNKNOWN_MEMBER_ID. It concerns that coordinator's "
+        "responses without an offset, until the group next changes or is loaded.",
     ),
     KnownBug(
         "KAFKA-20601",
@@ -832,10 +774,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.3.2", "4.4.0")),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a static member of a full group cannot restart",
-        trigger=Trigger(
-            "A static member that the group has gets GROUP_MAX_SIZE_REACHED. It concerns the group until that "
-            "consumer changes its state.",
-            ("NoFalseRefusal", "NoLastingFailure"),
-        ),
+        trigger="A static member that the group has gets GROUP_MAX_SIZE_REACHED. It concerns the group until that "
+        "consumer changes its state.",
     ),
 )

@@ -3,8 +3,7 @@
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_RECORDS, RESUMED_EPOCH
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.heartbeat_manager import HeartbeatState
 from fencepost.model.controller.late_requests import LateRequests
@@ -153,10 +152,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a late deletion deletes a new topic of the same name",
         workaround="delete topics by id",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A controller removes a re-created topic just after it has read a forwarded request that a later one had "
-            "overtaken. It concerns that topic.",
-        ),
+        trigger="A controller removes a re-created topic just after it has read a forwarded request that a later one "
+        "had overtaken. It concerns that topic.",
     ),
     KnownBug(
         "LATE-ALTER-PARTITION",
@@ -172,12 +169,9 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICAS,
         harm="a late ISR change and one crash lose acknowledged records",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A replica joins the ISR just after the controller has read an AlterPartition that a later one had "
-            "overtaken. It concerns that replica until it has caught up or cannot be elected, and the partition for "
-            "good if it leads before.",
-            LOST_RECORDS,
-        ),
+        trigger="A replica joins the ISR just after the controller has read an AlterPartition that a later one had "
+        "overtaken. It concerns that replica until it has caught up or cannot be elected, and the records that "
+        "it lacks if it leads before.",
     ),
     KnownBug(
         "LATE-HEARTBEAT",
@@ -191,10 +185,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", seen=("4.4.0",), caveat="only in virtual time"),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a broker that has shut down is elected",
-        trigger=Trigger(
-            "A broker that has shut down is unfenced by a heartbeat that does not ask for the shutdown. It concerns "
-            "that broker until its registration changes.",
-        ),
+        trigger="A broker that has shut down is unfenced by a heartbeat that does not ask for the shutdown. It "
+        "concerns that broker until its registration changes.",
     ),
     KnownBug(
         "KAFKA-18106",
@@ -209,12 +201,9 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker can stay in the ISR after a power loss, and be elected",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A restarted broker registers with the quorum, and stays in an ISR that has other members. It concerns "
-            "that replica until it has caught up or cannot be elected, and the partition for good if it leads before "
-            "with a shorter log.",
-            RESUMED_EPOCH,
-        ),
+        trigger="A restarted broker registers with the quorum, and stays in an ISR that has other members. It concerns "
+        "that replica until it has caught up or cannot be elected, and the records that it lacks if it leads "
+        "before with a shorter log.",
     ),
     KnownBug(
         "KIP-903",
@@ -306,10 +295,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.0", seen=("4.4.0",)),
         harm="changing a running reassignment can leave a partition with too few replicas",
         workaround="cancel a reassignment before you change it",
-        trigger=Trigger(
-            "A reassignment lists all present replicas, and one of them stays among those to remove. It concerns that "
-            "partition until it has them all again.",
-        ),
+        trigger="A reassignment lists all present replicas, and one of them stays among those to remove. It concerns "
+        "that partition until it has them all again.",
     ),
     KnownBug(
         "REASSIGNMENT-STUCK",
@@ -325,10 +312,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a running reassignment that is changed to drop a new replica never ends",
         workaround="cancel a reassignment before you change it",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A partition has one replica both among those to add and among those to remove. It concerns that "
-            "partition for as long.",
-        ),
+        trigger="A partition has one replica both among those to add and among those to remove. It concerns that "
+        "partition for as long.",
     ),
     KnownBug(
         "REASSIGNMENT-AFTER-ELECTION",
@@ -344,10 +329,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a partition that is moved off a lost broker by an unclean election stays in reassignment",
         workaround="request the same reassignment again",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A partition without a leader elects the only target of its reassignment. It concerns that partition "
-            "until its next change.",
-        ),
+        trigger="A partition without a leader elects the only target of its reassignment. It concerns that partition "
+        "until its next change.",
     ),
     KnownBug(
         "FAILED-DIRECTORY-ELECTED",

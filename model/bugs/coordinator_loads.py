@@ -8,8 +8,7 @@ from fencepost.model.broker.share.state_log import StateShard
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.broker.transactions.state import TransactionShard
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import FORGOTTEN_GROUPS, TORN_TRANSACTION
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.bugs.transactions import AnswersFromMemory
 from fencepost.model.configuration.known import TRANSACTION_VERSION
 
@@ -79,10 +78,7 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a coordinator that is elected twice in one load has no offsets, so consumers repeat or skip records",
         workaround=_SLOWLY,
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A coordinator is elected again before its load has ended. It concerns the groups of that partition.",
-            FORGOTTEN_GROUPS,
-        ),
+        trigger="A coordinator is elected again before its load has ended. It concerns the groups of that partition.",
     ),
     KnownBug(
         "SHARE-ELECTED-TWICE",
@@ -115,11 +111,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a coordinator that is deposed during a load tears open transactions",
         workaround=f"use transaction protocol 2, or {_SLOWLY}",
         stake=Stake.ATOMICITY,
-        trigger=Trigger(
-            "A coordinator that has not loaded its log sends a marker for a transaction that is not being ended. "
-            "It concerns what that marker ends.",
-            TORN_TRANSACTION,
-        ),
+        trigger="A coordinator that has not loaded its log sends a marker for a transaction that is not being ended. "
+        "It concerns what that marker ends.",
     ),
     KnownBug(
         "KAFKA-18137",
@@ -136,11 +129,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a coordinator that is deposed at any time during a load tears open transactions",
         workaround=_SLOWLY,
         stake=Stake.ATOMICITY,
-        trigger=Trigger(
-            "A coordinator that has not loaded its log sends a marker for a transaction that is not being ended. "
-            "It concerns what that marker ends.",
-            TORN_TRANSACTION,
-        ),
+        trigger="A coordinator that has not loaded its log sends a marker for a transaction that is not being ended. "
+        "It concerns what that marker ends.",
     ),
     KnownBug(
         "TXN-SECOND-LOAD",

@@ -5,7 +5,7 @@ from typing import Any
 from fencepost.histories.group_partitions import java_hash
 from fencepost.model.broker.applied_settings import AppliedSettings
 from fencepost.model.bugs.affected import Affected
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.metadata.delta import MetadataChanges, MetadataDelta
 from fencepost.model.metadata.image import MetadataImage
@@ -116,10 +116,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a removed retention setting returns at a restart, and deletes acknowledged records",
         workaround="set a broker's last dynamic setting to the default instead of removing it",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A broker starts without dynamic settings, from a snapshot that has one. It concerns reads of that "
-            "setting, and the records that it deletes, until that process ends or gets another.",
-        ),
+        trigger="A broker starts without dynamic settings, from a snapshot that has one. It concerns reads of that "
+        "setting, and the records that it deletes, until that process ends or gets another.",
     ),
     KnownBug(
         "SCRAM-USERS-LOST",
@@ -169,9 +167,7 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a broker that was long away serves stale offsets, and loses writes with acks=1",
         workaround="restart a broker that has loaded a snapshot while it ran",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A running broker gets a snapshot in place of the record that removes it from a partition's replicas. It "
-            "concerns that replica until the process ends.",
-        ),
+        trigger="A running broker gets a snapshot in place of the record that removes it from a partition's replicas. "
+        "It concerns that replica until the process ends.",
     ),
 )

@@ -7,8 +7,7 @@ from typing import Any
 
 from fencepost.model.broker.partition import Partition
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_RECORDS, MISSING_BROKER, OFFLINE_PARTITION
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.eligible_index import EligibleIndex, PartitionKey, clearing_record
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
@@ -129,9 +128,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="4.0", fixed=("4.1.0",), seen=("4.0.0",), caveat="only in virtual time"),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a fenced broker is elected",
-        trigger=Trigger(
-            "The last known leader is elected while it is fenced. It concerns that replica until it leaves the ISR.",
-        ),
+        trigger="The last known leader is elected while it is fenced. It concerns that replica until it leaves the "
+        "ISR.",
     ),
     KnownBug(
         "ELR-CLEARED",
@@ -148,11 +146,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a partition without a leader stays offline if min.insync.replicas is changed",
         workaround="change it only while every partition has a leader",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A write of min.insync.replicas empties the eligible leader replicas of a partition without a leader. "
-            "It concerns that partition until it has one.",
-            OFFLINE_PARTITION,
-        ),
+        trigger="A write of min.insync.replicas empties the eligible leader replicas of a partition without a leader. "
+        "It concerns that partition until it has one.",
     ),
     KnownBug(
         "ELR-STALE-INDEX",
@@ -169,11 +164,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a crashed broker cannot return after min.insync.replicas was changed and a topic deleted",
         workaround="change it only while no partition is below it",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A registration gets UNKNOWN_SERVER_ERROR after the broker was cleared from the eligible leader replicas "
-            "of a topic that is now deleted. It concerns that broker until it registers.",
-            (*MISSING_BROKER, "NoUnexplainedExit"),
-        ),
+        trigger="A registration gets UNKNOWN_SERVER_ERROR after the broker was cleared from the eligible leader "
+        "replicas of a topic that is now deleted. It concerns that broker until it registers.",
     ),
     KnownBug(
         "ELR-PARTITION-ZERO",
@@ -191,11 +183,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="acknowledged records can be lost in a topic whose partitions have different numbers of replicas",
         workaround="give every partition at least min.insync.replicas replicas",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A replica leaves an ISR that is below its minimum, but not below the replicas of partition 0, and does "
-            "not become eligible. The last known leader is then elected. It concerns that partition.",
-            LOST_RECORDS,
-        ),
+        trigger="A replica leaves an ISR that is below its minimum, but not below the replicas of partition 0, and "
+        "does not become eligible. The last known leader is then elected. It concerns that partition.",
     ),
     KnownBug(
         "LAST-KNOWN-LEADER",
@@ -230,11 +219,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a partition stays offline if eligible leader replicas are enabled while its last replica is down",
         workaround="raise eligible.leader.replicas.version only while every partition has a leader",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A partition has had no leader since the feature was enabled, and loses its ISR and its eligible leader "
-            "replicas. It concerns that partition until it has a leader.",
-            OFFLINE_PARTITION,
-        ),
+        trigger="A partition has had no leader since the feature was enabled, and loses its ISR and its eligible "
+        "leader replicas. It concerns that partition until it has a leader.",
     ),
     KnownBug(
         "ELR-RAISED-MINIMUM",
@@ -250,12 +236,9 @@ BUGS: tuple[KnownBug, ...] = (
         harm="acknowledged records can be lost if a leader is late to apply a higher min.insync.replicas",
         workaround="pause the producers while you raise it",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "In the first change after min.insync.replicas was raised, a replica becomes eligible although the ISR "
-            "still has the old minimum. It concerns that replica until it has caught up or cannot be elected, and the "
-            "partition for good if it leads before.",
-            LOST_RECORDS,
-        ),
+        trigger="Within a second after the leader has fetched a higher min.insync.replicas, a replica becomes eligible "
+        "although the ISR still has the old minimum. It concerns the records that the leader takes in that "
+        "time, if that replica lacks them.",
     ),
     KnownBug(
         "ELR-REMOVED-REPLICA",
@@ -275,11 +258,8 @@ BUGS: tuple[KnownBug, ...] = (
         "records if it is moved back while offline",
         workaround="move only partitions that will have min.insync.replicas in sync, and never an offline one",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A partition without a leader has only removed replicas as eligible ones, or such a replica is assigned "
-            "again. It concerns the partition until it has a leader, and for good if that replica leads before it has "
-            "caught up.",
-            (*OFFLINE_PARTITION, *LOST_RECORDS),
-        ),
+        trigger="A partition without a leader has only removed replicas as eligible ones, or such a replica is "
+        "assigned again. It concerns the partition until it has a leader, and for good if that replica leads "
+        "before it has caught up.",
     ),
 )

@@ -8,7 +8,7 @@ from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, Offsets
 from fencepost.model.broker.groups.records import GroupValue, OffsetValue
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 from fencepost.model.protocol.group import OffsetFetchRequest
 
@@ -292,11 +292,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICATED_OFFSETS,
         harm="deleted offsets return after a failover, so a consumer resumes from them",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A deletion is acknowledged without the promise of copies, and the next leader of its partition lacks the "
-            "tombstone. It concerns the reads that miss that deletion.",
-            ("CommittedOffsetLinearizable",),
-        ),
+        trigger="A deletion is acknowledged without the promise of copies, and the next leader of its partition lacks "
+        "the tombstone. It concerns the reads that miss that deletion.",
     ),
     KnownBug(
         "GROUP-PENDING-DELETION",
@@ -311,10 +308,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="an offset that is deleted during its transaction stays in the log, so a failover can bring it back",
         workaround="stop a group's transactional producers before you delete its offsets",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A deletion of an offset is acknowledged without a tombstone while the offset's transaction is open. It "
-            "concerns the reads that miss that offset."
-        ),
+        trigger="A deletion of an offset is acknowledged without a tombstone while the offset's transaction is open. "
+        "It concerns the reads that miss that offset.",
     ),
     KnownBug(
         "LATE-SYNC-GROUP",
@@ -329,10 +324,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="after a coordinator's failover, a consumer can end with IllegalStateException",
         symptom="the coordinator logs `Setting empty assignments for members`",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A SyncGroup assigns to the members of an earlier generation with the present one's number. It concerns "
-            "the group's next IllegalStateExceptions, one for each omitted member."
-        ),
+        trigger="A SyncGroup assigns to the members of an earlier generation with the present one's number. It "
+        "concerns the group's next IllegalStateExceptions, one for each omitted member.",
     ),
     KnownBug(
         "KAFKA-19163",
@@ -348,9 +341,6 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.TRANSACTIONS,
         harm="the first offsets that a transaction commits for a group without members can be lost",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A group expires between a transaction's offsets and its marker. It concerns that group.",
-            ("OffsetInUseNeverExpires", "GroupStateMatchesLog", "ExactlyOnceTransform"),
-        ),
+        trigger="A group expires between a transaction's offsets and its marker. It concerns that group.",
     ),
 )

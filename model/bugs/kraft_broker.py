@@ -4,8 +4,7 @@ from fencepost.model.broker.lifecycle import BrokerLifecycle
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.broker.server import BrokerServer
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_RECORDS, MISSING_BROKER
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 
 
 class NeverRegistersAgain(BrokerLifecycle):
@@ -96,11 +95,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a late registration locks a broker out until it restarts",
         workaround="restart the broker",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A controller accepts a registration that one of the running process had overtaken. It concerns that "
-            "broker until it registers again.",
-            MISSING_BROKER,
-        ),
+        trigger="A controller accepts a registration that one of the running process had overtaken. It concerns that "
+        "broker until it registers again.",
     ),
     KnownBug(
         "FETCH-BEFORE-REGISTRATION",
@@ -117,11 +113,9 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a restart, two late requests and a power loss put a replica without its records into the ISR",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A replica that has lost records joins the ISR by a proposal with its broker epoch -1. It concerns that "
-            "replica until it has caught up or cannot be elected, and the partition for good if it leads before.",
-            LOST_RECORDS,
-        ),
+        trigger="A replica that has lost records joins the ISR by a proposal with its broker epoch -1. It concerns "
+        "that replica until it has caught up or cannot be elected, and the records that it lacks if it leads "
+        "before.",
     ),
     KnownBug(
         "KAFKA-13127",

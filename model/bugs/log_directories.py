@@ -3,8 +3,7 @@
 from fencepost.model.broker.log_manager import LogManager
 from fencepost.model.broker.storage.log_directory import CleanShutdown, LogDirectory
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_RECORDS, MISSING_BROKER
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 
 
 class KeepsEntriesOfStrays(LogManager):
@@ -44,10 +43,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a re-created topic loses its first acknowledged records",
         workaround="re-create a topic only while all its brokers run, or use another name",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A broker removes a stray log and restarts, and the new log of that name then begins at the old one's "
-            "start offset. It concerns that partition.",
-        ),
+        trigger="A broker removes a stray log and restarts, and the new log of that name then begins at the old one's "
+        "start offset. It concerns that partition.",
     ),
     KnownBug(
         "DROPPED-DIRECTORY",
@@ -66,12 +63,9 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a broker that has lost a disk is elected, and the partition loses all its records",
         workaround="replace the disk, or delete the files .kafka_cleanshutdown before that restart",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A broker shuts down cleanly, registers without its failed directory, and can still be elected for a "
-            "partition of it. It concerns that replica until it has caught up or cannot be elected, and the partition "
-            "for good if it leads before.",
-            LOST_RECORDS,
-        ),
+        trigger="A broker shuts down cleanly, registers without its failed directory, and can still be elected for a "
+        "partition of it. It concerns that replica until it has caught up or cannot be elected, and the "
+        "records that it lacks if it leads before.",
     ),
     KnownBug(
         "ERASED-CHECKPOINTS",
@@ -85,10 +79,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="deleted records return after a failed start",
         workaround="start the controllers first, or repeat DeleteRecords",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A broker's process shuts down before it has opened any log. It concerns that broker's replicas whose "
-            "records it had deleted, each until its next deletion."
-        ),
+        trigger="A broker's process shuts down before it has opened any log. It concerns that broker's replicas whose "
+        "records it had deleted, each until its next deletion.",
     ),
     KnownBug(
         "UNSYNCED-TIME-INDEX",
@@ -110,12 +102,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="after one power loss, retention can delete a recent segment from all replicas",
         workaround="after a power loss, delete recovery-point-offset-checkpoint before the broker starts",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A log has flush.messages or flush.ms, or its broker log.flush.scheduler.interval.ms. That broker loses "
-            "power within 35 s after an append, and later raises the log start offset to that append. It concerns the "
-            "partition from then on.",
-            LOST_RECORDS,
-        ),
+        trigger="In a topic that is flushed, a power loss takes the time index of a segment that was closed within the "
+        "last 35 s, and that broker later deletes this segment. It concerns the records of that segment.",
     ),
     KnownBug(
         "GAP-AFTER-ROLL",
@@ -144,12 +132,9 @@ BUGS: tuple[KnownBug, ...] = (
         harm="after one power loss, a replica can lead with a gap, and consumers skip acknowledged records",
         workaround="after a power loss, let the broker copy its partitions again",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "After a power loss, a broker opens a log that has a segment beyond its end. It concerns that replica "
-            "until it drops those offsets, and the partition for good if it leads before. In the metadata log, it "
-            "concerns the broker that spins while it loads.",
-            (*LOST_RECORDS, *MISSING_BROKER, "HighWatermarkWithinLog"),  # the gap can be at the end
-        ),
+        trigger="After a power loss, a broker opens a log that has a segment beyond its end. It concerns that replica "
+        "until it drops those offsets, and the records that it lacks if it leads before. In the metadata log, "
+        "it concerns the broker that spins while it loads.",
     ),
     KnownBug(
         "UNREGISTERED-LEADER",
@@ -177,12 +162,9 @@ BUGS: tuple[KnownBug, ...] = (
         harm="after a power loss and a quick restart, a replica of a coordinator's log diverges, or has a gap",
         workaround="after a power loss, start a broker only once it is fenced",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A process that has not registered leads with a log that a power loss has shortened. In its predecessor's "
-            "epoch, it concerns that replica until it drops those offsets, and the partition for good if it leads "
-            "before. In a new epoch, it concerns the partition for good.",
-            LOST_RECORDS,
-        ),
+        trigger="A process that has not registered leads with a log that a power loss has shortened. In its "
+        "predecessor's epoch, it concerns that replica until it drops those offsets, and the records that it "
+        "lacks if it leads before. In a new epoch, it concerns the records that it lacks.",
     ),
     KnownBug(
         "MID-BATCH-START",

@@ -4,8 +4,7 @@ from typing import Any
 
 from fencepost.model.broker.metadata_loader import MetadataLoader
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_METADATA, NO_QUORUM
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.kernel.patches import changes_state
 from fencepost.model.metadata.delta import MetadataDelta
@@ -149,10 +148,9 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a re-created topic can get its predecessor's retention at a restart, and lose its records",
         workaround="remove a topic's settings before you delete it",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A node applies a topic's setting and its deletion at once, as at its start. It concerns its image, reads "
-            "and dual writes of that setting, and the records that it deletes, until the topic is deleted again.",
-        ),
+        trigger="A node applies a topic's setting and its deletion at once, as at its start. It concerns its image, "
+        "reads and dual writes of that setting, and the records that it deletes, until the topic is deleted "
+        "again.",
     ),
     KnownBug(
         "KAFKA-15345",
@@ -258,11 +256,8 @@ BUGS: tuple[KnownBug, ...] = (
         ),
         condition=Condition.CONTROLLERS,
         harm="a failover at the first start leaves a cluster without metadata.version",
-        trigger=Trigger(
-            "A controller that has written the bootstrap records becomes active again, and no metadata.version is "
-            "ever committed. It concerns the whole cluster.",
-            (*NO_QUORUM, "NoServerFault"),
-        ),
+        trigger="A controller that has written the bootstrap records becomes active again, and no metadata.version is "
+        "ever committed. It concerns the whole cluster.",
     ),
     KnownBug(
         "RAFT-UNSYNCED-START",
@@ -279,11 +274,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a kill and then a power loss of one controller can lose committed metadata",
         workaround="run sync before a controller starts",
         stake=Stake.METADATA,
-        trigger=Trigger(
-            "A voter that has appended nothing since its start acknowledges records that are not durable. It concerns "
-            "that promise and a commit that counts it, and the metadata for good if the voter then loses those "
-            "records.",
-            LOST_METADATA,
-        ),
+        trigger="A voter that has appended nothing since its start acknowledges records that are not durable. It "
+        "concerns that promise and a commit that counts it, and the metadata for good if the voter then loses "
+        "those records.",
     ),
 )

@@ -4,8 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import FORMER_STATE, LOST_RECORDS, MISSING_BROKER, OFFLINE_PARTITION, RESUMED_EPOCH
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration
 from fencepost.model.migration.controller import MigratingController
@@ -160,20 +159,6 @@ class RefusesOwnClaim(MigrationZk):
 
 
 _STUCK = ("MigrationEventuallyCompletes", "RollBackEventuallyCompletes")
-#: No controller updates the brokers that are still on ZooKeeper.
-_NOT_UPDATED = (
-    *MISSING_BROKER,
-    "ControllerBoundedTime",
-    "EventuallyAdministered",
-    "ServesAfterHeal",
-    "NoLastingFailure",
-    "ControllerAvailability",
-    "NamedStateExists",
-    "AcknowledgedMetadataWrite",  # they serve old metadata
-    "NoFalseRefusal",  # and enforce the ACLs that ZooKeeper still has
-)
-#: ZooKeeper lacks a change, and a rollback undoes it.
-_UNDONE = ("WrittenBehind", "AcknowledgedMetadataWrite", "MetadataWritesLinearizable", "EventuallyMetadataConverges")
 _MISSED_DELETION = (
     "The quorum deletes a topic while a broker on ZooKeeper is fenced, or at most a session before that. {}. It "
     "concerns that broker's logs of the topic, and its later partitions of those names, until the logs are deleted."
@@ -211,11 +196,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="the removal of a client's last quota does not reach ZooKeeper",
         workaround="raise the quota instead",
         stake=Stake.METADATA,
-        trigger=Trigger(
-            "During dual writes, the quorum removes the last quota of a client. It concerns that client's quotas, and "
-            "the fault that the controller logs.",
-            _UNDONE,
-        ),
+        trigger="During dual writes, the quorum removes the last quota of a client. It concerns that client's quotas, "
+        "and the fault that the controller logs.",
     ),
     KnownBug(
         "ROLL-BACK-EPOCH",
@@ -230,11 +212,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="after a rollback, partitions get no leader",
         workaround="raise /controller_epoch above the quorum's epoch first",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "After a rollback, a controller has a lower epoch than the quorum that last wrote a partition's state. It "
-            "concerns that partition until its state changes, or a controller reaches that epoch.",
-            OFFLINE_PARTITION,
-        ),
+        trigger="After a rollback, a controller has a lower epoch than the quorum that last wrote a partition's state. "
+        "It concerns that partition until its state changes, or a controller reaches that epoch.",
     ),
     KnownBug(
         "ROLL-BACK-PARTITION-EPOCH",
@@ -271,7 +250,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4"),
         harm="after a rollback, a broker refuses a new topic",
         stake=Stake.SERVICE,
-        trigger=Trigger(_MISSED_DELETION.format("A rollback comes before the broker's unfencing"), OFFLINE_PARTITION),
+        trigger=_MISSED_DELETION.format("A rollback comes before the broker's unfencing"),
     ),
     KnownBug(
         "MIG-STRAY-TOPIC",
@@ -287,7 +266,7 @@ BUGS: tuple[KnownBug, ...] = (
         symptom="the broker logs that the topic ID in memory does not match",
         workaround="restart the active controller",
         stake=Stake.SERVICE,
-        trigger=Trigger(_MISSED_DELETION.format("The quorum unfences the broker again"), OFFLINE_PARTITION),
+        trigger=_MISSED_DELETION.format("The quorum unfences the broker again"),
     ),
     KnownBug(
         "MIG-KEPT-PARTITION",
@@ -302,10 +281,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="clients see partitions that a re-created topic does not have",
         workaround="restart the broker",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "The quorum deletes a topic while a broker on ZooKeeper is fenced, or creates it again before the next "
-            "driver has begun its dual writes. It concerns that process's responses with an old partition's state."
-        ),
+        trigger="The quorum deletes a topic while a broker on ZooKeeper is fenced, or creates it again before the next "
+        "driver has begun its dual writes. It concerns that process's responses with an old partition's state.",
     ),
     KnownBug(
         "MIG-EARLY-OBEDIENCE",
@@ -320,12 +297,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker leads without acknowledged records after a power loss",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A broker on ZooKeeper takes a leadership from before its registration with the quorum, with a log that a "
-            "power loss has shortened. It concerns that partition for good, and duplicates of that leader's writes "
-            "if the topic has no others.",
-            (*LOST_RECORDS, "duplicate"),
-        ),
+        trigger="A broker on ZooKeeper takes a leadership from before its registration with the quorum, with a log "
+        "that a power loss has shortened. It concerns the records that it lacks.",
     ),
     KnownBug(
         "MIG-UNSEEN-RESTART",
@@ -340,12 +313,9 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker that has lost records counts as in sync",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A copied ISR has other members, and a broker that has lost records and restarted since the controller on "
-            "ZooKeeper last saw it register. It concerns that replica until it has caught up or cannot be elected, and "
-            "the partition for good if it leads before.",
-            RESUMED_EPOCH,
-        ),
+        trigger="A copied ISR has other members, and a broker that has lost records and restarted since the controller "
+        "on ZooKeeper last saw it register. It concerns that replica until it has caught up or cannot be "
+        "elected, and the records that it lacks if it leads before.",
     ),
     KnownBug(
         "MIG-LEADER-GONE",
@@ -358,11 +328,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=_IN_VIRTUAL_TIME,
         harm="a dead broker stays leader until it returns",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "The copied ISR of a partition has a broker that the quorum has fenced. It concerns that partition until "
-            "the broker is unfenced or has left the ISR.",
-            OFFLINE_PARTITION,
-        ),
+        trigger="The copied ISR of a partition has a broker that the quorum has fenced. It concerns that partition "
+        "until the broker is unfenced or has left the ISR.",
     ),
     KnownBug(
         "MIG-LOST-ANSWER",
@@ -378,11 +345,8 @@ BUGS: tuple[KnownBug, ...] = (
         symptom="the controller logs that another KRaft controller is making writes to ZooKeeper",
         workaround="restart the active controller",
         stake=Stake.METADATA,
-        trigger=Trigger(
-            "A fault hits the controller or ZooKeeper at a write to /migration, which stays that driver's last. "
-            + _UNTIL_DUAL_WRITES,
-            _NOT_UPDATED,
-        ),
+        trigger="A fault hits the controller or ZooKeeper at a write to /migration, which stays that driver's last. "
+        + _UNTIL_DUAL_WRITES,
     ),
     KnownBug(
         "MIG-LEFTOVER-SETTINGS",
@@ -398,11 +362,8 @@ BUGS: tuple[KnownBug, ...] = (
         symptom="the controller logs BadVersion for /migration, or that another KRaft controller is making writes",
         workaround="restart the active controller",
         stake=Stake.METADATA,
-        trigger=Trigger(
-            "A driver's last write to /migration creates a topic that ZooKeeper had settings for. "
-            + _UNTIL_DUAL_WRITES,
-            _NOT_UPDATED,
-        ),
+        trigger="A driver's last write to /migration creates a topic that ZooKeeper had settings for. "
+        + _UNTIL_DUAL_WRITES,
     ),
     KnownBug(
         "MIG-LATE-ACL",
@@ -415,7 +376,7 @@ BUGS: tuple[KnownBug, ...] = (
         harm="an acknowledged ACL is lost",
         workaround="change no ACL while the last broker restarts for the migration",
         stake=Stake.METADATA,
-        trigger=Trigger(_LATE_WRITE.format("an ACL"), (*_UNDONE, "RolledBackWhole")),
+        trigger=_LATE_WRITE.format("an ACL"),
     ),
     KnownBug(
         "MIG-LATE-SETTING",
@@ -430,7 +391,7 @@ BUGS: tuple[KnownBug, ...] = (
         harm="an acknowledged setting or quota is lost",
         workaround="change no setting while the last broker restarts for the migration",
         stake=Stake.METADATA,
-        trigger=Trigger(_LATE_WRITE.format("a setting, a quota or a credential"), (*_UNDONE, "RolledBackWhole")),
+        trigger=_LATE_WRITE.format("a setting, a quota or a credential"),
     ),
     KnownBug(
         "MIG-EXPIRED-SESSION",
@@ -446,11 +407,8 @@ BUGS: tuple[KnownBug, ...] = (
         symptom="the active controller logs an error in KRaftLeaderEvent, and no later state of its driver",
         workaround="restart the active controller",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A fault hits a controller or ZooKeeper at that controller's election, and its driver never begins. It "
-            "concerns the whole cluster while that controller is active.",
-            _NOT_UPDATED,
-        ),
+        trigger="A fault hits a controller or ZooKeeper at that controller's election, and its driver never begins. It "
+        "concerns the whole cluster while that controller is active.",
     ),
     KnownBug(
         "MIG-SNAPSHOT-BEFORE-COPY",
@@ -465,10 +423,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a controller exits at every start",
         symptom="the controller logs `Unable to apply BeginTransactionRecord`",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A controller exits because it cannot replay the begin of the copy after its snapshot. It concerns that "
-            "exit, and the operator's progress until a controller begins dual writes."
-        ),
+        trigger="A controller exits because it cannot replay the begin of the copy after its snapshot. It concerns "
+        "that exit, and the operator's progress until a controller begins dual writes.",
     ),
     KnownBug(
         "MIG-SKIPPED-RESYNC",
@@ -482,11 +438,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="ZooKeeper lacks a change until the next controller failover",
         workaround="restart the active controller",
         stake=Stake.METADATA,
-        trigger=Trigger(
-            "A fault of the controller or of ZooKeeper delays the dual write of a change by half a second or more. It "
-            "concerns the topics, settings and ACLs of that change.",
-            (*_UNDONE, *OFFLINE_PARTITION),
-        ),
+        trigger="A fault of the controller or of ZooKeeper delays the dual write of a change by half a second or more. "
+        "It concerns the topics, settings and ACLs of that change.",
     ),
     KnownBug(
         "MIG-STATELESS-PARTITION",
@@ -502,11 +455,8 @@ BUGS: tuple[KnownBug, ...] = (
         symptom="the controller logs `Could not find partition state in ZK`",
         workaround="create no topic while the last broker restarts for the migration",
         stake=Stake.METADATA,
-        trigger=Trigger(
-            "The copy has a partition whose topic is in ZooKeeper, but not its state. It concerns the dual writes of "
-            "that topic, and of those that change with it.",
-            FORMER_STATE,
-        ),
+        trigger="The copy has a partition whose topic is in ZooKeeper, but not its state. It concerns the dual writes "
+        "of that topic, and of those that change with it.",
     ),
     KnownBug(
         "MIG-UNRECORDED-COPY",
@@ -520,11 +470,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="the migration never reaches dual writes",
         symptom="the controller logs `KRaft controller indicates an active migration, but the ZK state does not`",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "The copy is committed, /migration never gets its offset, and the next driver becomes inactive. "
-            + _UNTIL_DUAL_WRITES,
-            _NOT_UPDATED,
-        ),
+        trigger="The copy is committed, /migration never gets its offset, and the next driver becomes inactive. "
+        + _UNTIL_DUAL_WRITES,
     ),
     KnownBug(
         "MIG-ADDED-PARTITION",
@@ -541,11 +488,8 @@ BUGS: tuple[KnownBug, ...] = (
         "stands still",
         workaround="add no partitions during dual writes, or create their znodes by hand",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A driver begins its synchronisation while ZooKeeper has a topic without one of its partitions, and never "
-            "ends it. " + _UNTIL_DUAL_WRITES,
-            _NOT_UPDATED,
-        ),
+        trigger="A driver begins its synchronisation while ZooKeeper has a topic without one of its partitions, and "
+        "never ends it. " + _UNTIL_DUAL_WRITES,
     ),
     KnownBug(
         "MIG-RECREATED-TOPIC",
@@ -561,12 +505,9 @@ BUGS: tuple[KnownBug, ...] = (
         symptom="/brokers/topics lacks the topic",
         workaround="before a rollback, restart the active controller, and compare the topics with ZooKeeper's",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A driver tries to synchronise while ZooKeeper has a topic with another id than the quorum. It "
-            "concerns that topic, the dual writes and the rollback of what changes with it, and the whole cluster if "
-            "the new topic has more partitions and the driver is stuck.",
-            (*_UNDONE, *_NOT_UPDATED, *FORMER_STATE, "NoAckedRecordLost", "TopicLastsUntilDeleted"),
-        ),
+        trigger="A driver tries to synchronise while ZooKeeper has a topic with another id than the quorum. It "
+        "concerns that topic, the dual writes and the rollback of what changes with it, and the whole cluster "
+        "if the new topic has more partitions and the driver is stuck.",
     ),
     KnownBug(
         "MIG-LOST-CLAIM",
@@ -582,11 +523,8 @@ BUGS: tuple[KnownBug, ...] = (
         symptom="the last state in the active controller's log is BECOME_CONTROLLER",
         workaround="restart the active controller",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "ZooKeeper commits a driver's claim, and that driver stays in BECOME_CONTROLLER without another write. "
-            + _UNTIL_DUAL_WRITES,
-            _NOT_UPDATED,
-        ),
+        trigger="ZooKeeper commits a driver's claim, and that driver stays in BECOME_CONTROLLER without another write. "
+        + _UNTIL_DUAL_WRITES,
     ),
     KnownBug(
         "MIG-ABORTED-UNFENCING",
@@ -602,10 +540,7 @@ BUGS: tuple[KnownBug, ...] = (
         symptom="the broker logs RUNNING, but the cluster does not list it",
         workaround="restart the active controller",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A controller unfences a broker during a copy that it never ends. It concerns that broker and its replicas "
-            "from the next controller's election until it is unfenced.",
-            MISSING_BROKER,
-        ),
+        trigger="A controller unfences a broker during a copy that it never ends. It concerns that broker and its "
+        "replicas from the next controller's election until it is unfenced.",
     ),
 )

@@ -1,8 +1,7 @@
 """Flaws that the Raft client of current Kafka releases has, and the repaired model does not."""
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_METADATA, MISSING_BROKER, NO_QUORUM
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.raft.base import FOLLOWER
 from fencepost.model.raft.core import Role
 from fencepost.model.raft.replica import RaftReplica
@@ -79,7 +78,7 @@ BUGS: tuple[KnownBug, ...] = (
         (KeepsItsReadPosition,),
         # A broker that has missed its first voter set finds no controller, and exits. So does a node that would have to
         # truncate committed records.
-        also=("MetadataMatchesRecords", "DecidedBeforeUsed", "NoUnexplainedExit"),
+        also=("MetadataMatchesRecords", "DecidedBeforeUsed", "NoUnexplainedExit", "MajorityReachedHighWatermark"),
         kafka_config=_DYNAMIC,
         faults=_VOTER_CHANGES,
         releases=Affected(
@@ -92,10 +91,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="two controllers commit, and acknowledged metadata is lost",
         workaround="before the next voter change, restart each controller that has not logged the last one",
         stake=Stake.METADATA,
-        trigger=Trigger(
-            "After a truncation, a node appends a voter set below its former log end. It concerns the quorum for good.",
-            (*LOST_METADATA, *NO_QUORUM),
-        ),
+        trigger="After a truncation, a node appends a voter set below its former log end. It concerns the quorum for "
+        "good.",
     ),
     KnownBug(
         ONLY_VOTER_UNSYNCED,
@@ -116,11 +113,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a power loss of the only controller can lose acknowledged metadata",
         workaround="run three controllers",
         stake=Stake.METADATA,
-        trigger=Trigger(
-            "The only voter commits records that are not durable. It concerns that commit, and the metadata for good "
-            "if it then loses them.",
-            LOST_METADATA,
-        ),
+        trigger="The only voter commits records that are not durable. It concerns that commit, and the metadata for "
+        "good if it then loses them.",
     ),
     KnownBug(
         "REMOVED-CANDIDATE",
@@ -144,11 +138,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a removed controller, and the broker of a combined node, exits at each start",
         workaround="delete the file quorum-state of the removed node, and of no voter",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A starting node that is no voter exits because it must be in the set of voters. It concerns that node "
-            "until its next start.",
-            NO_QUORUM,
-        ),
+        trigger="A starting node that is no voter exits because it must be in the set of voters. It concerns that node "
+        "until its next start.",
     ),
     KnownBug(
         "STALE-LEADER-ADDRESS",
@@ -173,11 +164,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="after the active controller has moved, a restarted broker that needs a snapshot cannot start",
         workaround="restart the active controller; restarting the broker does not help",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "An observer starts as the follower of a leader whose address has changed. It concerns that node until "
-            "it learns of another leader, and its exit if it has not caught up in time.",
-            MISSING_BROKER,
-        ),
+        trigger="An observer starts as the follower of a leader whose address has changed. It concerns that node until "
+        "it learns of another leader, and its exit if it has not caught up in time.",
     ),
     KnownBug(
         "MOVED-LEADER-UNREACHED",
@@ -194,11 +182,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="after a controller has moved, a quorum that needs it can be down for half a minute or more",
         workaround="move a controller only while the others are a majority",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A controller that has moved is elected twice in a row without a commit, while another voter has its "
-            "old address. It concerns the quorum until the next commit, and a broker that gives up its start.",
-            NO_QUORUM,
-        ),
+        trigger="A controller that has moved is elected twice in a row without a commit, while another voter has its "
+        "old address. It concerns the quorum until the next commit, and a broker that gives up its start.",
     ),
     KnownBug(
         "REFUSED-SNAPSHOT",
@@ -249,11 +234,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a new node that has lost power exits when it starts again",
         workaround="start it again; if it keeps exiting, restart the active controller first",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A starting node with a stored leader exits because it expects to be a follower. It concerns that node "
-            "until its next start.",
-            NO_QUORUM,
-        ),
+        trigger="A starting node with a stored leader exits because it expects to be a follower. It concerns that node "
+        "until its next start.",
     ),
     KnownBug(
         "REMOVED-VOTER-ANSWERS",
@@ -271,10 +253,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.DYNAMIC_QUORUM,
         harm="the active controller exits during the removal of a slow voter",
         workaround="stop a controller before you remove it, if the other voters are a majority",
-        trigger=Trigger(
-            "A leader exits because of a response from a voter that it has removed. It concerns that node until its "
-            "next start.",
-            NO_QUORUM,
-        ),
+        trigger="A leader exits because of a response from a voter that it has removed. It concerns that node until "
+        "its next start.",
     ),
 )

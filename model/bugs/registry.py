@@ -20,17 +20,6 @@ class Stake(StrEnum):
     OTHER = "something smaller, such as time or one request"
 
 
-class Trigger(NamedTuple):
-    """What a history shows when a flaw acts. `harness/judging/triggers` finds it, on either engine.
-
-    statement: what happens, and to which objects until when.
-    consequences: further rules that can break there, once one of the entry's `rules` or `also` has.
-    """
-
-    statement: str
-    consequences: tuple[str, ...] = ()
-
-
 @dataclass(frozen=True, slots=True)
 class KnownBug:
     """A bug that Kafka had, the removal of a check that Kafka's design requires, or an older behaviour.
@@ -52,7 +41,7 @@ class KnownBug:
     harm, symptom, workaround: a clause each, for operators.
     stake: the kind of its worst harm, which orders the table of flaws.
     is_flaw: False for a behaviour of older releases that does no harm.
-    trigger: how it is recognised without a second run, if it can be.
+    trigger: what a history shows when it acts, and what that predicts. `harness/judging/triggers` finds that.
     """
 
     bug_id: str
@@ -75,7 +64,11 @@ class KnownBug:
     workaround: str = ""
     stake: Stake = Stake.OTHER
     is_flaw: bool = True
-    trigger: Trigger | None = None
+    trigger: str = ""
+
+    def occurs_in(self, mode: Mode) -> bool:
+        """Return whether some release has it in this mode. A migration has the bugs of both modes."""
+        return mode == "migration" or self.mode in (mode, "any") or (mode == "zk" and self.on_zookeeper is not None)
 
     @property
     def summary(self) -> str:

@@ -83,7 +83,7 @@ def flaws_of(release: str, mode: Mode) -> list[Flaw]:
     flaws = [
         flaw
         for bug in all_entries().values()
-        if mode == "migration" or bug.mode in (mode, "any") or (mode == "zk" and bug.on_zookeeper is not None)
+        if bug.occurs_in(mode)
         if bug.is_flaw and (flaw := Flaw(bug, release, mode)).affected.includes(release)
     ]
     return sorted(flaws, key=lambda flaw: list(Evidence).index(flaw.affected.evidence))

@@ -9,8 +9,7 @@ from fencepost.model.broker.legacy_fetcher import LegacyFetcher
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import FollowerState
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_RECORDS
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
@@ -246,11 +245,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICAS,
         harm="a leader forgets a pending ISR change, and one crash then loses acknowledged records",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A leader learns a partition epoch from a response. Within a second, it proposes a follower that had then "
-            "reached its high watermark, and no longer has. It concerns that replica until it has caught up.",
-            LOST_RECORDS,
-        ),
+        trigger="A leader learns a partition epoch from a response. Within a second, it proposes a follower that had "
+        "then reached its high watermark, and no longer has. It concerns that replica until it has caught up.",
     ),
     KnownBug(
         "KAFKA-7128",
@@ -370,15 +366,12 @@ BUGS: tuple[KnownBug, ...] = (
         "KafkaController.onPartitionReassignment (B3 to B6) and Partition.maybeIncrementLeaderHW of 3.9",
         ("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"),
         (ForgetsLeavingReplicas,),
-        also=("AnsweredOnceCommitted", "LeaderCompleteness"),
+        also=("AnsweredOnceCommitted", "LeaderCompleteness", "TxnResponseIsTrue"),
         releases=Affected(first="2.4", seen=("3.9.1",), caveat="in virtual time only"),
         harm="a controller failover during a reassignment loses acknowledged records",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "All of a reassignment's target replicas are in the ISR, beside a departing one. It concerns that replica, "
-            "and a transaction coordinator's answers that rest on it, until it has left the ISR.",
-            (*LOST_RECORDS, "TxnResponseIsTrue"),
-        ),
+        trigger="All of a reassignment's target replicas are in the ISR, beside a departing one. It concerns that "
+        "replica, and a transaction coordinator's answers that rest on it, until it has left the ISR.",
     ),
     KnownBug(
         "KAFKA-14704",

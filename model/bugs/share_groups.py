@@ -8,7 +8,7 @@ from fencepost.model.broker.share.coordinator import ShareCoordinator
 from fencepost.model.broker.share.partition import SharePartition
 from fencepost.model.broker.share.state_log import StateShard
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.model.protocol.share_group import UNSET, ShareKey, ShareState
 
@@ -181,9 +181,7 @@ BUGS = (
         workaround="set retention.bytes=-1 on that topic",
         stake=Stake.DELIVERY,
         also=("ShareRecordDelivered", "ShareAcknowledgementKept"),
-        trigger=Trigger(
-            "A replica of __share_group_state loses its start while it exceeds its broker's log.retention.bytes. It "
-            "concerns the partitions whose state it stores."
-        ),
+        trigger="A replica of __share_group_state loses its start while it exceeds its broker's log.retention.bytes. "
+        "It concerns the partitions whose state it stores.",
     ),
 )

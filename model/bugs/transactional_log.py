@@ -6,7 +6,7 @@ from fencepost.model.broker.partition_core import NEVER_US, VerificationGuard
 from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.producer_state import ProducerEntry
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.client.producer import Producer
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
@@ -127,11 +127,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="an idempotent producer writes records twice if a replica restarts before its retry",
         workaround="max.in.flight.requests.per.connection=1",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A producer writes records again in a new epoch, to a leader that has reopened or truncated its log since "
-            "their first copy. It concerns that partition, if the topic has no other duplicates.",
-            ("ProducerOrder",),
-        ),
+        trigger="A producer writes records again in a new epoch, to a leader that has reopened or truncated its log "
+        "since their first copy. It concerns that partition, if the topic has no other duplicates.",
     ),
     KnownBug(
         "KAFKA-14397",
@@ -148,11 +145,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="an idempotent producer writes records twice after an earlier batch has timed out",
         workaround="max.in.flight.requests.per.connection=1",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A producer writes records again in a new epoch, and another batch of that write times out. It concerns "
-            "that partition, if the topic has no other duplicates.",
-            ("ProducerOrder",),
-        ),
+        trigger="A producer writes records again in a new epoch, and another batch of that write times out. It "
+        "concerns that partition, if the topic has no other duplicates.",
     ),
     KnownBug(
         "KAFKA-9144",
@@ -246,10 +240,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICAS,
         harm="replicas of a compacted topic differ below the high watermark",
         stake=Stake.DELIVERY,
-        trigger=Trigger(
-            "A follower skips compacted offsets, among which a leader epoch began. It concerns that replica until it "
-            "drops those offsets, and the partition for good if it leads before.",
-        ),
+        trigger="A follower's first batch of an epoch lies behind that epoch's start, because its leader has compacted "
+        "the records between them. It concerns those offsets, until that replica drops them.",
     ),
     KnownBug(
         "COMPACTED-TAIL",
@@ -264,11 +256,9 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.9", seen=("3.9.1",), caveat="in virtual time only", read=("3.9",)),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a member of the ISR ends below the high watermark; it lacks only compacted records",
-        trigger=Trigger(
-            "A leader has compacted all offsets from a follower's end to its own, and proposes that follower. It "
-            "concerns that replica until it appends again, and the partition for good if it leads before. It also "
-            "concerns a final read that times out while the leader's last offset is compacted."
-        ),
+        trigger="A leader has compacted all offsets from a follower's end to its own, and proposes that follower. It "
+        "concerns that replica until it appends again, and the records that it lacks if it leads before. It "
+        "also concerns a final read that times out while the leader's last offset is compacted.",
     ),
     KnownBug(
         "KAFKA-19690",

@@ -10,8 +10,7 @@ from fencepost.model.broker.transactions.endings import FENCE, TIMEOUT
 from fencepost.model.broker.transactions.marker_channel import Completion
 from fencepost.model.broker.transactions.state import DEAD, TransactionalIdState, TransactionShard, TxnValue
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.harms import TORN_TRANSACTION
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.client.transactions.producer import TransactionalProducer
 from fencepost.model.configuration.known import TRANSACTION_VERSION
 from fencepost.model.kernel.patches import changes_state
@@ -222,12 +221,9 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a late EndTxn of protocol version 1 ends the next transaction",
         workaround="use transaction protocol 2",
         stake=Stake.ATOMICITY,
-        trigger=Trigger(
-            "In protocol version 1, a coordinator decides on an EndTxn that a later one had overtaken, or a leader "
-            "appends such a marker of a completed transaction. It concerns the transaction that this ends, and the "
-            "rest of it.",
-            TORN_TRANSACTION,
-        ),
+        trigger="In protocol version 1, a coordinator decides on an EndTxn that a later one had overtaken, or a leader "
+        "appends such a marker of a completed transaction. It concerns the transaction that this ends, and the "
+        "rest of it.",
     ),
     _bug(
         "KAFKA-6119",
@@ -423,10 +419,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.TRANSACTIONS,
         harm="a producer fails fatally when its transaction times out",
         workaround="handle INVALID_TXN_STATE of a commit like PRODUCER_FENCED",
-        trigger=Trigger(
-            "A coordinator answers a commit with INVALID_TXN_STATE, after it has completed an abort of its own. It "
-            "concerns only the transaction that gets this response."
-        ),
+        trigger="A coordinator answers a commit with INVALID_TXN_STATE, after it has completed an abort of its own. It "
+        "concerns only the transaction that gets this response.",
     ),
     _bug(
         "KAFKA-20734",
@@ -441,11 +435,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a transaction that ends while a partition is offline loses its records there, or shows aborted ones",
         workaround="stop transactional producers before a partition goes offline, or stay on 4.2",
         stake=Stake.ATOMICITY,
-        trigger=Trigger(
-            "A coordinator completes a transaction without a marker in a partition that has no leader. It concerns "
-            "what that producer has open there until its next marker.",
-            TORN_TRANSACTION,
-        ),
+        trigger="A coordinator completes a transaction without a marker in a partition that has no leader. It concerns "
+        "what that producer has open there until its next marker.",
     ),
     _bug(
         "TXN-SECOND-RETRY",
@@ -474,10 +465,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICATED_TRANSACTIONS,
         harm="two coordinator failovers commit only a part of a transaction",
         stake=Stake.ATOMICITY,
-        trigger=Trigger(
-            "A later or restarted coordinator sends a marker, or accepts a request, by a state that is above the high "
-            "watermark. It concerns that marker or response."
-        ),
+        trigger="A later or restarted coordinator sends a marker, or accepts a request, by a state that is above the "
+        "high watermark. It concerns that marker or response.",
     ),
     _bug(
         "TXN-DEPOSED-COORDINATOR",
@@ -502,10 +491,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.TRANSACTIONS,
         harm="a deposed coordinator returns an old offset, so a pipeline commits output twice",
         stake=Stake.ATOMICITY,
-        trigger=Trigger(
-            "A coordinator takes a transaction's offsets while its predecessor still serves the group. It concerns "
-            "that group.",
-        ),
+        trigger="A coordinator takes a transaction's offsets while its predecessor still serves the group. It concerns "
+        "that group.",
     ),
     KnownBug(
         "KAFKA-5202",

@@ -1,8 +1,7 @@
 """Known bugs of voter changes (KIP-853), in the Raft replica and in the controller."""
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import NO_QUORUM
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.protocol.controller import AdminRequest
 from fencepost.model.protocol.raft import CONTROL_RECORDS, RaftBatch
@@ -126,10 +125,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.DYNAMIC_QUORUM,
         harm="a removed controller stays active while the only voter is down",
         workaround="remove a controller only while all voters are up",
-        trigger=Trigger(
-            "A leader removes itself, and one voter remains. It concerns the quorum while that node leads.",
-            NO_QUORUM,
-        ),
+        trigger="A leader removes itself, and one voter remains. It concerns the quorum while that node leads.",
     ),
     KnownBug(
         "REMOVED-LEADER-NEEDED",
@@ -148,10 +144,7 @@ BUGS: tuple[KnownBug, ...] = (
         harm="removing the active controller can block the quorum permanently",
         workaround="remove only standby controllers",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A node's log has its own removal, which is not committed. It concerns the quorum until it is.",
-            NO_QUORUM,
-        ),
+        trigger="A node's log has its own removal, which is not committed. It concerns the quorum until it is.",
     ),
     KnownBug(
         "REMOVED-LEADER-STAYS",
@@ -169,11 +162,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a removed controller stays active, and no broker finds it",
         workaround="stop it once the removal is committed",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A leader's own removal is committed after its request has expired. It concerns the quorum while that "
-            "node leads.",
-            NO_QUORUM,
-        ),
+        trigger="A leader's own removal is committed after its request has expired. It concerns the quorum while that "
+        "node leads.",
     ),
     KnownBug(
         "KAFKA-17608",

@@ -7,8 +7,7 @@ that, so the ZOMBIE-CTRL bugs also remove the model's check for late requests.
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import TORN_TRANSACTION
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.patches import changes_state
 from fencepost.model.metadata.image import PartitionRegistration
@@ -243,11 +242,8 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="0.11", seen=("3.9.1",), caveat="UpdateMetadata was delayed by 2 s"),
         harm="a restarted coordinator can leave a committed transaction hanging",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "After its own restart and a controller failover, a coordinator completes an earlier decision without a "
-            "marker. It concerns what that producer has open there until its next marker.",
-            TORN_TRANSACTION,
-        ),
+        trigger="After its own restart and a controller failover, a coordinator completes an earlier decision without "
+        "a marker. It concerns what that producer has open there until its next marker.",
     ),
     KnownBug(
         "ZK-STRAY-TOPIC",

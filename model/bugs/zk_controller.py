@@ -1,8 +1,7 @@
 """Known bugs of the ZooKeeper-mode controller (`fencepost.model.zk_controller`)."""
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.harms import LOST_RECORDS, OFFLINE_PARTITION, RESUMED_EPOCH
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
@@ -237,11 +236,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="changing a running reassignment can leave a partition without a leader",
         workaround="cancel a reassignment before you change it",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A leader that a reassignment was adding loses its role, and is dropped from the replicas. It concerns "
-            "that partition until it has a leader, and that replica's deleted log if it was the only ISR member.",
-            (*OFFLINE_PARTITION, *LOST_RECORDS),
-        ),
+        trigger="A leader that a reassignment was adding loses its role, and is dropped from the replicas. It concerns "
+        "that partition until it has a leader, and that replica's deleted log if it was the only ISR member.",
     ),
     KnownBug(
         "ZK-UNSEEN-RESTART",
@@ -255,11 +251,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.UNSYNCED_REPLICAS,
         harm="after a leader's power loss during a controller failover, records are lost and replicas can differ",
         stake=Stake.RECORDS,
-        trigger=Trigger(
-            "A leader loses records, registers again before a new controller has begun, and resumes its epoch. It "
-            "concerns that partition for good.",
-            RESUMED_EPOCH,
-        ),
+        trigger="A leader loses records, registers again before a new controller has begun, and resumes its epoch. It "
+        "concerns those records.",
     ),
     KnownBug(
         "ZK-EMPTY-CONTROLLER",

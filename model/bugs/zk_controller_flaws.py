@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.bugs.replication import ForgetsLeavingReplicas
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AlterPartitionRequest
@@ -103,10 +103,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="of two concurrent changes of settings, one is lost",
         workaround="change the settings of a topic one at a time",
         stake=Stake.METADATA,
-        trigger=Trigger(
-            "The write of one setting of a topic also undoes another, which was committed while its request was open. "
-            "It concerns that topic.",
-        ),
+        trigger="The write of one setting of a topic also undoes another, which was committed while its request was "
+        "open. It concerns that topic.",
     ),
     KnownBug(
         "ZK-EARLY-DELETION",

@@ -1,7 +1,7 @@
 """Known bugs of the ZooKeeper ensemble (`fencepost.model.zookeeper`)."""
 
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug, Stake, Trigger
+from fencepost.model.bugs.registry import KnownBug, Stake
 from fencepost.model.zookeeper.leader import Leader
 from fencepost.model.zookeeper.learner import Learner
 from fencepost.model.zookeeper.peer import QuorumPeer
@@ -93,9 +93,7 @@ BUGS: tuple[KnownBug, ...] = (
         symptom="the server logs `Unable to load database on disk` with an EOFException",
         workaround="delete the empty log file",
         stake=Stake.SERVICE,
-        trigger=Trigger(
-            "A ZooKeeper server's log file loses all bytes. It concerns that server until it has loaded its data."
-        ),
+        trigger="A ZooKeeper server's log file loses all bytes. It concerns that server until it has loaded its data.",
     ),
     KnownBug(
         "ZOOKEEPER-2355",

@@ -20,6 +20,7 @@ from fencepost.checkers.kafka.recovery.services import READABLE, SERVICE_RULES, 
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.kafka.transaction_causes import cause_for
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.checkers.state.transaction_losses import FindingBasis
@@ -87,10 +88,10 @@ class Services(BaseChecker):
             )
             if is_early:
                 if self._missing_node(service, key).reason is None:
-                    self.gap(f"{words}, before the recovery period was over")
+                    self.gap(f"{words}, before the recovery period was over", about=[key or WHOLE_CLUSTER])
             elif any(self._lacking.values()) or not is_recovery_checked(self.header):
                 # A topic is missing, or the run does not demand recovery. So this is a reason for UNKNOWN only.
-                self.gap(words)
+                self.gap(words, about=[key or WHOLE_CLUSTER])
             else:
                 is_pending = last.error == "UNSTABLE_OFFSET_COMMIT"
                 cause = self._lost_decision(key) if is_pending else self._missing_node(service, key)

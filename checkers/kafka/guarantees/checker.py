@@ -145,6 +145,7 @@ class Guarantees(BaseChecker):
                 records=damage.records,
                 decisive=self._decisive(damage),
                 details=damage.details,
+                offsets=damage.offsets,
             )
 
 
@@ -230,28 +231,32 @@ class ClientGuarantees(Guarantees):
                 self.found(rules.LINEARIZABLE, damage)
 
     def _note_unchecked(self, losses: dict[Partition, Losses]) -> None:
-        unchecked: dict[tuple[str, bool], list[str]] = {}
+        unchecked: dict[tuple[str, bool], list[tuple[str, int]]] = {}
         for partition, found in losses.items():
             for why, number in found.unchecked.items():
                 if why == NOT_READ and self._is_offline(partition):
                     continue  # `account_for_records` counts these records, with the reason.
-                unchecked.setdefault((why, partition.is_deleted), []).append(f"{number:,} of {partition.key}")
+                unchecked.setdefault((why, partition.is_deleted), []).append((partition.key, number))
         for (why, is_deleted), numbers in unchecked.items():
+            words = f"{why}: {', '.join(f'{number:,} of {key}' for key, number in numbers)}"
             if is_deleted:
                 self.skip(rules.ACKED, DELETED_TOPIC)
-                self.notes.append(f"before their topic was deleted, {why}: {', '.join(numbers)}")
+                self.notes.append(f"before their topic was deleted, {words}")
             else:
-                self.gap(f"{why}: {', '.join(numbers)}")
+                self.gap(words, about=[key for key, _ in numbers])
         self.notes += self.reader.notes
         for gap in self.reader.gaps:
-            self.gap(gap)
+            self.gap(gap, about=self.reader.gap_keys.get(gap, ()))
         has_sent = any(not send.is_transactional for partition in losses for send in partition.sends)
         is_tested = any(
             found.compared or self._has_expired(partition) or (found.unchecked and self._is_offline(partition))
             for partition, found in losses.items()
         )
         if self._is_real and has_sent and not self.has_gaps and not is_tested:
-            self.gap("no record was acknowledged before a final read, so no loss could have been seen")
+            self.gap(
+                "no record was acknowledged before a final read, so no loss could have been seen",
+                about=[partition.key for partition in losses],
+            )
 
     def _has_expired(self, partition: Partition) -> bool:
         """Whether records were deleted from its start, which OnlyExpiredPrefixDeleted has checked."""

@@ -9,6 +9,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from fencepost.checkers.core.details import NO_DETAILS, Details
+from fencepost.checkers.core.findings import Offsets
 from fencepost.checkers.kafka.guarantees.traffic import Send, Stored
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.histories.event import Event
@@ -69,6 +70,7 @@ class Damage(NamedTuple):
     stalled: the partitions in which a stalled group has records left.
     details: what else `what` names, as data.
     first: the record whose story shows it, if that is not the first of `records`.
+    offsets: those of the lost records, if all are known.
     """
 
     what: str
@@ -82,6 +84,7 @@ class Damage(NamedTuple):
     stalled: Sequence[str] = ()
     details: Details = NO_DETAILS
     first: Stored | None = None
+    offsets: Offsets | None = None
 
 
 def unless_flaw(blame: Blame, cause: Cause, send: Send) -> Blame:

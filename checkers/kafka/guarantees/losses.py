@@ -18,6 +18,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from fencepost.checkers.core.details import Details
+from fencepost.checkers.core.findings import Offsets
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, described, references, unless_flaw
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
@@ -165,7 +166,17 @@ def explain_losses(partition: Partition, lost: Sequence[Missing], reader: Reader
         removal = last_removal(reader.state.timeline, partition.key, send.records[place], group[0].offset)
         if removal is not None and removal.index < damage.event.index:
             damage = damage._replace(details=replace(damage.details, harm=removal.index))
-        yield damage
+        yield damage._replace(offsets=_offsets_of(partition, group, reader))
+
+
+def _offsets_of(partition: Partition, lost: Sequence[Missing], reader: Reader) -> Offsets | None:
+    """Return where the records were acknowledged or, if their sends do not tell, where leaders have written them."""
+    places = []
+    for missing in lost:
+        copies = reader.state.ledger.written(partition.key, missing.send.records[missing.place])
+        written = [(entry.offset, entry.epoch) for _, entry in copies if missing.offset in (None, entry.offset)]
+        places += written or ([] if missing.offset is None else [(missing.offset, -1)])
+    return Offsets(min(places)[0], max(places)[0], max(epoch for _, epoch in places)) if places else None
 
 
 def _overwritten_by(missing: Missing) -> Send | None:

@@ -162,6 +162,7 @@ class RealReader(OperationReader):
         self._gap(
             sum(after != before + 1 for before, after in pairwise(offsets)),
             f"in the final read of {partition.key} with a gap in the offsets before them",
+            partition.key,
         )
         beyond = {
             offset
@@ -170,11 +171,16 @@ class RealReader(OperationReader):
             for offset in read.offsets
             if offset >= log.end_offset and loss_at(self.state, partition.key, offset) is NO_CAUSE
         }
-        self._gap(len(beyond), f"read from {partition.key} before, and missing beyond the end of its final read")
+        self._gap(
+            len(beyond),
+            f"read from {partition.key} before, and missing beyond the end of its final read",
+            partition.key,
+        )
 
-    def _gap(self, records: int, words: str) -> None:
+    def _gap(self, records: int, words: str, key: str | None = None) -> None:
         if records:
             self.gaps.append(f"{count(records, 'record')} {words}")
+            self.gap_keys |= {} if key is None else {self.gaps[-1]: (key,)}
 
     def why_absent(self, key: str, send: Send, read: Event | None) -> Absence | None:
         if send not in self._lasting:

@@ -214,6 +214,7 @@ class Reader(EventRouter):
     """The base class of the readers, which collect each partition's sends, reads and logs from a history.
 
     gaps: why the collected sends and reads are incomplete.
+    gap_keys: for a gap that a loss of records can cause, its partition.
     notes: what users should know besides.
     """
 
@@ -221,6 +222,7 @@ class Reader(EventRouter):
         self.header = header
         self.state = state
         self.gaps: list[str] = []
+        self.gap_keys: dict[str, tuple[str]] = {}
         self.notes: list[str] = []
 
     def finish(self) -> list[Partition]:

@@ -30,7 +30,7 @@ from collections.abc import Iterable
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.findings import Offsets, Result
 from fencepost.checkers.core.rule import INTACT_RECORDS, MESSAGES_AND_FILES, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NO_CAUSE, UNANSWERED_ATTEMPT, Cause
@@ -113,7 +113,11 @@ class CommittedRecords(BaseChecker):
             f"{seconds(start.event.time_us)} without these committed records: {_first_few(map(repr, loss.entries))}"
         )
         others = (start.event.index, *loss.committed_by)
-        self.report(COMPLETENESS, message, loss.event, others, start.node, partition.key, cause=loss.cause)
+        lost = [entry.offset for entry in loss.entries]
+        offsets = Offsets(min(lost), max(lost), max(entry.epoch for entry in loss.entries))
+        self.report(
+            COMPLETENESS, message, loss.event, others, start.node, partition.key, cause=loss.cause, offsets=offsets
+        )
         if loss.nowhere and not self.state.policy.tolerates(loss.cause):
             self.report(
                 NOWHERE,

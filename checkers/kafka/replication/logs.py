@@ -38,6 +38,7 @@ from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.details import Details
+from fencepost.checkers.core.findings import Offsets
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, MECHANISM, MESSAGES_AND_FILES, WITH_ZOOKEEPER, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -281,6 +282,7 @@ class Replication(BaseChecker):
                     key=partition.key,
                     cause=cause,
                     against=self.state.timeline.last(NOW, ev.HighWatermark, node=other.node, key=partition.key),
+                    offsets=Offsets(offset, offset, min(mine.epoch, theirs.epoch)),
                 )
 
     # --- in-sync replicas -----------------------------------------------------------------------------------------
@@ -353,6 +355,7 @@ class Replication(BaseChecker):
             partition.key,
             cause=cause,
             details=Details(nodes=(member,)),
+            offsets=Offsets(offset, offset, min(entry.epoch, (held or entry).epoch)),
         )
 
     def _is_being_deleted(self, rule: Rule, partition: PartitionLedger, log: ReplicaLog, event: Event) -> bool:
@@ -402,6 +405,7 @@ class Replication(BaseChecker):
             () if committed is None else (committed,),
             node,
             partition.key,
+            offsets=Offsets(entry.offset, entry.offset, entry.epoch),
         )
 
     def _lacks(self, partition: PartitionLedger, node: int, event: Event) -> bool:

@@ -33,7 +33,7 @@ from collections.abc import Iterator
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
-from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.findings import Offsets, Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MECHANISM, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -321,7 +321,8 @@ class Retention(BaseChecker):
     def _report(self, rule: Rule, event: ev.LogStart | ev.LogReset, although: str) -> None:
         if self.is_new(rule, event.node, event.key):
             what = f"At {seconds(event.time_us)} replica {event.node} of {event.key} deleted the records below offset"
-            self.report(rule, f"{what} {event.log_start_offset}, but {although}", event)
+            last = Offsets(event.log_start_offset - 1, event.log_start_offset - 1)
+            self.report(rule, f"{what} {event.log_start_offset}, but {although}", event, offsets=last)
 
     # --- what follows -------------------------------------------------------------------------------------------------
 

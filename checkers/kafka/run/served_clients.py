@@ -15,6 +15,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource, View
 from fencepost.checkers.kafka.run.asked_operations import AskedOperations
+from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.state.majorities import lost_majority
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
@@ -82,7 +83,9 @@ class ServedClients(BaseChecker):
                     )
                 )
         if self.header.has_final_reads and "final-read" not in self._tried:
-            self.gap("the clients never reached the final reads, so a loss of records might not show")
+            self.gap(
+                "the clients never reached the final reads, so a loss of records might not show", about=[WHOLE_CLUSTER]
+            )
         if "txn" in self._tried and not self.header.has_transactions:
             self.gap('the history has transactions, but they were not checked: its header lacks "transactions": true')
         if not self._done:

@@ -266,11 +266,14 @@ class ShareClients(BaseChecker):
             is_drained = bool(group.idle) and group.idle[-1].time_us - group.idle[0].time_us >= self._lock_us
             unread = [key for key in group.partitions if key not in self._reads]
             if not is_drained or not reads or any(self._unavailable(key).reason is None for key in unread):
-                self.gap(f"share group {name} was not drained and read back, so a lost record might not show")
+                self.gap(
+                    f"share group {name} was not drained and read back, so a lost record might not show",
+                    about=unread or [name],
+                )
             elif not any(partition.delivered for partition in group.partitions.values()):
                 starts_first = group.surely_has("share.auto.offset.reset", "earliest")
                 advice = "" if starts_first else "; see its topics and its share.auto.offset.reset"
-                self.gap(f"share group {name} received no record{advice}")
+                self.gap(f"share group {name} received no record{advice}", about=[name])
             for read in reads:
                 if self._is_recreated(read.key):
                     self.gap(f"share group {name} read {read.key}, whose topic was created again with the same offsets")

@@ -217,7 +217,9 @@ class KeptMetadata(ObjectChecker):
     def conclude(self) -> None:
         for subject in (*self.writes,):
             if self.header.is_real_kafka and isinstance(subject, Setting) and self._is_unread(subject):
-                self.gap(f"a write was not read back at the end: {subject}")
+                self.gap(
+                    f"a write was not read back at the end: {subject}", about=[subject.resource.removeprefix("topic:")]
+                )
             elif isinstance(subject, Topic) and self._lacks_id(subject):
                 self.gap(f"the last listing has no id for {subject}, although its creation returned one")
 

@@ -343,7 +343,7 @@ class KeptOffsets(ObjectChecker):
             finals = [read for read in self.reads.get(subject, ()) if read.is_final and not read.doubt]
             is_asked = any(isinstance(one.began, ev.CommitOffsets | ev.Txn) for one in kept)
             if is_asked and subject.consumer is None and not finals and not self._is_offline(subject.group):
-                self.gap(f"a write was not read back at the end: {subject}")
+                self.gap(f"a write was not read back at the end: {subject}", about=[subject.group])
             elif kept and finals and self._may_have_expired(subject, kept[-1], finals[-1]):
                 self.gap(f"{subject} is {NO_OFFSET} at the end, and may have expired")
         for sentence in self._balance.settle(self.claim_of(READABLE), self._may_be_deleted):

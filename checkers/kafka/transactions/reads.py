@@ -80,7 +80,7 @@ class TransactionReads(TransactionChecker):
         super().__init__(header, state)
         self._has_tried_final_reads = False
         #: The records of committed transactions that no final read covers.
-        self._unchecked: list[str] = []
+        self._unchecked: list[tuple[str, str]] = []
 
     def is_due(self, event: Event) -> bool:
         return isinstance(event, ev.Txn) and event.type == OK and bool(event.sends)
@@ -99,7 +99,8 @@ class TransactionReads(TransactionChecker):
         if self._unchecked:
             self.gap(
                 f"no final read covers {count(len(self._unchecked), 'record')} of committed transactions, such "
-                f"as {self._unchecked[0]}"
+                f"as {self._unchecked[0][1]}",
+                about=[key for key, _ in self._unchecked],
             )
         return self._with_evidence(bool(visible))
 
@@ -122,7 +123,7 @@ class TransactionReads(TransactionChecker):
         if lacking is None and written and None not in unreadable:
             lacking = unreadable[0]
         if self.is_polled or ((self.is_real or self._has_tried_final_reads) and lacking is None):
-            self.gap(reason)
+            self.gap(reason, about=written)
             return self.not_applicable()
         self.notes.append(reason)
         if lacking is not None:
@@ -237,7 +238,7 @@ class TransactionReads(TransactionChecker):
         if final is None and (reason := why_offline(self.header, self.state, partition)) is not None:
             self.withdraw(ATOMICITY, reason)
         else:
-            self._unchecked.append(record)
+            self._unchecked.append((partition, record))
         return False
 
     def _report_skip(

@@ -5,27 +5,14 @@ from typing import Any, NamedTuple
 
 #: The object of an act or a difference that can affect each partition, group and node.
 WHOLE_CLUSTER = "the cluster"
-#: The object of the violations that name no partition, group or topic.
-QUORUM = "the quorum"
 
 
 class Act(NamedTuple):
-    """A known flaw's effect or trigger on one object, such as "orders-0", "broker 2" or a group.
-
-    until_us: the end of the time in which it can explain a violation; None if its effect can last.
-    through: the object that has passed the effect on to this one, such as a group's partition of __consumer_offsets.
-    node, rules, events: if given, it explains only a violation that names this node, has one of these rules, and cites
-        an event with one of these indexes.
-    """
+    """The effect of a known flaw of Kafka's controller on one object, such as "orders-0" or "broker 2"."""
 
     time_us: int
     flaw: str
     object: str
-    until_us: int | None = None
-    through: str | None = None
-    node: int | None = None
-    rules: tuple[str, ...] | None = None
-    events: range | None = None
 
 
 class BridgedPart(NamedTuple):

@@ -3,10 +3,10 @@
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.judging.examination import Examination
-from fencepost.harness.judging.extra_runs import ExtraRuns
+from fencepost.harness.judging.extra_runs import ExtraRuns, is_idle
 from fencepost.harness.judging.variants import baseline_of
 from fencepost.harness.results.analysis.baseline.inherited import inherited_subjects
-from fencepost.harness.results.analysis.baseline.measures import measured
+from fencepost.harness.results.analysis.baseline.measures import Measure, measured
 from fencepost.harness.results.runs.extra_run import ExtraRun
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import subjects_of
@@ -29,6 +29,8 @@ def ask_for_baseline(run: Examination, extra_runs: ExtraRuns) -> ExtraRun | None
         return None
     if run.spec.abilities.has_real_servers and run.spec.expects_failure and not (run.has_failed or baseline.rules):
         run.leave_open(GapKind.NOT_TRIGGERED, _NOT_REPRODUCED)
+    if run.spec.abilities.has_real_servers and is_idle(run.results) and not baseline.is_idle:
+        run.leave_open(GapKind.NOT_CHECKED, "a part of the workload tested nothing with the patch, but did without it")
     if baseline.differs and (names := change_names(run.spec.plugins)):
         answers = run.header.different_answers or {}
         answered = {method.partition(".")[0] for method, number in answers.items() if number}
@@ -52,3 +54,6 @@ def add_baseline(result: RunResult, baseline: ExtraRun | None) -> None:
         own = measured(result.header, result.events, result.claims)
         usual = own if baseline is None else baseline.measures
         result.figures = {measure: (usual[measure], own[measure]) for measure in own if measure in usual}
+        if baseline is not None and result.spec.has_patch and (flaws := result.account.flaws) != baseline.flaws:
+            further = len(baseline.flaws - flaws), len(flaws - baseline.flaws)
+            result.figures = {**result.figures, Measure.FURTHER_FLAWS: further}

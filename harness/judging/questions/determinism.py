@@ -7,10 +7,9 @@ from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.java.kafka_code.choice import Experiment
 from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns
-from fencepost.harness.judging.triggers import flaws_in_run, triggered_flaws
 from fencepost.harness.judging.variants import in_experiment
 from fencepost.harness.results.runs.replay import DETERMINISM_ADVICE
-from fencepost.harness.results.violations.reported import violations_of
+from fencepost.harness.results.violations.reported import subjects_of
 from fencepost.harness.simulation.plugin_use import acts_during_run
 from fencepost.histories.text.durations import seconds
 
@@ -62,10 +61,8 @@ def _needs_fresh_jvm(run: Examination, confirmed_rules: Container[str]) -> bool:
     """Whether the run is in the sample, or is the first to break a rule without a known flaw."""
     if run.spec.seed % _SEEDS_PER_FRESH_JVM == 0:
         return True
-    violations = violations_of(run.results)
-    if not (new := {violation.subject for violation in violations if violation.rule not in confirmed_rules}):
-        return False
-    return not new <= triggered_flaws(flaws_in_run(run.spec), violations, run.header, run.events).keys()
+    new = {subject for subject in subjects_of(run.results) if subject[0] not in confirmed_rules}
+    return bool(new) and not new <= run.account.flaws_by_subject.keys()
 
 
 def _repeat_in_fresh_jvm(run: Examination, extra_runs: ExtraRuns) -> None:

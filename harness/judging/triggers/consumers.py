@@ -2,14 +2,19 @@
 
 from collections.abc import Iterator
 
-from fencepost.harness.java.kafka_code.part import Act
-from fencepost.harness.judging.triggers.history import History, finds, name_of, only
+from fencepost.harness.judging.triggers.history import (
+    History,
+    Sign,
+    finds,
+    name_of,
+    only,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK
 
 
 @finds("KAFKA-20321")
-def _losses_inside_polls(history: History) -> Iterator[Act]:
+def _losses_inside_polls(history: History) -> Iterator[Sign]:
     began: dict[int, int] = {}
     for poll in history.all(ev.Poll):
         if poll.type == INVOKE:
@@ -21,16 +26,16 @@ def _losses_inside_polls(history: History) -> Iterator[Act]:
                 break
             if (loss.consumer, loss.how) == (poll.consumer, "lost") and _has_consumer_protocol(history, loss):
                 for key in loss.partitions:
-                    yield Act(poll.time_us, "KAFKA-20321", key, poll.time_us, events=only(poll))
+                    yield Sign(poll, "KAFKA-20321", key, until_us=poll.time_us, events=only(poll))
 
 
 @finds("KAFKA-21834")
-def _revocations_at_close(history: History) -> Iterator[Act]:
+def _revocations_at_close(history: History) -> Iterator[Sign]:
     for revocation in (one for one in history.all(ev.ConsumerRebalanced) if one.how == "revoked"):
         states = history.later(revocation.index, ev.ConsumerState, key=revocation.key)
         state = next((one for one in states if one.consumer == revocation.consumer), None)
         if state is not None and (state.state, state.protocol) == ("closed", "consumer"):
-            yield Act(revocation.time_us, "KAFKA-21834", revocation.key, revocation.time_us, events=only(revocation))
+            yield Sign(revocation, "KAFKA-21834", revocation.key, until_us=revocation.time_us, events=only(revocation))
 
 
 def _has_consumer_protocol(history: History, event: ev.ConsumerEvent) -> bool:
@@ -39,7 +44,7 @@ def _has_consumer_protocol(history: History, event: ev.ConsumerEvent) -> bool:
 
 
 @finds("COMPACTED-TAIL")
-def _reads_before_compacted_tails(history: History) -> Iterator[Act]:
+def _reads_before_compacted_tails(history: History) -> Iterator[Sign]:
     """An empty response does not move a consumer's position, so that never reaches the partition's end offset."""
     for read in (one for one in history.all(ev.FinalRead) if (one.type, one.error) == (FAIL, "TIMED_OUT")):
         if (start := history.last(read.index, ev.LeaderStart, key=read.key)) is None:
@@ -51,4 +56,4 @@ def _reads_before_compacted_tails(history: History) -> Iterator[Act]:
             continue
         compactions = history.later(written.index, ev.LogCompacted, node=start.node, key=read.key)
         if any(one.index < read.index and start.end_offset - 1 in one.removed for one in compactions):
-            yield Act(read.time_us, "COMPACTED-TAIL", read.key, events=only(read), rules=("EventuallyReadable",))
+            yield Sign(read, "COMPACTED-TAIL", read.key, events=only(read), rules=("EventuallyReadable",))

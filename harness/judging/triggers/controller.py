@@ -5,25 +5,31 @@ from functools import partial
 from itertools import takewhile
 
 from fencepost.checkers.kafka.migration.tables import takes_over
+from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
-from fencepost.harness.java.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
+from fencepost.checkers.suite.damage import QUORUM, DamageKind
 from fencepost.harness.judging.triggers.history import (
     HANDLING_US,
     History,
+    SeenMetadataRecord,
+    Sign,
     Update,
     finds,
     index_of,
+    missing_broker,
     name_of,
     only,
+    shortened_candidate,
+    shortened_leader,
     time_of,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.partition_names import key_of, topic_of
-from fencepost.model.bugs.harms import OFFLINE_PARTITION
 from fencepost.model.protocol import errors
 
 _VERSION = "metadata.version"
+_OF_READS = ("MetadataWritesLinearizable", "AcknowledgedMetadataWrite")
 
 # --- late requests --------------------------------------------------------------------------------------------------
 
@@ -37,24 +43,25 @@ def _late_request(history: History, api: str, commit: Event, key: str | None, se
 
 
 @finds("LATE-FORWARDED-REQUEST")
-def _late_deletions(history: History) -> Iterator[Act]:
+def _late_deletions(history: History) -> Iterator[Sign]:
     for event, _, _, fields in history.records("RemoveTopicRecord"):
         is_recreated = fields["topic_id"] in history.metadata.view.ids_of(fields["topic_name"])[1:]
         if is_recreated and _late_request(history, "Envelope", event, None):
             keys = [key_of(name) for name in history.metadata.updates if name.endswith(fields["topic_id"])]
-            yield from (Act(event.time_us, "LATE-FORWARDED-REQUEST", key) for key in (fields["topic_name"], *keys))
+            for key in (fields["topic_name"], *keys):
+                yield Sign(event, "LATE-FORWARDED-REQUEST", key, events=range(event.index + 1))
 
 
 @finds("LATE-ALTER-PARTITION")
-def _late_proposals(history: History) -> Iterator[Act]:
+def _late_proposals(history: History) -> Iterator[Sign]:
     for update, before, after in history.changes():
         for node in sorted({*after.isr} - {*before.isr}):
             if _late_request(history, "AlterPartition", update.event, update.key):
-                yield from history.on_candidate("LATE-ALTER-PARTITION", update, node)
+                yield Sign(update.event, "LATE-ALTER-PARTITION", update.name, DamageKind.CANDIDATE, node=node)
 
 
 @finds("LATE-REGISTRATION")
-def _late_registrations(history: History) -> Iterator[Act]:
+def _late_registrations(history: History) -> Iterator[Sign]:
     for event, change in history.metadata.registrations:
         if not (change.after and _late_request(history, "BrokerRegistration", event, None, change.broker)):
             continue
@@ -63,12 +70,11 @@ def _late_registrations(history: History) -> Iterator[Act]:
         earlier = (one for one in requests if one.index < event.index)
         running = {one.incarnation_id for one in earlier if (one.api, one.from_) == ("register-broker", change.broker)}
         if change.is_new_incarnation and running - {change.after.incarnation}:
-            end = history.registration_after(change.broker, event.index)
-            yield from history.on_broker("LATE-REGISTRATION", change.broker, event, end)
+            yield missing_broker(event, "LATE-REGISTRATION", change.broker)
 
 
 @finds("LATE-HEARTBEAT")
-def _late_heartbeats(history: History) -> Iterator[Act]:
+def _late_heartbeats(history: History) -> Iterator[Sign]:
     for event, change in history.metadata.registrations:
         before, after = change.before, change.after
         if not (before and after and before.fenced and after.in_controlled_shutdown and not after.fenced):
@@ -81,11 +87,11 @@ def _late_heartbeats(history: History) -> Iterator[Act]:
         if any(heartbeats) and not heartbeats[0]:
             later = (one for one, its in history.metadata.registrations if its.broker == change.broker)
             end = next((one for one in later if one.index > event.index), None)
-            yield Act(event.time_us, "LATE-HEARTBEAT", WHOLE_CLUSTER, time_of(end), node=change.broker)
+            yield Sign(event, "LATE-HEARTBEAT", WHOLE_CLUSTER, until_us=time_of(end), node=change.broker)
 
 
 @finds("FETCH-BEFORE-REGISTRATION")
-def _proposals_without_broker_epoch(history: History) -> Iterator[Act]:
+def _proposals_without_broker_epoch(history: History) -> Iterator[Sign]:
     for update, before, after in history.changes():
         for node in sorted({*after.isr} - {*before.isr}):
             proposals = history.earlier(update.event.index, ev.IsrProposed, key=update.key)
@@ -95,12 +101,12 @@ def _proposals_without_broker_epoch(history: History) -> Iterator[Act]:
                 if name_of(one) == update.name and one.partition_epoch == before.partition_epoch
             )
             is_unchecked = any((node, -1) in zip(one.isr, one.broker_epochs or (), strict=False) for one in own)
-            if is_unchecked and history.last(update.event.index, ev.DiskLost, node=node, key=update.name):
-                yield from history.on_candidate("FETCH-BEFORE-REGISTRATION", update, node)
+            if is_unchecked and (loss := history.lasting_loss(update.name, node, update.event.index)):
+                yield shortened_candidate(update.event, "FETCH-BEFORE-REGISTRATION", loss)
 
 
 @finds("ISR-EQUAL-EPOCH")
-def _proposals_before_metadata(history: History) -> Iterator[Act]:
+def _proposals_before_metadata(history: History) -> Iterator[Sign]:
     """The metadata of that epoch follows the response, and can find the next proposal pending."""
     for proposal in history.all(ev.IsrProposed):
         leader, key, name = proposal.node, proposal.key, name_of(proposal)
@@ -116,14 +122,14 @@ def _proposals_before_metadata(history: History) -> Iterator[Act]:
             passed = history.later(answer.index, ev.HighWatermark, node=leader, key=key)
             is_passed = any(one.index < proposal.index and one.high_watermark > end_offset for one in passed)
             if mark.high_watermark <= end_offset and is_passed:
-                yield Act(proposal.time_us, "ISR-EQUAL-EPOCH", key, events=only(proposal))
+                yield Sign(proposal, "ISR-EQUAL-EPOCH", key, events=only(proposal))
                 for update in history.metadata.updates[name]:
                     if update.before and update.before.partition_epoch == proposal.partition_epoch:
-                        yield from history.on_candidate("ISR-EQUAL-EPOCH", update, node)
+                        yield Sign(update.event, "ISR-EQUAL-EPOCH", update.name, DamageKind.CANDIDATE, node=node)
 
 
 @finds("KAFKA-18106")
-def _new_incarnations_in_isr(history: History) -> Iterator[Act]:
+def _new_incarnations_in_isr(history: History) -> Iterator[Sign]:
     # At a migration's copy, the quorum's registrations replace ZooKeeper's without a restart.
     copies = {one.event.index for one in history.records("ZkMigrationStateRecord") if takes_over(one.kind, one.fields)}
     previous: dict[int, int] = {}
@@ -138,6 +144,8 @@ def _new_incarnations_in_isr(history: History) -> Iterator[Act]:
         previous[node] = event.index
         if since is None or event.node in history.header.zookeepers:
             continue
+        if (forgotten := history.metadata.view.contradicted) is not None and forgotten <= event.index:
+            return  # The quorum has two logs, so the change may be one of the other log.
         if change.before is not None and not change.before.fenced:
             replaced.add(node)
         for name in list(history.metadata.updates):
@@ -145,13 +153,13 @@ def _new_incarnations_in_isr(history: History) -> Iterator[Act]:
                 continue
             if node in replaced:
                 rules = ("NoFencedBrokerInIsr",)
-                yield Act(event.time_us, "KAFKA-18106", key_of(name), events=only(event), rules=rules)
+                yield Sign(event, "KAFKA-18106", key_of(name), events=only(event), rules=rules)
             if (loss := history.last(event.index, ev.DiskLost, node=node, key=name)) and loss.index > since:
-                yield from history.on_candidate("KAFKA-18106", Update(event, name, state, state, 0), node)
+                yield shortened_candidate(event, "KAFKA-18106", loss)
 
 
 @finds("ZK-UNSEEN-RESTART")
-def _restarts_before_failover(history: History) -> Iterator[Act]:
+def _restarts_before_failover(history: History) -> Iterator[Sign]:
     claims = [one for one in history.all(ev.ControllerClaimed) if one.node not in history.header.controllers]
     if not claims:
         return
@@ -166,8 +174,7 @@ def _restarts_before_failover(history: History) -> Iterator[Act]:
         # A new controller reads the brokers just after its claim.
         later = (one for one in claims if loss.index < one.index < start.index)
         if any(registration.time_us <= claim.time_us + HANDLING_US for claim in later):
-            deletion = history.until(name, start.index, lambda _: False)
-            yield from history.on_partition("ZK-UNSEEN-RESTART", start.key, start, deletion)
+            yield shortened_leader(history, "ZK-UNSEEN-RESTART", start)
 
 
 # --- eligible leader replicas ---------------------------------------------------------------------------------------
@@ -187,15 +194,14 @@ def _clearings(history: History) -> Iterator[tuple[Update, PartitionMetadata, Pa
 
 
 @finds("ELR-CLEARED")
-def _cleared_while_offline(history: History) -> Iterator[Act]:
+def _cleared_while_offline(history: History) -> Iterator[Sign]:
     for update, _, after in _clearings(history):
         if not _has_leader(after) and not after.isr:
-            end = history.until(update.name, update.event.index, _has_leader)
-            yield from history.on_partition("ELR-CLEARED", update.key, update.event, end)
+            yield Sign(update.event, "ELR-CLEARED", update.name, DamageKind.PARTITION)
 
 
 @finds("ELR-STALE-INDEX")
-def _stale_indexes(history: History) -> Iterator[Act]:
+def _stale_indexes(history: History) -> Iterator[Sign]:
     removed = history.metadata.view.removed
     stale = {
         (broker, removed[before.topic_id].event)
@@ -215,39 +221,58 @@ def _stale_indexes(history: History) -> Iterator[Act]:
         if not failed:
             continue
         first = failed[0][0]
-        yield from history.on_broker("ELR-STALE-INDEX", broker, first, history.registration_after(broker, first.index))
+        yield missing_broker(first, "ELR-STALE-INDEX", broker)
         for fault in history.all(ev.ServerFault):
             if any(fault.node == one.node and one.time_us <= fault.at_us <= end.time_us for one, end in failed):
-                yield Act(fault.time_us, "ELR-STALE-INDEX", WHOLE_CLUSTER, events=only(fault))
+                yield Sign(fault, "ELR-STALE-INDEX", WHOLE_CLUSTER, events=only(fault))
         for request, response in failed:
-            yield Act(request.time_us, "ELR-STALE-INDEX", QUORUM, response.time_us, rules=("NoNeedlessDisruption",))
+            yield Sign(request, "ELR-STALE-INDEX", QUORUM, until_us=response.time_us, rules=("NoNeedlessDisruption",))
 
 
 @finds("ELR-REMOVED-REPLICA")
-def _removed_candidates(history: History) -> Iterator[Act]:
+def _removed_candidates(history: History) -> Iterator[Sign]:
     for update, before, after in history.changes():
         eligible = set(after.eligible_leader_replicas)
         if eligible and eligible.isdisjoint(after.replicas) and not _has_leader(after) and not after.isr:
-            end = history.until(update.name, update.event.index, _has_leader)
-            acts = history.on_partition("ELR-REMOVED-REPLICA", update.key, update.event, end)
-            yield from (act._replace(rules=OFFLINE_PARTITION) for act in acts)
+            yield Sign(update.event, "ELR-REMOVED-REPLICA", update.name, DamageKind.PARTITION)
         for node in sorted({*before.eligible_leader_replicas} & {*after.replicas} - {*before.replicas}):
-            yield from history.on_candidate("ELR-REMOVED-REPLICA", update, node)
+            yield Sign(update.event, "ELR-REMOVED-REPLICA", update.name, DamageKind.CANDIDATE, node=node)
 
 
 @finds("ELR-RAISED-MINIMUM")
-def _raised_minimums(history: History) -> Iterator[Act]:
-    """No message shows when a leader applies a setting. With the new minimum, it would acknowledge no write."""
+def _raised_minimums(history: History) -> Iterator[Sign]:
+    """The flaw is a race: only the records that the leader takes before it applies the new minimum can be missing."""
+    writes = [record for record in history.records("ConfigRecord") if record.fields["name"] == "min.insync.replicas"]
     for update, before, after in history.changes():
         earlier = [one for one in history.metadata.updates[update.name] if one.event.index < update.event.index]
-        if not any(one.min_isr <= len(after.isr) < update.min_isr for one in earlier[-1:]):
+        raises = [record for record in writes if record.event.index <= update.event.index]
+        if not (raises and any(one.min_isr <= len(after.isr) < update.min_isr for one in earlier[-1:])):
             continue
-        for node in sorted({*after.eligible_leader_replicas} & {*before.isr}):
-            yield from history.on_candidate("ELR-RAISED-MINIMUM", update, node)
+        if update.event.time_us <= (applied_us := _applied_us(history, before.leader, raises[-1])):
+            unreplicated = range(history.leaders_end(update.name, applied_us))
+            for node in sorted({*after.eligible_leader_replicas} & {*before.isr}):
+                yield Sign(
+                    update.event,
+                    "ELR-RAISED-MINIMUM",
+                    update.name,
+                    DamageKind.CANDIDATE,
+                    node=node,
+                    offsets=unreplicated,
+                )
+
+
+def _applied_us(history: History, broker: int, record: SeenMetadataRecord) -> int:
+    """Return when a broker has applied a record at the latest. It learns of the commit with its next fetch."""
+    fetches = history.all(ev.RaftAppend, node=broker)
+    fetch = next((fetch for fetch in fetches if fetch.end_offset > record.offset), None) if fetches else record.event
+    since_us = max(time_of(fetch), record.event.time_us)
+    faults = (fault for fault in history.all(ev.Injected) if fault.error is None and broker in fault.nodes)
+    ends_us = (fault.time_us + fault.duration_us for fault in faults if fault.time_us <= since_us + HANDLING_US)
+    return max([since_us, *ends_us]) + HANDLING_US
 
 
 @finds("ELR-PARTITION-ZERO")
-def _minimums_of_first_partition(history: History) -> Iterator[Act]:
+def _minimums_of_first_partition(history: History) -> Iterator[Sign]:
     for update, before, after in history.changes():
         first = history.state_at(identity(f"{topic_of(update.key)}-0", after.topic_id), update.event.index)
         minimum = min(update.min_isr, len(after.replicas))
@@ -258,7 +283,7 @@ def _minimums_of_first_partition(history: History) -> Iterator[Act]:
         for later in history.metadata.updates[update.name]:
             is_exposed = update.event.index < later.event.index < index_of(end)
             if is_exposed and later.before and later.after and _is_last_known(later.before, later.after.leader):
-                yield from history.on_candidate("ELR-PARTITION-ZERO", later, later.after.leader)
+                yield Sign(later.event, "ELR-PARTITION-ZERO", later.name, DamageKind.CANDIDATE, node=later.after.leader)
 
 
 def _has_isr_of(members: int, state: PartitionMetadata) -> bool:
@@ -275,7 +300,7 @@ def _is_last_known(before: PartitionMetadata, leader: int) -> bool:
 
 
 @finds("DROPPED-DIRECTORY")
-def _dropped_directories(history: History) -> Iterator[Act]:
+def _dropped_directories(history: History) -> Iterator[Sign]:
     for failure in history.all(ev.Injected):
         if not (failure.f == "log-directory-failure" and failure.removed) or failure.node is None:
             continue
@@ -285,21 +310,19 @@ def _dropped_directories(history: History) -> Iterator[Act]:
         for loss in history.later(failure.index, ev.DiskLost, node=node):
             state = history.state_at(loss.key, registered.index) if loss.index < registered.index else None
             if loss.wiped and state and state.may_elect(node):
-                yield from history.on_candidate(
-                    "DROPPED-DIRECTORY", Update(registered, loss.key, state, state, 0), node
-                )
+                yield shortened_candidate(registered, "DROPPED-DIRECTORY", loss)
 
 
 @finds("KAFKA-19522")
-def _fenced_last_leaders(history: History) -> Iterator[Act]:
+def _fenced_last_leaders(history: History) -> Iterator[Sign]:
     for update, before, after in history.changes():
         if before.isr or after.leader not in before.last_known_elr[:1]:
             continue
         changes = (its for event, its in history.metadata.registrations if event.index <= update.event.index)
         own = [change.after for change in changes if change.broker == after.leader]
-        if own and not (own[-1] and own[-1].eligible):
+        if own and (own[-1] is None or own[-1].fenced):
             end = history.until(update.name, update.event.index, partial(_is_out_of_isr, after.leader))
-            yield Act(update.event.time_us, "KAFKA-19522", update.key, time_of(end), node=after.leader)
+            yield Sign(update.event, "KAFKA-19522", update.key, until_us=time_of(end), node=after.leader)
 
 
 # --- reassignments --------------------------------------------------------------------------------------------------
@@ -309,21 +332,31 @@ def _is_contradictory(state: PartitionMetadata) -> bool:
     return not set(state.adding).isdisjoint(state.removing)
 
 
+def _requests_in(history: History, flaw: str, update: Update, end: Event | None) -> Iterator[Sign]:
+    """Yield a sign on each reassignment that was acknowledged in this time. It is judged at the end of the run."""
+    for answer in history.later(update.event.index, ev.Reassign, key=update.key):
+        if answer.type == OK and answer.index < index_of(end):
+            yield Sign(update.event, flaw, update.key, rules=("ReassignmentTakesEffect",), events=only(answer))
+
+
 @finds("REASSIGNMENT-STUCK")
-def _contradictory_reassignments(history: History) -> Iterator[Act]:
+def _contradictory_reassignments(history: History) -> Iterator[Sign]:
     for update, before, after in history.changes():
         if _is_contradictory(after) and not _is_contradictory(before):
             end = history.until(update.name, update.event.index, lambda state: not _is_contradictory(state))
-            yield Act(update.event.time_us, "REASSIGNMENT-STUCK", update.key, time_of(end))
+            yield Sign(
+                update.event, "REASSIGNMENT-STUCK", update.key, until_us=time_of(end), rules=("ReassignmentEnds",)
+            )
+            yield from _requests_in(history, "REASSIGNMENT-STUCK", update, end)
 
 
 @finds("REASSIGNMENT-AFTER-ELECTION")
-def _elections_of_only_target(history: History) -> Iterator[Act]:
+def _elections_of_only_target(history: History) -> Iterator[Sign]:
     for update, before, after in history.changes():
         targets = [node for node in after.replicas if node not in after.removing]
         if after.removing and not _has_leader(before) and targets == [after.leader]:
             end = history.until(update.name, update.event.index, lambda _: True)
-            yield Act(update.event.time_us, "REASSIGNMENT-AFTER-ELECTION", update.key, time_of(end))
+            yield Sign(update.event, "REASSIGNMENT-AFTER-ELECTION", update.key, until_us=time_of(end))
 
 
 def _keeps_all(replicas: set[int], state: PartitionMetadata) -> bool:
@@ -331,7 +364,7 @@ def _keeps_all(replicas: set[int], state: PartitionMetadata) -> bool:
 
 
 @finds("REASSIGNMENT-CHANGED")
-def _kept_removals(history: History) -> Iterator[Act]:
+def _kept_removals(history: History) -> Iterator[Sign]:
     for update, before, after in history.changes():
         listed = set(before.replicas) | set(after.replicas)
         requests = history.earlier(update.event.index, ev.Reassign, key=update.key)
@@ -343,17 +376,34 @@ def _kept_removals(history: History) -> Iterator[Act]:
         is_removed = listed & {*before.removing} & ({*after.removing} | {*before.replicas} - {*after.replicas})
         if is_removed and is_asked:
             end = history.until(update.name, update.event.index, partial(_keeps_all, listed))
-            yield Act(update.event.time_us, "REASSIGNMENT-CHANGED", update.key, time_of(end))
-            # That the request had no effect shows only at the end of the run.
-            answers = history.later(update.event.index, ev.Reassign, key=update.key)
-            own = (one for one in answers if one.type == OK and tuple(one.replicas or ()) == after.replicas)
-            if (answer := next(own, None)) is not None:
-                rules = ("ReassignmentTakesEffect",)
-                yield Act(update.event.time_us, "REASSIGNMENT-CHANGED", update.key, rules=rules, events=only(answer))
+            yield Sign(update.event, "REASSIGNMENT-CHANGED", update.key, until_us=time_of(end), rules=_OF_READS)
+    # A request that lists the replicas in their present order changes no record.
+    for name in list(history.metadata.updates):
+        invoked: dict[int, int] = {}
+        for request in history.all(ev.Reassign, key=key_of(name)):
+            start = invoked.setdefault(request.process, request.index)
+            if request.type != INVOKE:
+                del invoked[request.process]
+            if request.type == OK and _meets_removal(history, name, {*(request.replicas or ())}, start, request.index):
+                yield Sign(
+                    request,
+                    "REASSIGNMENT-CHANGED",
+                    request.key,
+                    rules=("ReassignmentTakesEffect",),
+                    events=only(request),
+                )
+
+
+def _meets_removal(history: History, name: str, targets: set[int], start: int, end: int) -> bool:
+    """Return whether one of the targets was being removed between these events, and its removal has stayed."""
+    during = (update.after for update in history.metadata.updates[name] if start < update.event.index < end)
+    states = [state for state in (history.state_at(name, start), *during) if state is not None]
+    removed = {node for state in states for node in state.removing} & targets
+    return any(node in states[-1].removing or node not in states[-1].replicas for node in removed)
 
 
 @finds("ZK-REASSIGNMENT-CHANGED")
-def _stopped_leaders(history: History) -> Iterator[Act]:
+def _stopped_leaders(history: History) -> Iterator[Sign]:
     for updates in list(history.metadata.updates.values()):
         for place, update in enumerate(updates):
             before, after = update.before, update.after
@@ -363,41 +413,38 @@ def _stopped_leaders(history: History) -> Iterator[Act]:
             near = [one.after for one in updates[max(place - 2, 0) : place + 2] if one.after]
             is_dropped = before.leader not in after.replicas or before.leader not in near[-1].replicas
             if is_dropped and any(before.leader in one.adding for one in near):
-                end = history.until(update.name, update.event.index, _has_leader)
-                offline = history.on_partition("ZK-REASSIGNMENT-CHANGED", update.key, update.event, end)
-                yield from (act._replace(rules=OFFLINE_PARTITION) for act in offline)
+                yield Sign(update.event, "ZK-REASSIGNMENT-CHANGED", update.name, DamageKind.PARTITION)
                 if after.isr == (before.leader,):
-                    yield from history.on_candidate("ZK-REASSIGNMENT-CHANGED", update, before.leader)
-
-
-def _lacks(node: int, state: PartitionMetadata) -> bool:
-    return node not in state.isr
+                    yield Sign(
+                        update.event, "ZK-REASSIGNMENT-CHANGED", update.name, DamageKind.CANDIDATE, node=before.leader
+                    )
 
 
 @finds("ZK-REASSIGNMENT-END")
-def _departing_members(history: History) -> Iterator[Act]:
+def _departing_members(history: History) -> Iterator[Sign]:
     for update, _, after in history.changes():
         if update.event.node in history.header.zookeepers and {*after.replicas} - {*after.removing} <= {*after.isr}:
             for node in (node for node in after.removing if node in after.isr):
-                end = history.until(update.name, update.event.index, partial(_lacks, node))
-                yield from history.on_replica("ZK-REASSIGNMENT-END", update.name, node, update.event, end)
+                end = history.until(update.name, update.event.index, partial(_is_out_of_isr, node))
+                yield Sign(update.event, "ZK-REASSIGNMENT-END", update.name, DamageKind.CANDIDATE, time_of(end), node)
                 yield from _answers_without(history, update, end)
 
 
-def _answers_without(history: History, update: Update, end: Event | None) -> Iterator[Act]:
+def _answers_without(history: History, update: Update, end: Event | None) -> Iterator[Sign]:
     """Yield a trigger on each response with which a transaction coordinator acknowledges a write in this time."""
     for promise in history.later(update.event.index, ev.ProduceAnswered, key=update.key):
         response = history.following(promise, ev.TxnResponse)
         if response and response.index == promise.index + 1 < index_of(end):
-            act = Act(update.event.time_us, "ZK-REASSIGNMENT-END", response.key, through=update.key)
-            yield act._replace(rules=("TxnResponseIsTrue",), events=only(response))
+            yield Sign(
+                update.event, "ZK-REASSIGNMENT-END", response.key, rules=("TxnResponseIsTrue",), events=only(response)
+            )
 
 
 # --- a new cluster --------------------------------------------------------------------------------------------------
 
 
 @finds("KAFKA-20839")
-def _skipped_bootstraps(history: History) -> Iterator[Act]:
+def _skipped_bootstraps(history: History) -> Iterator[Sign]:
     if any(record.fields["name"] == _VERSION for record in history.records("FeatureLevelRecord")):
         return
     for claim in history.all(ev.ControllerClaimed):
@@ -405,4 +452,4 @@ def _skipped_bootstraps(history: History) -> Iterator[Act]:
         writes = takewhile(lambda one: isinstance(one, ev.MetadataWrite), own)
         records = (record for write in writes if isinstance(write, ev.MetadataWrite) for record in write.records)
         if any(fields.get("name") == _VERSION for _, fields in records):
-            yield Act(claim.time_us, "KAFKA-20839", WHOLE_CLUSTER)
+            yield Sign(claim, "KAFKA-20839", WHOLE_CLUSTER, DamageKind.METADATA)

@@ -6,11 +6,21 @@ A trigger is about one group, or one partition of __consumer_offsets. It lasts o
 from collections.abc import Iterator
 from itertools import islice
 
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
+from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.state.event_index import NOW
 from fencepost.checkers.state.exchanges import Exchanges
-from fencepost.harness.java.kafka_code.part import WHOLE_CLUSTER, Act
-from fencepost.harness.judging.triggers.history import HANDLING_US, History, finds, index_of, only, time_of
+from fencepost.checkers.suite.damage import DamageKind
+from fencepost.harness.judging.triggers.history import (
+    HANDLING_US,
+    History,
+    Sign,
+    finds,
+    index_of,
+    only,
+    time_of,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
 from fencepost.model.protocol import errors
@@ -33,25 +43,18 @@ def _member(history: History, event: Event, member_id: str | None) -> ev.GroupMe
     return None if group is None else group.members.get(member_id or "")
 
 
-def _until_known(history: History, refusal: ev.MemberRefused, flaw: str) -> Act:
+def _until_known(history: History, refusal: ev.MemberRefused, flaw: str) -> Sign:
     """Return a trigger that ends when the consumer next changes its state. The refusal may never reach it."""
     states = history.later(refusal.index, ev.ConsumerState, node=refusal.from_, key=refusal.key)
-    return Act(refusal.time_us, flaw, refusal.key, next(states, refusal).time_us)
+    return Sign(refusal, flaw, refusal.key, DamageKind.GROUP, next(states, refusal).time_us)
 
 
-def _until_new_assignment(history: History, event: Event, flaw: str, group: str, epoch: int) -> Act:
-    """Return a trigger that ends when the group gets an assignment after that epoch."""
-    later = history.later(event.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group)
-    ends = (one for one in later if not isinstance(one, ev.ConsumerGroupChanged) or one.assignment_epoch > epoch)
-    return Act(event.time_us, flaw, group, next((one.time_us for one in ends), None))
-
-
-def _at_once(event: ev.KeyedObservation, flaw: str) -> Act:
-    return Act(event.time_us, flaw, event.key, event.time_us)
+def _at_once(event: ev.KeyedObservation, flaw: str, kind: DamageKind = DamageKind.GROUP) -> Sign:
+    return Sign(event, flaw, event.key, kind, event.time_us)
 
 
 @finds("GROUP-ELECTED-TWICE")
-def _second_elections(history: History) -> Iterator[Act]:
+def _second_elections(history: History) -> Iterator[Sign]:
     """A load ends before it has read its log, and the load before it was cut off by a resignation."""
     yield from _second_elections_of_whole_kafka(history) if not history.all(ev.CoordinatorLoading) else ()
     kinds = ev.CoordinatorLoading, ev.CoordinatorLoaded
@@ -59,36 +62,37 @@ def _second_elections(history: History) -> Iterator[Act]:
         if end.loaded_to < end.log_end_offset:
             own = history.earlier(end.index, *kinds, node=end.node, key=end.key)
             if [type(one) for one, _ in zip(own, range(2), strict=False)] == [ev.CoordinatorLoading] * 2:
-                yield from history.on_partition("GROUP-ELECTED-TWICE", end.key, end)
+                yield Sign(end, "GROUP-ELECTED-TWICE", end.key, DamageKind.COORDINATOR)
 
 
-def _second_elections_of_whole_kafka(history: History) -> Iterator[Act]:
+def _second_elections_of_whole_kafka(history: History) -> Iterator[Sign]:
     """Messages do not show a load, but they show that a coordinator has not served between two quick elections.
 
-    That is weaker evidence, so it counts only while the second load can last.
+    That is only the occasion of the flaw.
     """
     for first in history.all(ev.CoordinatorLoaded):
         node, key = first.node, first.key
         roles = history.earlier(first.index, ev.LeaderStart, ev.CoordinatorLoaded, ev.NodeStarted, node=node)
         own = list(islice((one for one in roles if one.key in (key, None)), 2))
         if [type(one) for one in own] == [ev.LeaderStart] * 2 and first.time_us <= own[1].time_us + _LOAD_US:
-            acts = history.on_partition("GROUP-ELECTED-TWICE", key, first)
-            yield from (act._replace(until_us=own[0].time_us + _LOAD_US) for act in acts)
+            yield Sign(
+                first, "GROUP-ELECTED-TWICE", key, DamageKind.COORDINATOR, own[0].time_us + _LOAD_US, is_proof=False
+            )
 
 
 @finds("KAFKA-19862")
-def _compactions_during_loads(history: History) -> Iterator[Act]:
+def _compactions_during_loads(history: History) -> Iterator[Sign]:
     for failure in history.all(ev.CoordinatorUnloaded):
         if failure.error is not None:
             last = history.last(
                 failure.index, ev.CoordinatorLoading, ev.LogCompacted, node=failure.node, key=failure.key
             )
             if isinstance(last, ev.LogCompacted):
-                yield from history.on_partition("KAFKA-19862", failure.key, failure)
+                yield Sign(failure, "KAFKA-19862", failure.key, DamageKind.COORDINATOR)
 
 
 @finds("KAFKA-20601", "KAFKA-19233", "STATIC-SELF-FENCE")
-def _refusals(history: History) -> Iterator[Act]:
+def _refusals(history: History) -> Iterator[Sign]:
     """A member that the group knows joins again."""
     for refusal in history.all(ev.MemberRefused):
         group, member = _consumer_group(history, refusal), _member(history, refusal, refusal.member)
@@ -104,7 +108,7 @@ def _refusals(history: History) -> Iterator[Act]:
 
 
 @finds("STATIC-LEAVE-REVOKING")
-def _timeouts_after_leaving(history: History) -> Iterator[Act]:
+def _timeouts_after_leaving(history: History) -> Iterator[Sign]:
     for removal in history.all(ev.GroupMemberRemoved):
         member = _member(history, removal, removal.member) if removal.why == "rebalance-timeout" else None
         if member is not None and (member["epoch"], member["state"]) == (ev.STATIC_LEAVE_EPOCH, "UNREVOKED_PARTITIONS"):
@@ -112,7 +116,7 @@ def _timeouts_after_leaving(history: History) -> Iterator[Act]:
 
 
 @finds("UPGRADE-BEFORE-PROTOCOL")
-def _early_upgrades(history: History) -> Iterator[Act]:
+def _early_upgrades(history: History) -> Iterator[Sign]:
     """A member of the consumer protocol joins while a classic group rebalances. That lasts until the rebalance ends."""
     exchanges, rebalancing = Exchanges(), set[tuple[int, str]]()
     for event in history.all(ev.GroupRequest, ev.GroupResponse, ev.GroupGeneration, ev.NodeStopped):
@@ -125,17 +129,23 @@ def _early_upgrades(history: History) -> Iterator[Act]:
             request = exchanges.answered
             is_upgrade = (request.api, request.generation) == _JOIN and _consumer_group(history, request) is None
             if is_upgrade and (event.node, event.key) in rebalancing:
-                yield Act(event.time_us, "UPGRADE-BEFORE-PROTOCOL", event.key, _end_of_failed_upgrade(history, event))
+                yield Sign(
+                    event,
+                    "UPGRADE-BEFORE-PROTOCOL",
+                    event.key,
+                    DamageKind.GROUP,
+                    _end_of_failed_upgrade(history, event),
+                )
                 for fault in history.all(ev.ServerFault, node=event.node):
                     if 0 <= event.time_us - fault.at_us <= HANDLING_US and f"groupId='{event.key}'" in fault.lines[0]:
-                        yield Act(fault.time_us, "UPGRADE-BEFORE-PROTOCOL", WHOLE_CLUSTER, events=only(fault))
+                        yield Sign(fault, "UPGRADE-BEFORE-PROTOCOL", WHOLE_CLUSTER, events=only(fault))
 
 
-def _end_of_failed_upgrade(history: History, response: ev.GroupResponse) -> int | None:
+def _end_of_failed_upgrade(history: History, response: ev.GroupResponse) -> int:
     """The rule blames the consumer's operation, which can fail a little after the rebalance has ended."""
     failures = (one for one in history.later(response.index, ev.KafkaOperation) if _fails_with(one, response))
     end = next(history.later(response.index, ev.GroupGeneration, ev.ConsumerGroupChanged, key=response.key), None)
-    return None if end is None else max(end.time_us, next(failures, response).time_us)
+    return NEVER if end is None else max(end.time_us, next(failures, response).time_us)
 
 
 def _fails_with(operation: ev.KafkaOperation, response: ev.GroupResponse) -> bool:
@@ -144,18 +154,18 @@ def _fails_with(operation: ev.KafkaOperation, response: ev.GroupResponse) -> boo
 
 
 @finds("UPGRADE-KEEPS-ASSIGNMENT", "KAFKA-19546", "DOWNGRADE-FORGETS-REBALANCE")
-def _conversions(history: History) -> Iterator[Act]:
+def _conversions(history: History) -> Iterator[Sign]:
     """A group changes its protocol, and keeps an assignment that is out of date."""
     for change in history.all(ev.ConsumerGroupChanged):
-        group, epoch = change.key, change.group_epoch
+        group = change.key
         if change.why not in ("upgrade", "downgrade"):
             continue
         removals = history.all(ev.GroupMemberRemoved, node=change.node, key=group)
         is_replacement = any((one.why, one.time_us) == ("replaced", change.time_us) for one in removals)
         if change.why == "upgrade" and (is_replacement or _is_by_successor(history, change)):
-            yield _until_new_assignment(history, change, "UPGRADE-KEEPS-ASSIGNMENT", group, epoch)
+            yield Sign(change, "UPGRADE-KEEPS-ASSIGNMENT", group, DamageKind.GROUP)
         elif change.why == "downgrade" and is_replacement and change.state == "Stable":
-            yield _until_new_assignment(history, change, "KAFKA-19546", group, epoch)
+            yield Sign(change, "KAFKA-19546", group, DamageKind.GROUP)
         elif change.why == "downgrade":
             yield from _loads_after_downgrade(history, change)
 
@@ -168,26 +178,28 @@ def _is_by_successor(history: History, upgrade: ev.ConsumerGroupChanged) -> bool
 
 
 @finds("KAFKA-21645")
-def _upgrades_without_assignment(history: History) -> Iterator[Act]:
+def _upgrades_without_assignment(history: History) -> Iterator[Sign]:
     for upgrade in (change for change in history.all(ev.ConsumerGroupChanged) if change.why == "upgrade"):
         generation = history.last(upgrade.index, ev.GroupGeneration, key=upgrade.key)
         kept = history.last(upgrade.index, ev.GroupAssignment, key=upgrade.key)
         if generation is not None and kept is not None and kept < generation:
             end_us = time_of(_next_epoch(history, upgrade))
             for share in kept.assignment.values():
-                yield from (Act(upgrade.time_us, "KAFKA-21645", key, end_us) for key in share)
+                yield from (Sign(upgrade, "KAFKA-21645", key, until_us=end_us) for key in share)
 
 
 @finds("DOWNGRADE-FORGETS-OWNERS")
-def _upgrades_after_downgrades(history: History) -> Iterator[Act]:
+def _upgrades_after_downgrades(history: History) -> Iterator[Sign]:
     for upgrade in (change for change in history.all(ev.ConsumerGroupChanged) if change.why == "upgrade"):
         before = history.last(upgrade.index - 1, ev.ConsumerGroupChanged, ev.GroupAssignment, key=upgrade.key)
         if isinstance(before, ev.ConsumerGroupChanged) and before.why == "downgrade":
-            yield Act(upgrade.time_us, "DOWNGRADE-FORGETS-OWNERS", upgrade.key, time_of(_next_epoch(history, upgrade)))
+            yield Sign(
+                upgrade, "DOWNGRADE-FORGETS-OWNERS", upgrade.key, until_us=time_of(_next_epoch(history, upgrade))
+            )
 
 
 @finds("KAFKA-21458")
-def _partitions_of_classic_members(history: History) -> Iterator[Act]:
+def _partitions_of_classic_members(history: History) -> Iterator[Sign]:
     groups = dict.fromkeys(change.key for change in history.all(ev.ConsumerGroupChanged))
     for creation, *_ in history.metadata.updates.values():
         for state in (history.last(creation.event.index, ev.ConsumerGroupChanged, key=group) for group in groups):
@@ -195,8 +207,8 @@ def _partitions_of_classic_members(history: History) -> Iterator[Act]:
             if state is not None and {member["protocol"] for member in members} == {"classic"}:
                 end = _next_epoch(history, state)
                 # The violation is reported when the partition has got its owner, which is after that epoch.
-                end_us = None if end is None else end.time_us + _REJOIN_US
-                yield Act(creation.event.time_us, "KAFKA-21458", creation.key, end_us)
+                end_us = time_of(end) + _REJOIN_US
+                yield Sign(creation.event, "KAFKA-21458", creation.key, until_us=end_us)
 
 
 def _next_epoch(history: History, state: ev.ConsumerGroupChanged) -> Event | None:
@@ -204,16 +216,16 @@ def _next_epoch(history: History, state: ev.ConsumerGroupChanged) -> Event | Non
     return next((change for change in later if change.group_epoch > state.group_epoch), None)
 
 
-def _loads_after_downgrade(history: History, downgrade: ev.ConsumerGroupChanged) -> Iterator[Act]:
+def _loads_after_downgrade(history: History, downgrade: ev.ConsumerGroupChanged) -> Iterator[Sign]:
     group, epoch = downgrade.key, downgrade.group_epoch
     for report in history.later(downgrade.index, ev.DerivedState, key=downgrade.partition):
         loaded = loaded_groups(report).get(group)
         if loaded is not None and loaded.generation == epoch:
-            yield _until_new_assignment(history, report, "DOWNGRADE-FORGETS-REBALANCE", group, epoch)
+            yield Sign(report, "DOWNGRADE-FORGETS-REBALANCE", group, DamageKind.GROUP)
 
 
 @finds("JOIN-WITHOUT-SESSION")
-def _failed_joins(history: History) -> Iterator[Act]:
+def _failed_joins(history: History) -> Iterator[Sign]:
     """A classic member is added to a consumer group, and its join fails. That lasts until its removal or a load."""
     for change in history.all(ev.ConsumerGroupChanged):
         joiner = change.members.get(change.member or "")
@@ -227,22 +239,22 @@ def _failed_joins(history: History) -> Iterator[Act]:
         if response is not None and response.error is not None:
             later = history.later(response.index, ev.ConsumerGroupChanged, node=node, key=group)
             ends = (one.time_us for one in later if one.why == "load" or change.member not in one.members)
-            yield Act(response.time_us, "JOIN-WITHOUT-SESSION", group, next(ends, None))
+            yield Sign(response, "JOIN-WITHOUT-SESSION", group, DamageKind.GROUP, next(ends, NEVER))
 
 
 @finds("LOAD-CHANGES-SESSION")
-def _silence_after_loads(history: History) -> Iterator[Act]:
+def _silence_after_loads(history: History) -> Iterator[Sign]:
     """A classic member of a consumer group is loaded, and sends nothing until it is removed."""
     for load in (one for one in history.all(ev.ConsumerGroupChanged) if one.why == "load"):
         for member_id in (name for name, member in load.members.items() if member["protocol"] == "classic"):
             later = history.later(load.index, ev.GroupRequest, ev.GroupMemberRemoved, node=load.node, key=load.key)
             first = next((one for one in later if getattr(one, "member", None) == member_id), None)
             if isinstance(first, ev.GroupMemberRemoved) and first.why == "session-timeout":
-                yield Act(load.time_us, "LOAD-CHANGES-SESSION", load.key, first.time_us)
+                yield Sign(load, "LOAD-CHANGES-SESSION", load.key, DamageKind.GROUP, first.time_us)
 
 
 @finds("DOWNGRADE-KEEPS-TIMER")
-def _timers_of_former_groups(history: History) -> Iterator[Act]:
+def _timers_of_former_groups(history: History) -> Iterator[Sign]:
     """A classic member's timer expires in a consumer group that was downgraded while the timer ran."""
     for expiry in history.all(ev.GroupMemberExpired):
         if expiry.timer == "rebalance" and _consumer_group(history, expiry) is not None:
@@ -257,7 +269,7 @@ def _timers_of_former_groups(history: History) -> Iterator[Act]:
 
 
 @finds("REGEX-MATCHES-NOTHING")
-def _empty_matches(history: History) -> Iterator[Act]:
+def _empty_matches(history: History) -> Iterator[Sign]:
     """A member's regular expression is resolved to no topic, and the group stays in its epoch."""
     for change in history.all(ev.ConsumerGroupChanged):
         before = _consumer_group(history, change)
@@ -265,7 +277,7 @@ def _empty_matches(history: History) -> Iterator[Act]:
             continue
         resolved = (one for name, one in change.members.items() if _awaits(before, name) and not _awaits(change, name))
         if any(not member["topics"] for member in resolved):
-            yield _until_new_assignment(history, change, "REGEX-MATCHES-NOTHING", change.key, change.group_epoch)
+            yield Sign(change, "REGEX-MATCHES-NOTHING", change.key, DamageKind.GROUP)
 
 
 def _awaits(group: ev.ConsumerGroupChanged, member_id: str) -> bool:
@@ -273,7 +285,7 @@ def _awaits(group: ev.ConsumerGroupChanged, member_id: str) -> bool:
 
 
 @finds("KAFKA-19720", "STATIC-KEEPS-REGEX")
-def _inherited_regexes(history: History) -> Iterator[Act]:
+def _inherited_regexes(history: History) -> Iterator[Sign]:
     """A static member joins without a regular expression, which its predecessor had.
 
     That lasts until it sends one, or is removed.
@@ -292,11 +304,11 @@ def _inherited_regexes(history: History) -> Iterator[Act]:
                 *(one.time_us for one in requests if one.instance == request.instance and one.regex is not None),
             ]
             flaw = "KAFKA-19720" if request.api == "join" else "STATIC-KEEPS-REGEX"
-            yield Act(request.time_us, flaw, request.key, min(ends, default=None))
+            yield Sign(request, flaw, request.key, DamageKind.GROUP, min(ends, default=NEVER))
 
 
 @finds("LATE-GROUP-HEARTBEAT")
-def _late_heartbeats(history: History) -> Iterator[Act]:
+def _late_heartbeats(history: History) -> Iterator[Sign]:
     """A request that a newer one of its member has overtaken changes the group, until that member revokes."""
     newest: dict[tuple[str, str], int] = {}
     for request in history.all(ev.GroupRequest):
@@ -309,11 +321,11 @@ def _late_heartbeats(history: History) -> Iterator[Act]:
         if effect is not None and effect.time_us == request.time_us:
             later = history.later(effect.index, ev.ConsumerRebalanced, key=request.key)
             ends = (one.time_us for one in later if one.member == request.member and one.how != "assigned")
-            yield Act(request.time_us, "LATE-GROUP-HEARTBEAT", request.key, next(ends, None))
+            yield Sign(request, "LATE-GROUP-HEARTBEAT", request.key, DamageKind.GROUP, next(ends, NEVER))
 
 
 @finds("LATE-GROUP-COMMIT")
-def _late_commits(history: History) -> Iterator[Act]:
+def _late_commits(history: History) -> Iterator[Sign]:
     """A commit has its member's epoch, and a partition that the member no longer holds."""
     for commit in history.all(ev.OffsetsAccepted):
         group = _consumer_group(history, commit) if commit.protocol else None
@@ -321,11 +333,11 @@ def _late_commits(history: History) -> Iterator[Act]:
         if group and member and commit.generation == member["epoch"]:
             held = {*member["assigned"], *member["revoking"]}
             if not held.issuperset(map(group.by_id, commit.offsets)):
-                yield _at_once(commit, "LATE-GROUP-COMMIT")
+                yield _at_once(commit, "LATE-GROUP-COMMIT", DamageKind.STORED_STATE)
 
 
 @finds("TXN-DEPOSED-OFFSET-FETCH")
-def _deposed_coordinators(history: History) -> Iterator[Act]:
+def _deposed_coordinators(history: History) -> Iterator[Sign]:
     """A coordinator still serves a group for which its successor takes offsets. A pipeline's fetch is not recorded."""
     serving: dict[tuple[int, str | None], int] = {}
     for event in history.all(ev.CoordinatorLoaded, ev.CoordinatorUnloaded, ev.NodeStopped, ev.TxnOffsetsAccepted):
@@ -336,11 +348,19 @@ def _deposed_coordinators(history: History) -> Iterator[Act]:
                 one: epoch for one, epoch in serving.items() if one[0] != event.node or event.key not in (None, one[1])
             }
         elif any(key == event.partition and epoch < event.coordinator_epoch for (_, key), epoch in serving.items()):
-            yield Act(event.time_us, "TXN-DEPOSED-OFFSET-FETCH", event.key)
+            yield Sign(event, "TXN-DEPOSED-OFFSET-FETCH", event.key, events=range(_end_of_service(history, event)))
+
+
+def _end_of_service(history: History, accepted: ev.TxnOffsetsAccepted) -> int:
+    """Return the index at which the deposed coordinator stops. The repeated input was first processed before that."""
+    loads = history.earlier(accepted.index, ev.CoordinatorLoaded, key=accepted.partition)
+    deposed = next(load for load in loads if load.coordinator_epoch < accepted.coordinator_epoch)
+    ends = history.later(accepted.index, ev.CoordinatorUnloaded, ev.NodeStopped, node=deposed.node)
+    return index_of(next((end for end in ends if end.key in (None, accepted.partition)), None))
 
 
 @finds("KAFKA-19163")
-def _expiries_in_transactions(history: History) -> Iterator[Act]:
+def _expiries_in_transactions(history: History) -> Iterator[Sign]:
     """A group expires after a transaction has sent offsets for it, and before that transaction's marker."""
     for expiry in history.all(ev.OffsetExpired):
         commit = history.last(expiry.index, ev.TxnOffsetsAccepted, key=expiry.key) if expiry.of is None else None
@@ -348,11 +368,11 @@ def _expiries_in_transactions(history: History) -> Iterator[Act]:
             appends = history.later(commit.index, ev.LogAppend, node=expiry.node, key=expiry.partition)
             markers = (one for one in appends if one.marker and one.producer and one.producer[0] == commit.producer[0])
             if next((one.index for one in markers), NOW) > expiry.index:
-                yield Act(expiry.time_us, "KAFKA-19163", expiry.key)
+                yield Sign(expiry, "KAFKA-19163", expiry.key, DamageKind.STORED_STATE)
 
 
 @finds("REFUSED-JOIN-HIDES-OFFSETS")
-def _refused_joins(history: History) -> Iterator[Act]:
+def _refused_joins(history: History) -> Iterator[Sign]:
     for response in (one for one in history.all(ev.GroupResponse) if one.error == errors.UNKNOWN_MEMBER_ID):
         node, key, group = response.node, response.key, _consumer_group(history, response)
         requests = history.earlier(response.index, ev.GroupRequest, node=node, key=key)
@@ -365,18 +385,18 @@ def _refused_joins(history: History) -> Iterator[Act]:
                 fetches = (one for one in history.later(served.index, ev.OffsetFetch, key=key) if one.type == OK)
                 fetch = next((one for one in fetches if one.offsets == served.offsets), served)
                 for event in (served, fetch):
-                    yield Act(response.time_us, "REFUSED-JOIN-HIDES-OFFSETS", key, event.time_us, events=only(event))
+                    yield Sign(response, "REFUSED-JOIN-HIDES-OFFSETS", key, until_us=event.time_us, events=only(event))
 
 
 @finds("LATE-SYNC-GROUP")
-def _late_assignments(history: History) -> Iterator[Act]:
+def _late_assignments(history: History) -> Iterator[Sign]:
     for sync in (one for one in history.all(ev.GroupRequest) if one.api == "sync" and one.assignment):
         generations = history.earlier(sync.index, ev.GroupGeneration, key=sync.key)
         present, *former = [set(one.members) for one in generations if one.generation == sync.generation] or [set()]
         if set(sync.assignment) in former:
             thrown = (one for one in history.later(sync.index, ev.Poll, ev.Subscribe, ev.Txn) if _throws(one, sync.key))
             for failure in islice(thrown, len(present.difference(sync.assignment))):
-                yield Act(sync.time_us, "LATE-SYNC-GROUP", sync.key, events=only(failure))
+                yield Sign(sync, "LATE-SYNC-GROUP", sync.key, events=only(failure))
 
 
 def _throws(answer: Event, group: str) -> bool:

@@ -1,14 +1,15 @@
-"""What the finders of triggers can ask of a history, and the scopes that several flaws share."""
+"""What the finders of triggers can ask of a history, and what they yield."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
 from fencepost.checkers.state.event_index import NOW, EventIndex
 from fencepost.checkers.state.metadata_view import BrokerChange, MetadataView, PartitionMetadata, identity
-from fencepost.harness.java.kafka_code.part import Act
+from fencepost.checkers.suite.damage import DamageKind
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import ABSOLUTE, OFFSETS_TOPIC, group_partition
@@ -17,6 +18,30 @@ from fencepost.histories.partition_names import key_of, topic_of
 
 #: A server commits or writes what a request asks for within this time.
 HANDLING_US = 1_000_000
+
+
+class Sign(NamedTuple):
+    """What a flaw predicts, because of an event. Only a violation of one of the flaw's own rules can confirm that.
+
+    cause: the flaw's id.
+    subject: as in `Damage`. That of a replica or a partition is its name, such as "orders-0/<topic id>".
+    kind: the damage that stays behind, and spreads. None if the flaw does nothing beyond that violation.
+    until_us: the end of the flaw's effect. By default that is when the subject has healed.
+    node, rules, events, offsets: if given, the violation must name this node, have one of these rules, cite an event
+        with one of these indexes, and be about records at these offsets.
+    is_proof: False if the history shows only the occasion of the flaw.
+    """
+
+    event: Event
+    cause: str
+    subject: str
+    kind: DamageKind | None = None
+    until_us: int | None = None
+    node: int | None = None
+    rules: tuple[str, ...] | None = None
+    events: range | None = None
+    offsets: range | None = None
+    is_proof: bool = True
 
 
 class SeenMetadataRecord(NamedTuple):
@@ -55,11 +80,11 @@ class _Metadata(NamedTuple):
 
 
 class History(EventIndex):
-    """A whole history, with its committed metadata."""
+    """A whole history, with its committed metadata. cited: the indexes of the events that violations cite."""
 
-    def __init__(self, header: Header, events: Sequence[Event]) -> None:
+    def __init__(self, header: Header, events: Sequence[Event], cited: Container[int] = ()) -> None:
         super().__init__()
-        self.header, self.events = header, events
+        self.header, self.events, self.cited = header, events, cited
         self.take_all(events)
 
     @cached_property
@@ -123,46 +148,27 @@ class History(EventIndex):
         homed = [group for group in groups if topic_of(key) == OFFSETS_TOPIC and self.home(group) == key]
         return sorted({*homed, *(one.key for one in self.all(ev.TxnStateWritten) if one.partition == key)})
 
-    # --- scopes -------------------------------------------------------------------------------------------------------
+    def users_of(self, key: str) -> list[str]:
+        """Return the groups that were given a partition, and the transactional ids that have written to it."""
+        uses: Sequence[ev.ConsumerRebalanced | ev.TxnStateWritten] = [
+            *self.all(ev.ConsumerRebalanced),
+            *self.all(ev.TxnStateWritten),
+        ]
+        return sorted({use.key for use in uses if key in use.partitions})
 
-    def on_partition(self, flaw: str, key: str, start: Event, end: Event | None = None) -> list[Act]:
-        """Return a trigger on a partition, and on the groups and transactional ids that it stores."""
-        act = Act(start.time_us, flaw, key, time_of(end))
-        return [act, *(act._replace(object=owner, through=key) for owner in self.stored_in(key))]
+    def leaders_end(self, name: str, time_us: int) -> int:
+        """Return the highest end offset that a leader has given a partition by a time."""
+        appends = (one for one in self.all(ev.LogAppend, key=key_of(name)) if one.role == "leader")
+        own = (append for append in appends if append.time_us <= time_us and name_of(append) == name)
+        return max((append.base_offset + len(append.records) for append in own), default=0)
 
-    def on_replica(self, flaw: str, name: str, node: int, start: Event, end: Event | None) -> Iterator[Act]:
-        """Yield a trigger on a replica that must not lead until `end`. If it does, the partition never recovers."""
-        yield Act(start.time_us, flaw, key_of(name), time_of(end), node=node)
-        starts = self.later(start.index, ev.LeaderStart, node=node, key=key_of(name))
-        led = next((one for one in starts if name_of(one) == name), None)
-        if led is not None and led.index < index_of(end):
-            yield from self.on_partition(flaw, led.key, led, self.until(name, led.index, lambda _: False))
-
-    def on_candidate(self, flaw: str, update: Update, node: int) -> Iterator[Act]:
-        """Yield a trigger on a replica that may be elected, until that ends or it has caught up with its leader."""
-        name, start = update.name, update.event
-        end, leaders_end = self.until(name, start.index, lambda state: not state.may_elect(node)), 0
-        for append in (one for one in self.all(ev.LogAppend, key=update.key) if name_of(one) == name):
-            end_offset = append.base_offset + len(append.records)
-            if append.role == "leader":
-                leaders_end = end_offset
-            elif append.node == node and start.index < append.index < index_of(end) and end_offset >= leaders_end:
-                end = append
-                break
-        return self.on_replica(flaw, name, node, start, end)
-
-    def on_broker(self, flaw: str, broker: int, start: Event, end: Event | None) -> Iterator[Act]:
-        """Yield a trigger on a missing broker, on its replicas, and on the partitions that only it can lead."""
-        act = Act(start.time_us, flaw, f"broker {broker}", time_of(end))
-        yield act
-        for name in list(self.metadata.updates):
-            if (state := self.state_at(name, index_of(end) - 1)) is None or broker not in state.replicas:
-                continue
-            yield act._replace(object=key_of(name), through=act.object, node=broker)
-            if state.leader < 0 and (state.may_elect(broker) or broker in state.last_known_elr):
-                yield from (
-                    one._replace(through=act.object) for one in self.on_partition(flaw, key_of(name), start, end)
-                )
+    def lasting_loss(self, name: str, node: int, index: int) -> ev.DiskLost | None:
+        """Return a replica's last loss of records before an event, unless its log has grown back since."""
+        if (loss := self.last(index, ev.DiskLost, node=node, key=name)) is None:
+            return None
+        append = self.last(index, ev.LogAppend, node=node, key=key_of(name))
+        is_later = append is not None and append.index > loss.index
+        return None if append and is_later and append.base_offset + len(append.records) >= loss.end_offset else loss
 
 
 def name_of(event: ev.ReplicaEvent) -> str:
@@ -170,8 +176,8 @@ def name_of(event: ev.ReplicaEvent) -> str:
     return identity(event.key, event.topic_id)
 
 
-def time_of(end: Event | None) -> int | None:
-    return None if end is None else end.time_us
+def time_of(end: Event | None) -> int:
+    return NEVER if end is None else end.time_us
 
 
 def index_of(end: Event | None) -> int:
@@ -179,11 +185,32 @@ def index_of(end: Event | None) -> int:
 
 
 def only(event: Event) -> range:
-    """Return the `Act.events` of a trigger that explains only what this event shows."""
+    """Return the `Sign.events` of a flaw that explains only what this event shows."""
     return range(event.index, event.index + 1)
 
 
-Finder = Callable[[History], Iterable[Act]]
+def missing_broker(event: Event, flaw: str, broker: int, until_us: int | None = None) -> Sign:
+    """Return the sign of a broker that does not return."""
+    return Sign(event, flaw, f"broker {broker}", DamageKind.BROKER, until_us, broker)
+
+
+def shortened_candidate(event: Event, flaw: str, loss: ev.DiskLost) -> Sign:
+    """Return the sign of a replica that may be elected without the records that its disk has lost."""
+    return Sign(event, flaw, loss.key, DamageKind.CANDIDATE, node=loss.node, offsets=range(loss.from_offset, NEVER))
+
+
+def shortened_leader(history: History, flaw: str, start: ev.LeaderStart) -> Sign:
+    """Return the sign of a leader that begins without the records that its predecessors have written."""
+    lost = range(start.end_offset, history.leaders_end(name_of(start), start.time_us))
+    return Sign(start, flaw, name_of(start), DamageKind.RECORDS, offsets=lost)
+
+
+def early_deletion(flaw: str, raised: ev.LogStart, from_offset: int = 0) -> Sign:
+    """Return the sign of a replica that deletes records which it should keep."""
+    return Sign(raised, flaw, name_of(raised), DamageKind.RECORDS, offsets=range(from_offset, raised.log_start_offset))
+
+
+Finder = Callable[[History], Iterable[Sign]]
 #: Each finder, with the flaws whose triggers it finds.
 FINDERS: dict[Finder, tuple[str, ...]] = {}
 

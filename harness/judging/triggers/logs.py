@@ -2,14 +2,26 @@
 
 from collections import Counter
 from collections.abc import Iterator
+from pathlib import PurePosixPath
 
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_PERIOD, FLUSH_TIME, NO_FLUSH
-from fencepost.harness.java.kafka_code.part import Act
-from fencepost.harness.judging.triggers.history import History, finds, index_of, name_of, only, time_of
+from fencepost.checkers.suite.damage import DamageKind
+from fencepost.harness.judging.triggers.history import (
+    History,
+    Sign,
+    early_deletion,
+    finds,
+    index_of,
+    missing_broker,
+    name_of,
+    only,
+    shortened_leader,
+    time_of,
+)
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.partition_names import topic_of
-from fencepost.model.bugs.catalogue import rules_of
 from fencepost.model.migration.mixed_cluster import KRAFT
 from fencepost.model.protocol.errors import TIMED_OUT
 from fencepost.model.raft.metadata_log import LOG_FILE
@@ -19,38 +31,27 @@ _LIFE = ev.NodeStarted, ev.NodeStopped
 _WRITE_BACK_US = 35_000_000
 
 
-def _repair(history: History, name: str, node: int, after: Event, offset: int) -> Event | None:
-    """Return the event in which a replica drops its log from an offset on, and so fetches it again."""
-    kinds = ev.LogTruncate, ev.LogReset, ev.ReplicaStopped, ev.DiskLost
-    for event in history.later(after.index, *kinds, node=node):
-        if isinstance(event, ev.DiskLost):
-            if event.key == name and event.from_offset <= offset:
-                return event
-        elif isinstance(event, ev.ReplicaEvent) and name_of(event) == name:
-            is_kept = isinstance(event, ev.ReplicaStopped) and not event.deleted
-            if not is_kept and not (isinstance(event, ev.LogTruncate) and event.end_offset > offset):
-                return event
-    return None
-
-
 @finds("GAP-AFTER-ROLL")
-def _gaps_after_power_loss(history: History) -> Iterator[Act]:
+def _gaps_after_power_loss(history: History) -> Iterator[Sign]:
     for opened in history.all(ev.LogOpened):
         name, node = name_of(opened), opened.node
         loss = history.last(opened.index, ev.DiskLost, node=node, key=name)
         if opened.gap_end is None or loss is None or loss.from_offset != opened.end_offset:
             continue
-        # Recovery drops the later segment if the closed one ends with invalid bytes.
-        append = history.following(opened, ev.LogAppend, key=opened.key)
-        is_closed = append is not None and append.base_offset < opened.gap_end and not _is_gap(append)
-        end = append if is_closed else _repair(history, name, node, opened, loss.from_offset)
-        yield from history.on_replica("GAP-AFTER-ROLL", name, node, opened, end)
+        yield Sign(
+            opened,
+            "GAP-AFTER-ROLL",
+            name,
+            DamageKind.REPLICA,
+            node=node,
+            offsets=range(opened.end_offset, opened.gap_end),
+        )
     for examined in (one for one in history.all(ev.ServerExamined) if one.stuck_in == "loop"):
         last = history.last(examined.index, ev.RaftAppend, ev.NodeStarted, node=examined.node)
         loss = history.last(examined.index, ev.DiskLost, node=examined.node, key=LOG_FILE)
         is_loading = isinstance(last, ev.NodeStarted) and "maybeLoadLog" in examined.place
         if loss and is_loading and history.following(loss, ev.RaftAppend) is None:
-            yield from history.on_broker("GAP-AFTER-ROLL", examined.node, loss, None)
+            yield missing_broker(loss, "GAP-AFTER-ROLL", examined.node, NEVER)
 
 
 def _is_gap(append: ev.LogAppend) -> bool:
@@ -58,19 +59,28 @@ def _is_gap(append: ev.LogAppend) -> bool:
 
 
 @finds("UNSYNCED-TIME-INDEX")
-def _deletions_after_power_loss(history: History) -> Iterator[Act]:
-    """The history has no rolls. A segment began with the append at the new log start offset."""
-    for loss in (one for one in history.all(ev.NodeStopped) if one.how == "power-loss"):
-        recent = {
-            (name_of(one), one.base_offset)
-            for one in history.all(ev.LogAppend, node=loss.node)
-            if one.index < loss.index and loss.time_us - one.time_us <= _WRITE_BACK_US
-        }
-        for raised in history.later(loss.index, ev.LogStart, node=loss.node):
-            name = name_of(raised)
-            if (name, raised.log_start_offset) in recent and _is_flushed(history, topic_of(raised.key)):
-                end = history.until(name, raised.index, lambda _: False)
-                yield from history.on_partition("UNSYNCED-TIME-INDEX", raised.key, raised, end)
+def _deletions_after_power_loss(history: History) -> Iterator[Sign]:
+    """A disk has lost the time index of a segment that was closed by then, and the same broker deletes that segment.
+
+    The history has no rolls. But retention deletes whole segments, so the next one began at the new log start offset.
+    """
+    for loss in history.all(ev.DiskLost):
+        if (file := PurePosixPath(loss.key)).suffix != ".timeindex" or not file.stem.isdecimal():
+            continue
+        key, base_offset = file.parent.name, int(file.stem)
+        earlier = history.earlier(loss.index, ev.LogAppend, node=loss.node, key=key)
+        recent = {(name_of(one), one.base_offset) for one in earlier if loss.time_us - one.time_us <= _WRITE_BACK_US}
+        raises = history.later(loss.index, ev.LogStart, node=loss.node, key=key)
+        for raised in (raised for raised in raises if not _is_requested(history, raised)):
+            is_closed = base_offset < raised.log_start_offset and (name_of(raised), raised.log_start_offset) in recent
+            if is_closed and _is_flushed(history, topic_of(key)):
+                yield early_deletion("UNSYNCED-TIME-INDEX", raised, base_offset)
+                break
+
+
+def _is_requested(history: History, raised: ev.LogStart) -> bool:
+    requests = history.earlier(raised.index, ev.DeleteRecords, key=raised.key)
+    return any(request.type == INVOKE and request.offset == raised.log_start_offset for request in requests)
 
 
 def _is_flushed(history: History, topic: str) -> bool:
@@ -106,40 +116,28 @@ def _is_in_kraft_mode(history: History, start: ev.NodeStarted) -> bool:
 
 
 @finds("UNREGISTERED-LEADER")
-def _leaderships_from_metadata_log(history: History) -> Iterator[Act]:
+def _leaderships_from_metadata_log(history: History) -> Iterator[Sign]:
     for start, loss, led in _leaders_before_registration(history):
         if not _is_in_kraft_mode(history, start):
             continue
         node, name = start.node, name_of(led)
         former = history.last(start.index, ev.LeaderStart, node=node, key=led.key)
-        if not (former and former.index < loss.index and former.leader_epoch == led.leader_epoch):
-            if led.end_offset < loss.end_offset and _has_kept_loss(history, loss, led):
-                deletion = history.until(name, led.index, lambda _: False)
-                yield from history.on_partition("UNREGISTERED-LEADER", led.key, led, deletion)
-            continue
+        is_resumed = former and former.index < loss.index and former.leader_epoch == led.leader_epoch
+        if led.end_offset < loss.end_offset and (is_resumed or _has_kept_loss(history, loss, led)):
+            yield shortened_leader(history, "UNREGISTERED-LEADER", led)
         append = history.following(led, ev.LogAppend, key=led.key)
-        is_written = append is not None and append.role == "leader" and append.leader_epoch == led.leader_epoch
-        # The rules see the shortened log of a leader even if its coordinators write nothing.
-        yield Act(led.time_us, "UNREGISTERED-LEADER", led.key, led.time_us, node=node, events=only(led))
-        if append is not None and is_written:
-            end = _repair(history, name, node, append, append.base_offset - _is_cut_inside(history, append))
-            yield from history.on_replica("UNREGISTERED-LEADER", name, node, append, end)
+        if is_resumed and append is not None and append.role == "leader" and append.leader_epoch == led.leader_epoch:
+            forked = range(append.base_offset - _is_cut_inside(history, append), NEVER)
+            yield Sign(append, "UNREGISTERED-LEADER", name, DamageKind.REPLICA, node=node, offsets=forked)
 
 
 @finds("MIG-EARLY-OBEDIENCE")
-def _leaderships_from_late_requests(history: History) -> Iterator[Act]:
+def _leaderships_from_late_requests(history: History) -> Iterator[Sign]:
     """Such a broker serves clients and followers, unlike one in KRaft mode."""
     for start, loss, led in _leaders_before_registration(history):
         is_hybrid = history.last(led.index, ev.MigrationClaimed) and not _is_in_kraft_mode(history, start)
-        if not (is_hybrid and led.end_offset < loss.end_offset and _has_kept_loss(history, loss, led)):
-            continue
-        appends = history.later(led.index, ev.LogAppend, node=led.node, key=led.key)
-        own = {record for one in appends if one.leader_epoch == led.leader_epoch for record in one.records}
-        has_others = any(topic == topic_of(led.key) and record not in own for topic, record in _duplicates(history))
-        deletion = history.until(name_of(led), led.index, lambda _: False)
-        rules = tuple(rule for rule in rules_of("MIG-EARLY-OBEDIENCE") if not (has_others and rule == "duplicate"))
-        for act in history.on_partition("MIG-EARLY-OBEDIENCE", led.key, led, deletion):
-            yield act._replace(rules=rules)
+        if is_hybrid and led.end_offset < loss.end_offset and _has_kept_loss(history, loss, led):
+            yield shortened_leader(history, "MIG-EARLY-OBEDIENCE", led)
 
 
 def _duplicates(history: History) -> Iterator[tuple[str, str]]:
@@ -163,7 +161,7 @@ def _is_cut_inside(history: History, append: ev.LogAppend) -> bool:
 
 
 @finds("COMPACTED-EPOCH-START")
-def _compacted_epoch_starts(history: History) -> Iterator[Act]:
+def _compacted_epoch_starts(history: History) -> Iterator[Sign]:
     for append in history.all(ev.LogAppend):
         if append.compacted_by is None:
             continue
@@ -173,12 +171,13 @@ def _compacted_epoch_starts(history: History) -> Iterator[Act]:
         first = next((one for one in starts if one.leader_epoch == append.leader_epoch), None)
         is_new_epoch = before is None or name_of(before) != name or before.leader_epoch < append.leader_epoch
         if is_new_epoch and first is not None and first.epoch_start_offset < append.base_offset:
-            end = _repair(history, name, node, append, append.base_offset)
-            yield from history.on_replica("COMPACTED-EPOCH-START", name, node, append, end)
+            # It puts the start of the epoch after these offsets. Only there can it miss that another log diverges.
+            skipped = range(first.epoch_start_offset, append.base_offset)
+            yield Sign(append, "COMPACTED-EPOCH-START", name, DamageKind.REPLICA, node=node, offsets=skipped)
 
 
 @finds("INHERITED-LOG-START")
-def _inherited_log_starts(history: History) -> Iterator[Act]:
+def _inherited_log_starts(history: History) -> Iterator[Sign]:
     for old in history.all(ev.LogStart):
         node, key, removal = old.node, old.key, history.metadata.view.removed.get(old.topic_id)
         if removal is None or not isinstance(history.last(removal.event, *_LIFE, node=node), ev.NodeStopped):
@@ -188,13 +187,19 @@ def _inherited_log_starts(history: History) -> Iterator[Act]:
         raised = next((one for one in new if one.log_start_offset), None)
         openings = [one for one in new if isinstance(one, ev.LogOpened) and one.index <= index_of(raised)]
         if raised and openings[1:] and raised.log_start_offset == min(old.log_start_offset, openings[1].end_offset):
-            yield from history.on_partition("INHERITED-LOG-START", key, raised)
+            yield Sign(
+                raised,
+                "INHERITED-LOG-START",
+                name_of(raised),
+                DamageKind.RECORDS,
+                offsets=range(raised.log_start_offset),
+            )
 
 
 @finds("KAFKA-9199", "KAFKA-14397")
-def _resent_batches(history: History) -> Iterator[Act]:
+def _resent_batches(history: History) -> Iterator[Sign]:
     """One violation stands for all duplicates of a topic, so each of them must be such a batch."""
-    resent, first = dict[str, Act](), dict[str, ev.LogAppend]()
+    resent, first = dict[str, Sign](), dict[str, ev.LogAppend]()
     expired = {
         record: set(one.records) for one in history.all(ev.Produce) if one.error == TIMED_OUT for record in one.records
     }
@@ -204,11 +209,13 @@ def _resent_batches(history: History) -> Iterator[Act]:
                 continue
             rebuilt = history.last(append.index, ev.LogOpened, ev.LogTruncate, node=append.node, key=append.key)
             if rebuilt is not None and rebuilt.index > first[record].index:
-                resent[record] = Act(append.time_us, "KAFKA-9199", append.key)
+                resent[record] = Sign(append, "KAFKA-9199", append.key)
             elif expired.get(record, set()).difference(append.records):
-                resent[record] = Act(first[record].time_us, "KAFKA-14397", append.key)  # the write may end first
+                resent[record] = Sign(first[record], "KAFKA-14397", append.key)  # the write may end first
     others = {topic for topic, record in _duplicates(history) if record not in resent}
-    yield from (act for act in resent.values() if topic_of(act.object) not in others)
+    for sign in (sign for sign in resent.values() if topic_of(sign.subject) not in others):
+        yield sign
+        yield sign._replace(kind=DamageKind.RECORDS, offsets=range(0))  # the order of the writes around it
 
 
 def _is_in_later_epoch(first: ev.LogAppend, again: ev.LogAppend) -> bool:
@@ -219,7 +226,7 @@ def _is_in_later_epoch(first: ev.LogAppend, again: ev.LogAppend) -> bool:
 
 
 @finds("GROUP-UNREPLICATED-DELETION")
-def _lost_tombstones(history: History) -> Iterator[Act]:
+def _lost_tombstones(history: History) -> Iterator[Sign]:
     for deleted in (one for one in history.all(ev.OffsetDeleted) if one.why != "topic"):
         successor = next(history.later(deleted.index, ev.LeaderStart, key=deleted.partition), None)
         if successor is None or successor.end_offset > deleted.record_offset:
@@ -230,11 +237,13 @@ def _lost_tombstones(history: History) -> Iterator[Act]:
         answers = history.later(deleted.index, ev.DeleteOffsets, ev.DeleteGroup, key=deleted.key)
         if (answer := next((one for one in answers if one.type == OK), None)) is not None:
             events = range(deleted.index, answer.index + 1)
-            yield Act(successor.time_us, "GROUP-UNREPLICATED-DELETION", deleted.key, events=events)
+            yield Sign(
+                successor, "GROUP-UNREPLICATED-DELETION", deleted.key, DamageKind.STORED_STATE, NEVER, events=events
+            )
 
 
 @finds("GROUP-PENDING-DELETION")
-def _missing_tombstones(history: History) -> Iterator[Act]:
+def _missing_tombstones(history: History) -> Iterator[Sign]:
     for answer in (one for one in history.all(ev.DeleteOffsets) if one.type == OK):
         requests = history.earlier(answer.index, ev.GroupRequest, key=answer.key)
         if (request := next((one for one in requests if one.api == "delete-offsets"), None)) is None:
@@ -243,7 +252,7 @@ def _missing_tombstones(history: History) -> Iterator[Act]:
         unwritten = {*answer.partitions} - {one.of for one in tombstones if one.index < answer.index}
         for accepted in history.earlier(request.index, ev.TxnOffsetsAccepted, key=answer.key):
             if not unwritten.isdisjoint(accepted.offsets) and index_of(_next_marker(history, accepted)) > request.index:
-                yield Act(answer.time_us, "GROUP-PENDING-DELETION", accepted.key, events=only(accepted))
+                yield Sign(answer, "GROUP-PENDING-DELETION", accepted.key, events=only(accepted))
 
 
 def _next_marker(history: History, accepted: ev.TxnOffsetsAccepted) -> Event | None:
@@ -253,7 +262,7 @@ def _next_marker(history: History, accepted: ev.TxnOffsetsAccepted) -> Event | N
 
 
 @finds("COMPACTED-TAIL")
-def _members_before_compacted_tails(history: History) -> Iterator[Act]:
+def _members_before_compacted_tails(history: History) -> Iterator[Sign]:
     for proposal in history.all(ev.IsrProposed):
         name, key, leader = name_of(proposal), proposal.key, proposal.node
         start = history.last(proposal.index, ev.LeaderStart, node=leader, key=key)
@@ -266,11 +275,13 @@ def _members_before_compacted_tails(history: History) -> Iterator[Act]:
                 continue
             if (lacking := range(last.base_offset + len(last.records), start.end_offset)) and removed >= {*lacking}:
                 end = history.following(last, ev.LogAppend, key=key)
-                yield from history.on_replica("COMPACTED-TAIL", name, member, proposal, end)
+                yield Sign(
+                    proposal, "COMPACTED-TAIL", name, DamageKind.CANDIDATE, time_of(end), member, offsets=lacking
+                )
 
 
 @finds("MOVED-IN-SNAPSHOT")
-def _replicas_moved_in_snapshots(history: History) -> Iterator[Act]:
+def _replicas_moved_in_snapshots(history: History) -> Iterator[Sign]:
     for update, before, after in history.changes():
         for node in sorted({*before.replicas} - {*after.replicas}):
             for jump in history.later(update.event.index, ev.RaftLogStart, node=node):
@@ -278,7 +289,7 @@ def _replicas_moved_in_snapshots(history: History) -> Iterator[Act]:
                 if last is not None and _end_offset(last) < _end_offset(update.event) <= jump.log_start_offset:
                     stop = history.following(last, ev.NodeStopped)
                     if jump.index < index_of(stop):
-                        yield Act(jump.time_us, "MOVED-IN-SNAPSHOT", update.key, time_of(stop), node=node)
+                        yield Sign(jump, "MOVED-IN-SNAPSHOT", update.key, until_us=time_of(stop), node=node)
 
 
 def _end_offset(batch: Event) -> int:
@@ -287,10 +298,10 @@ def _end_offset(batch: Event) -> int:
 
 
 @finds("ERASED-CHECKPOINTS")
-def _shutdowns_without_logs(history: History) -> Iterator[Act]:
+def _shutdowns_without_logs(history: History) -> Iterator[Sign]:
     for stop in history.all(ev.NodeStopped):
         last = history.last(stop.index, ev.NodeStarted, ev.LogOpened, node=stop.node)
         if stop.how == "shutdown" and isinstance(last, ev.NodeStarted):
             for key in dict.fromkeys(one.key for one in history.earlier(stop.index, ev.LogStart, node=stop.node)):
                 end = history.following(stop, ev.LogStart, key=key)
-                yield Act(stop.time_us, "ERASED-CHECKPOINTS", key, time_of(end), node=stop.node)
+                yield Sign(stop, "ERASED-CHECKPOINTS", key, until_us=time_of(end), node=stop.node)

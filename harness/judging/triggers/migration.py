@@ -7,24 +7,26 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, entries_of, takes_over
-from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.state.metadata_view import identity
-from fencepost.harness.java.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
+from fencepost.checkers.suite.damage import QUORUM, DamageKind
 from fencepost.harness.judging.triggers.history import (
     HANDLING_US,
     History,
+    Sign,
     Update,
     finds,
     index_of,
+    missing_broker,
     name_of,
     only,
+    shortened_candidate,
     time_of,
 )
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
-from fencepost.model.bugs.harms import FORMER_STATE
 from fencepost.model.migration import driver
 from fencepost.model.migration.mixed_cluster import KRAFT
 from fencepost.model.procedures.migration_steps import FINALISE
@@ -75,20 +77,20 @@ def _sides(history: History, index: int) -> tuple[MetadataTables, MetadataTables
     return zookeeper, quorum
 
 
-def _without_controller(history: History, flaw: str, start: Event, end: Event | None) -> Act:
+def _without_controller(history: History, flaw: str, start: Event, end: Event | None) -> Sign:
     """Return a trigger on all that needs the brokers on ZooKeeper to be updated, until dual writes begin again.
 
     end: that of the stuck driver. If its successor never begins dual writes, that needs a cause of its own.
     """
-    resumed = (one for one in history.later(start.index, ev.MigrationState) if one.state == driver.DUAL_WRITE)
-    return Act(start.time_us, flaw, WHOLE_CLUSTER, time_of(next(resumed, end)))
+    has_resumed = any(state.state == driver.DUAL_WRITE for state in history.later(start.index, ev.MigrationState))
+    return Sign(start, flaw, WHOLE_CLUSTER, DamageKind.DRIVER, None if has_resumed else time_of(end))
 
 
-def _logged_faults(history: History, flaw: str, node: int, from_us: int, until_us: int | None) -> Iterator[Act]:
+def _logged_faults(history: History, flaw: str, node: int, start: Event, until_us: int) -> Iterator[Sign]:
     """Yield a trigger on each fault that a controller has logged in this time."""
     for logged in history.all(ev.ServerFault, node=node):
-        if from_us <= logged.at_us and (until_us is None or logged.at_us <= until_us):
-            yield Act(from_us, flaw, QUORUM, node=node, events=only(logged))
+        if start.time_us <= logged.at_us <= until_us:
+            yield Sign(start, flaw, QUORUM, node=node, events=only(logged))
 
 
 def _is_disturbed(history: History, node: int, from_us: int, until_us: int) -> bool:
@@ -106,7 +108,7 @@ def _is_disturbed(history: History, node: int, from_us: int, until_us: int) -> b
 
 
 @finds("MIG-LOST-CLAIM")
-def _lost_claims(history: History) -> Iterator[Act]:
+def _lost_claims(history: History) -> Iterator[Sign]:
     claims = [one for one in history.all(ev.ZkCommitted) if znodes.CONTROLLER_EPOCH in one.znodes]
     for stay in _stays(history, driver.BECOME_CONTROLLER):
         if stay.has_advanced:
@@ -115,7 +117,7 @@ def _lost_claims(history: History) -> Iterator[Act]:
             is_own = claim.index in stay.indexes and znodes.CONTROLLER in claim.znodes
             if is_own and not any(znodes.MIGRATION in one.znodes for one in _commits_in(history, claim, stay)):
                 yield _without_controller(history, "MIG-LOST-CLAIM", claim, stay.end)
-                yield from _logged_faults(history, "MIG-LOST-CLAIM", stay.entry.node, claim.time_us, time_of(stay.end))
+                yield from _logged_faults(history, "MIG-LOST-CLAIM", stay.entry.node, claim, time_of(stay.end))
 
 
 def _commits_in(history: History, after: Event, stay: _Stay) -> list[ev.ZkCommitted]:
@@ -123,7 +125,7 @@ def _commits_in(history: History, after: Event, stay: _Stay) -> list[ev.ZkCommit
 
 
 @finds("MIG-EXPIRED-SESSION")
-def _dropped_elections(history: History) -> Iterator[Act]:
+def _dropped_elections(history: History) -> Iterator[Sign]:
     finalising = next((one for one in history.all(ev.MigrationStep) if one.step == FINALISE), None)
     begun = {(stay.entry.node, stay.entry.leader_epoch) for stay in _stays(history, driver.WAIT_FOR_CONTROLLER_QUORUM)}
     for claim in history.all(ev.ControllerClaimed):
@@ -132,11 +134,11 @@ def _dropped_elections(history: History) -> Iterator[Act]:
         has_begun = (claim.node, claim.controller_epoch) in begun
         end, at_us = history.following(claim, ev.ControllerRenounced, ev.NodeStopped), claim.time_us
         if not has_begun and _is_disturbed(history, claim.node, at_us - HANDLING_US, at_us + HANDLING_US):
-            yield Act(at_us, "MIG-EXPIRED-SESSION", WHOLE_CLUSTER, time_of(end))
+            yield Sign(claim, "MIG-EXPIRED-SESSION", WHOLE_CLUSTER, DamageKind.DRIVER, time_of(end))
 
 
 @finds("MIG-LATE-SETTING", "MIG-LATE-ACL")
-def _late_writes(history: History) -> Iterator[Act]:
+def _late_writes(history: History) -> Iterator[Sign]:
     claims, copy = history.all(ev.MigrationClaimed), _copy_in(history)
     if not claims or copy is None:
         return
@@ -156,7 +158,7 @@ def _late_writes(history: History) -> Iterator[Act]:
 
 
 @finds("MIG-ABORTED-UNFENCING")
-def _aborted_unfencings(history: History) -> Iterator[Act]:
+def _aborted_unfencings(history: History) -> Iterator[Sign]:
     for stay in _stays(history, driver.ZK_MIGRATION):
         writes = [one for one in history.all(ev.MetadataWrite, node=stay.entry.node) if one.index in stay.indexes]
         records = [record for write in writes for record in write.records]
@@ -170,8 +172,8 @@ def _aborted_unfencings(history: History) -> Iterator[Act]:
                 # Until the copy, the merged metadata has the broker's registrations in ZooKeeper.
                 broker, copy = fields["broker_id"], _copy_in(history)
                 end = copy and _unfencing_after(history, broker, copy.index - 1)
-                yield from history.on_broker("MIG-ABORTED-UNFENCING", broker, successor, end)
-                yield Act(successor.time_us, "MIG-ABORTED-UNFENCING", QUORUM, time_of(end), rules=_COMPLETION)
+                yield missing_broker(successor, "MIG-ABORTED-UNFENCING", broker, time_of(end))
+                yield Sign(successor, "MIG-ABORTED-UNFENCING", QUORUM, until_us=time_of(end), rules=_COMPLETION)
 
 
 def _copy_in(history: History) -> ev.MetadataApplied | None:
@@ -185,15 +187,15 @@ def _unfencing_after(history: History, broker: int, index: int) -> Event | None:
 
 
 @finds("MIG-SNAPSHOT-BEFORE-COPY")
-def _snapshots_before_copy(history: History) -> Iterator[Act]:
+def _snapshots_before_copy(history: History) -> Iterator[Sign]:
     for stop in history.all(ev.NodeStopped):
         if all(words in " ".join(stop.log_tail or ()) for words in _BEGIN_AFTER_SNAPSHOT):
-            yield Act(stop.time_us, "MIG-SNAPSHOT-BEFORE-COPY", QUORUM, node=stop.node, events=only(stop))
+            yield Sign(stop, "MIG-SNAPSHOT-BEFORE-COPY", QUORUM, node=stop.node, events=only(stop))
             yield _without_controller(history, "MIG-SNAPSHOT-BEFORE-COPY", stop, None)._replace(rules=_COMPLETION)
 
 
 @finds("MIG-LEADER-GONE")
-def _fenced_members(history: History) -> Iterator[Act]:
+def _fenced_members(history: History) -> Iterator[Sign]:
     if (copy := _copy_in(history)) is None:
         return
     known = {its.broker: its.after for event, its in history.metadata.registrations if event.index <= copy.index}
@@ -204,11 +206,12 @@ def _fenced_members(history: History) -> Iterator[Act]:
                 later = (one for one in updates if one.event.index > copy.index)
                 left = next((one.event for one in later if one.after is None or broker not in one.after.isr), None)
                 end = min(left, unfencing, key=index_of)
-                yield from history.on_partition("MIG-LEADER-GONE", updates[0].key, copy, end)
+                yield Sign(copy, "MIG-LEADER-GONE", name, DamageKind.PARTITION, time_of(end))
+                yield Sign(copy, "MIG-LEADER-GONE", key_of(name), until_us=time_of(end), node=broker)
 
 
 @finds("MIG-UNSEEN-RESTART")
-def _unseen_restarts(history: History) -> Iterator[Act]:
+def _unseen_restarts(history: History) -> Iterator[Sign]:
     claims, copy = history.all(ev.MigrationClaimed), _copy_in(history)
     if not claims or copy is None:
         return
@@ -222,11 +225,11 @@ def _unseen_restarts(history: History) -> Iterator[Act]:
             loss = history.last(copy.index, ev.DiskLost, node=broker, key=name)
             has_restarted = loss is not None and index_of(history.following(loss, ev.NodeStarted)) < copy.index
             if loss is not None and has_restarted and loss.index > seen.get(broker, -1):
-                yield from history.on_candidate("MIG-UNSEEN-RESTART", Update(copy, name, state, state, 0), broker)
+                yield shortened_candidate(copy, "MIG-UNSEEN-RESTART", loss)
 
 
 @finds("MIG-UNRECORDED-COPY")
-def _unrecorded_copies(history: History) -> Iterator[Act]:
+def _unrecorded_copies(history: History) -> Iterator[Sign]:
     if (copy := _copy_in(history)) is None:
         return
     for stay in _stays(history, driver.WAIT_FOR_CONTROLLER_QUORUM):
@@ -240,7 +243,7 @@ def _unrecorded_copies(history: History) -> Iterator[Act]:
 
 
 @finds("MIG-ADDED-PARTITION", "MIG-RECREATED-TOPIC")
-def _synchronisations(history: History) -> Iterator[Act]:
+def _synchronisations(history: History) -> Iterator[Sign]:
     for stay in _stays(history, driver.SYNC_KRAFT_TO_ZK):
         zookeeper, quorum = _sides(history, stay.entry.index)
         stored = {entry[1]: topic_id for entry, topic_id in zookeeper.entries.items() if entry[0] == "topic"}
@@ -264,22 +267,22 @@ def _is_reshaped(history: History, name: str, after: Event, stay: _Stay) -> bool
 
 def _recreated(
     history: History, stay: _Stay, start: Event, zookeeper: MetadataTables, quorum: MetadataTables, names: Iterable[str]
-) -> Iterator[Act]:
+) -> Iterator[Sign]:
     """Yield the triggers on those of these topics that have different ids on both sides."""
     for name in names:
         old_id, new_id = (side.entries.get(("topic", name)) for side in (zookeeper, quorum))
         if old_id is None or new_id is None or old_id == new_id:
             continue
-        yield from _on_topic(history, "MIG-RECREATED-TOPIC", name, start)
+        yield from _on_topic(history, Sign(start, "MIG-RECREATED-TOPIC", name, DamageKind.TOPIC))
         yield from _beside_lost_topic(history, "MIG-RECREATED-TOPIC", name, start)
         # The creation of a further partition succeeds, and the driver misses that write to /migration.
         if _partitions(quorum, new_id) > _partitions(zookeeper, old_id) and not stay.has_advanced:
             yield _without_controller(history, "MIG-RECREATED-TOPIC", start, stay.end)
-            period = start.time_us, time_of(stay.end)
+            period = start, time_of(stay.end)
             yield from _logged_faults(history, "MIG-RECREATED-TOPIC", stay.entry.node, *period)
 
 
-def _beside_lost_topic(history: History, flaw: str, name: str, start: Event) -> Iterator[Act]:
+def _beside_lost_topic(history: History, flaw: str, name: str, start: Event) -> Iterator[Sign]:
     """The write of a partition that ZooKeeper lacks fails, and the driver skips the rest of that change."""
     states = history.later(start.index, ev.MigrationState)
     end = next((one for one in states if one.state == driver.SYNC_KRAFT_TO_ZK), None)
@@ -287,19 +290,19 @@ def _beside_lost_topic(history: History, flaw: str, name: str, start: Event) -> 
         owners = dict.fromkeys(map(quorum.owner_of, changed))
         if start.index < commit.index < index_of(end) and name in owners:
             for owner in owners:
-                yield Act(commit.time_us, flaw, owner, rules=("WrittenUpToOffset", "RolledBackWhole"))
+                yield Sign(commit, flaw, owner, rules=("WrittenUpToOffset", "RolledBackWhole"))
             rollback = next(history.later(commit.index, ev.MigrationReleased), None)
             if rollback is None or rollback.index > index_of(end):
                 continue
             # The rollback returns these partitions to their former leaders and ISRs.
             for entry in (entry for entry in changed if entry[0] == "state"):
                 topic = quorum.owner_of(entry)
-                act = Act(rollback.time_us, flaw, topic, rules=("RolledBackWhole",))
-                yield from (act, act._replace(object=f"{topic}-{entry[2]}", through=topic, rules=FORMER_STATE))
+                yield Sign(rollback, flaw, topic, rules=("RolledBackWhole",))
+                yield Sign(rollback, flaw, f"{topic}-{entry[2]}", DamageKind.TOPIC, rules=())
 
 
 @finds("MIG-STATELESS-PARTITION")
-def _stateless_partitions(history: History) -> Iterator[Act]:
+def _stateless_partitions(history: History) -> Iterator[Sign]:
     if (copy := _copy_in(history)) is None:
         return
     zookeeper, quorum = _sides(history, copy.index + 1)
@@ -315,17 +318,16 @@ def _partitions(tables: MetadataTables, topic_id: str) -> int:
     return sum(entry[:2] == ("state", topic_id) for entry in tables.entries)
 
 
-def _on_entry(flaw: str, tables: MetadataTables, entry: Entry, start: Event) -> Iterator[Act]:
+def _on_entry(flaw: str, tables: MetadataTables, entry: Entry, start: Event) -> Iterator[Sign]:
     """Yield a trigger on an entry's owner. The clients' operations name an ACL by its resource alone."""
     owner = tables.owner_of(entry)
-    return (Act(start.time_us, flaw, name) for name in dict.fromkeys((owner, owner.removeprefix("acl "))))
+    return (Sign(start, flaw, name, DamageKind.ENTRY) for name in dict.fromkeys((owner, owner.removeprefix("acl "))))
 
 
-def _on_topic(history: History, flaw: str, name: str, start: Event) -> Iterator[Act]:
-    yield Act(start.time_us, flaw, name)
-    for key in dict.fromkeys(updates[0].key for updates in history.metadata.updates.values() if updates):
-        if topic_of(key) == name:
-            yield Act(start.time_us, flaw, key, through=name)
+def _on_topic(history: History, sign: Sign) -> Iterator[Sign]:
+    """Yield a sign on a topic, and on the partitions of all topics of its name."""
+    keys = dict.fromkeys(key_of(name) for name in history.metadata.updates if topic_of(name) == sign.subject)
+    return (sign._replace(subject=subject) for subject in (sign.subject, *keys))
 
 
 # --- dual writes ----------------------------------------------------------------------------------------------------
@@ -345,35 +347,35 @@ def _dual_changes(history: History) -> Iterator[tuple[_Stay, ev.MetadataApplied,
 
 
 @finds("MIG-QUOTA-REMOVAL")
-def _quota_removals(history: History) -> Iterator[Act]:
+def _quota_removals(history: History) -> Iterator[Sign]:
     for stay, commit, quorum, changed in _dual_changes(history):
         for entry in changed:
             if entry[0] == "quota" and not any(other[:3] == entry[:3] for other in quorum.entries):
-                yield Act(commit.time_us, "MIG-QUOTA-REMOVAL", quorum.owner_of(entry))
+                yield Sign(commit, "MIG-QUOTA-REMOVAL", quorum.owner_of(entry), DamageKind.ENTRY)
                 yield from _logged_faults(
-                    history, "MIG-QUOTA-REMOVAL", stay.entry.node, commit.time_us, _handled_us(history, commit)
+                    history, "MIG-QUOTA-REMOVAL", stay.entry.node, commit, _handled_us(history, commit)
                 )
 
 
-def _handled_us(history: History, commit: ev.MetadataApplied) -> int | None:
+def _handled_us(history: History, commit: ev.MetadataApplied) -> int:
     """Return when the driver had passed a commit."""
     written = (one for one in history.later(commit.index, ev.MigrationWritten) if one.offset >= commit.end_offset - 1)
     return time_of(next(written, None))
 
 
 @finds("MIG-SKIPPED-RESYNC")
-def _failed_writes(history: History) -> Iterator[Act]:
+def _failed_writes(history: History) -> Iterator[Sign]:
     for stay, commit, quorum, changed in _dual_changes(history):
         handled_us = _handled_us(history, commit)
         # After a failover, the next driver writes all that is missing.
-        is_late = commit.time_us + HANDLING_US // 2 < (handled_us or 0) < (time_of(stay.end) or NOW)
-        if is_late and _is_disturbed(history, stay.entry.node, commit.time_us, handled_us or 0):
+        is_late = commit.time_us + HANDLING_US // 2 < handled_us < time_of(stay.end)
+        if is_late and _is_disturbed(history, stay.entry.node, commit.time_us, handled_us):
             for owner in dict.fromkeys(map(quorum.owner_of, changed)):
-                yield from _on_topic(history, "MIG-SKIPPED-RESYNC", owner, commit)
+                yield from _on_topic(history, Sign(commit, "MIG-SKIPPED-RESYNC", owner, DamageKind.ENTRY))
 
 
 @finds("MIG-LOST-ANSWER", "MIG-LEFTOVER-SETTINGS")
-def _unnoticed_writes(history: History) -> Iterator[Act]:
+def _unnoticed_writes(history: History) -> Iterator[Sign]:
     endless = {stay.entry.index for stay in _stays(history, driver.SYNC_KRAFT_TO_ZK) if not stay.has_advanced}
     for stay in _stays(history, driver.SYNC_KRAFT_TO_ZK, driver.DUAL_WRITE):
         # A driver writes changes while it updates the brokers, and enters DUAL_WRITE also if those have failed.
@@ -387,9 +389,9 @@ def _unnoticed_writes(history: History) -> Iterator[Act]:
         has_met_settings = _has_met_settings(history, last)
         flaw = "MIG-LEFTOVER-SETTINGS" if has_met_settings else "MIG-LOST-ANSWER"
         # Kafka logs a fault for each later write. The model's driver tries to synchronise instead.
-        logged = list(_logged_faults(history, flaw, node, last.time_us, time_of(stay.end)))
+        logged = list(_logged_faults(history, flaw, node, last, time_of(stay.end)))
         texts = (
-            " ".join(one.lines) for one in history.all(ev.ServerFault) for act in logged if act.events == only(one)
+            " ".join(one.lines) for one in history.all(ev.ServerFault) for sign in logged if sign.events == only(one)
         )
         is_refused = any(FOREIGN_WRITE in text for text in texts)
         has_failed = is_refused or has_met_settings or _omits_no_ops(history, stay, last)
@@ -397,7 +399,7 @@ def _unnoticed_writes(history: History) -> Iterator[Act]:
         is_disturbed = _is_disturbed(history, node, last.time_us - HANDLING_US, last.time_us + HANDLING_US)
         if is_stuck and (has_met_settings or is_disturbed):
             start, end = max(last, stay.entry, key=index_of), None if index_of(stay.end) in endless else stay.end
-            yield _without_controller(history, flaw, start, end)._replace(time_us=last.time_us)
+            yield _without_controller(history, flaw, start, end)._replace(event=last)
             yield from logged
 
 
@@ -426,7 +428,7 @@ def _has_met_settings(history: History, write: ev.ZkCommitted) -> bool:
 
 
 @finds("ROLL-BACK-EPOCH")
-def _states_of_higher_epoch(history: History) -> Iterator[Act]:
+def _states_of_higher_epoch(history: History) -> Iterator[Sign]:
     if (release := _release_in(history)) is None:
         return
     # A state znode has the quorum's own epoch, and not that of /controller_epoch.
@@ -442,7 +444,7 @@ def _states_of_higher_epoch(history: History) -> Iterator[Act]:
         if claims and claims[0].controller_epoch < epoch:
             reached = next((one for one in claims if one.controller_epoch >= epoch), None)
             end = min(reached, history.until(name, claims[0].index, lambda _: True), key=index_of)
-            yield from history.on_partition("ROLL-BACK-EPOCH", key_of(name), claims[0], end)
+            yield Sign(claims[0], "ROLL-BACK-EPOCH", name, DamageKind.PARTITION, time_of(end))
 
 
 # --- deletions that a broker has missed -----------------------------------------------------------------------------
@@ -460,7 +462,7 @@ def _removals(history: History) -> list[Update]:
 
 
 @finds("MIG-KEPT-PARTITION")
-def _kept_partitions(history: History) -> Iterator[Act]:
+def _kept_partitions(history: History) -> Iterator[Sign]:
     for removal in _removals(history):
         updates = history.metadata.updates[removal.name]
         states = {(one.after.leader_epoch, one.after.replicas) for one in updates if one.after}
@@ -479,7 +481,7 @@ def _kept_partitions(history: History) -> Iterator[Act]:
             if creation is None or history.state_at(identity(shown.key, shown.topic_id), creation.index):
                 continue
             if _has_kept_cache(history, removal.event, creation, shown):
-                yield Act(shown.time_us, "MIG-KEPT-PARTITION", removal.key, events=only(shown))
+                yield Sign(shown, "MIG-KEPT-PARTITION", removal.key, events=only(shown))
 
 
 def _has_kept_cache(
@@ -500,7 +502,7 @@ def _has_kept_cache(
 
 
 @finds("MIG-STRAY-TOPIC", "ROLL-BACK-STRAY")
-def _stray_logs(history: History) -> Iterator[Act]:
+def _stray_logs(history: History) -> Iterator[Sign]:
     release = _release_in(history)
     for update in _removals(history):
         removal, name, key = update.event, update.name, update.key
@@ -511,11 +513,11 @@ def _stray_logs(history: History) -> Iterator[Act]:
                 continue
             unfencing = _unfencing_after(history, broker, fencing.index)
             flaw = "ROLL-BACK-STRAY" if release and release.index <= index_of(unfencing) else "MIG-STRAY-TOPIC"
-            yield Act(removal.time_us, flaw, key, time_of(end), node=broker, rules=("NoStrayReplica",))
+            yield Sign(removal, flaw, key, until_us=time_of(end), node=broker, rules=("NoStrayReplica",))
             for later in history.metadata.updates.values():
                 own = (one for one in later if one.key == key and one.after and broker in one.after.replicas)
                 if (first := next(own, None)) and removal.index < first.event.index < index_of(end):
-                    yield from history.on_partition(flaw, key, first.event, end)
+                    yield Sign(first.event, flaw, key, DamageKind.PARTITION, time_of(end))
 
 
 def _end_of_stray(history: History, opened: ev.LogOpened, removal: Event) -> Event | None:

@@ -6,12 +6,21 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
 
-from fencepost.harness.java.kafka_code.part import QUORUM, WHOLE_CLUSTER, Act
-from fencepost.harness.judging.triggers.history import HANDLING_US, History, finds, index_of, only, time_of
+from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
+from fencepost.checkers.suite.damage import QUORUM, DamageKind
+from fencepost.harness.judging.triggers.history import (
+    HANDLING_US,
+    History,
+    Sign,
+    finds,
+    index_of,
+    missing_broker,
+    only,
+    time_of,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
-from fencepost.model.bugs.catalogue import rules_of
-from fencepost.model.bugs.harms import LOST_METADATA
 from fencepost.model.bugs.raft_flaws import ONLY_VOTER_UNSYNCED
 from fencepost.model.raft.base import FOLLOWER, LEADER, UNATTACHED
 from fencepost.model.raft.metadata_log import LOG_FILE
@@ -21,9 +30,12 @@ _CANDIDATE, _STORED_LEADER, _ANSWERS = "REMOVED-CANDIDATE", "STORED-LEADER-UNKNO
 _NEEDED, _STAYS = "REMOVED-LEADER-NEEDED", "REMOVED-LEADER-STAYS"
 _ADDRESS, _UNREACHED = "STALE-LEADER-ADDRESS", "MOVED-LEADER-UNREACHED"
 _NOT_CAUGHT_UP = "waiting for the controller to acknowledge that we are caught up"
-_OF_ELECTIONS = ("EventuallyLeaderElected", "ControllerBoundedTime")
-#: Partitions have these rules too, but no flaw of Raft changes their logs.
-_OF_ANY_LOG = ("LeaderCompleteness", "LogMatching", "MonotonicHighWatermark")
+_OF_OBSERVERS = ("LeaderBoundedTime", "UnfencedBoundedTime", "EventuallyMetadataConverges", "NamedStateExists")
+_OF_TWO_QUORUMS = (
+    *("NoSplitBrain", "LeaderCompleteness", "IndexMatchesSource"),
+    *("MetadataMatchesRecords", "DecidedBeforeUsed", "NoUnexplainedExit"),
+)
+_OF_LOSSES = (UNSYNCED_START, ONLY_VOTER_UNSYNCED)
 
 
 @dataclass(slots=True)
@@ -60,13 +72,13 @@ _OF_VOTER_CHANGES = _MISSED, _AWAY, _CANDIDATE, _STORED_LEADER, _ANSWERS, _NEEDE
 
 
 @finds(*_OF_VOTER_CHANGES, UNSYNCED_START, ONLY_VOTER_UNSYNCED)
-def raft_triggers(history: History) -> list[Act]:
+def raft_triggers(history: History) -> list[Sign]:
     """Return the triggers of all flaws of Raft."""
     scan = _Scan(history)
     for event in history.events:
         if event.node is not None:
             scan.take(event, event.node)
-    return scan.acts()
+    return scan.signs()
 
 
 class _Scan:
@@ -76,9 +88,9 @@ class _Scan:
         self._history = history
         #: The offsets at which any log has had a voter set.
         self._voter_offsets = {event.offset for event in history.all(ev.RaftVoters)}
-        self._acts: list[Act] = []
+        self._signs: list[Sign] = []
         #: (flaw, node) -> the start of a trigger that still lasts.
-        self._lasting: dict[tuple[str, int], int] = {}
+        self._lasting: dict[tuple[str, int], Event] = {}
         self._processes: defaultdict[int, _Process] = defaultdict(_Process)
         self._voters: dict[int, ev.RaftVoters] = {}
         self._first_addresses: dict[int, str] = {}
@@ -88,9 +100,9 @@ class _Scan:
         self._unsynced_commits: dict[int, int] = {}
         self._latest_tails: dict[int, _UnsyncedTail] = {}
 
-    def acts(self) -> list[Act]:
-        lasting = (act for key, from_us in self._lasting.items() for act in _on_quorum(*key, from_us, None))
-        return [*self._acts, *lasting]
+    def signs(self) -> list[Sign]:
+        lasting = (sign for key, start in self._lasting.items() for sign in _lasting_signs(*key, start, NEVER))
+        return [*self._signs, *lasting]
 
     def take(self, event: Event, node: int) -> None:
         process = self._processes[node]
@@ -113,7 +125,7 @@ class _Scan:
             case ev.DerivedState(what="metadata log index" | "snapshot") if node not in self._voters:
                 # The history lacks a broker's truncations. It can have had any leader's lost records.
                 if self._has_reused_offset:
-                    self._acts += _on_quorum(_MISSED, node, event.time_us, event.time_us)
+                    self._signs.append(Sign(event, _MISSED, WHOLE_CLUSTER, events=only(event)))
             case ev.Promise(what="fetch offset") if not process.has_appended and event.promised > event.durable:
                 self._on_unsynced_promise(event, node)
             case ev.RaftHighWatermark(state="leader"):
@@ -133,14 +145,14 @@ class _Scan:
 
     def _end(self, event: Event, node: int, *flaws: str) -> None:
         for flaw in flaws:
-            if (from_us := self._lasting.pop((flaw, node), None)) is not None:
-                self._acts += _on_quorum(flaw, node, from_us, event.time_us)
+            if (start := self._lasting.pop((flaw, node), None)) is not None:
+                self._signs += _lasting_signs(flaw, node, start, event.time_us)
 
     def _on_append(self, event: ev.RaftAppend, node: int) -> None:
         process = self._processes[node]
         process.has_appended = True
         if self._has_voter_set(event, process.read_to):
-            self._lasting.setdefault((_MISSED, node), event.time_us)
+            self._lasting.setdefault((_MISSED, node), event)
         if process.leads:
             self._has_reused_offset |= self._has_voter_set(event, self._leaders_end_offset)
             self._leaders_end_offset = max(self._leaders_end_offset, event.end_offset)
@@ -151,7 +163,7 @@ class _Scan:
         of_leader = self._voters.get(event.leader) if event.leader is not None else None
         has_moved = of_leader is not None and of_leader.own[2] != self._first_addresses[of_leader.own[0]]
         if self._processes[node].role is None and event.state == FOLLOWER and not event.voter and has_moved:
-            self._lasting[_ADDRESS, node] = event.time_us
+            self._lasting[_ADDRESS, node] = event
 
     def _has_voter_set(self, event: ev.RaftAppend, below_offset: int) -> bool:
         return not self._voter_offsets.isdisjoint(range(event.base_offset, min(event.end_offset, below_offset)))
@@ -162,13 +174,13 @@ class _Scan:
         tail = self._latest_tails.get(node)
         if tail is None or tail.end_offset != event.promised:
             self._latest_tails[node] = _UnsyncedTail(event.promised)
-        self._acts.append(_at_once(UNSYNCED_START, event, "DurableBeforePromised"))
+        self._signs.append(_at_once(UNSYNCED_START, event, "DurableBeforePromised"))
 
     def _on_commit(self, event: ev.RaftHighWatermark, leader: int) -> None:
         offset, synced = event.high_watermark, dict(event.synced)
         if list(synced) == [leader] and synced[leader] < offset:
             self._unsynced_commits[leader] = offset
-            self._acts.append(_at_once(ONLY_VOTER_UNSYNCED, event, "MajorityReachedHighWatermark"))
+            self._signs.append(_at_once(ONLY_VOTER_UNSYNCED, event, "MajorityReachedHighWatermark"))
         else:
             self._unsynced_commits.pop(leader, None)
         is_early = sum(end >= offset for end in synced.values()) <= len(synced) // 2
@@ -176,17 +188,17 @@ class _Scan:
             if synced.get(voter, offset) < offset <= tail.end_offset:
                 tail.is_counted |= is_early
                 # The rule also knows which voters have synced another batch at that offset.
-                self._acts.append(_at_once(UNSYNCED_START, event, "MajorityReachedHighWatermark"))
+                self._signs.append(_at_once(UNSYNCED_START, event, "MajorityReachedHighWatermark"))
         # Whole Kafka has no event of its own for that.
         if (voters := self._voters.get(leader)) and self._committed_voters_offset < voters.offset < offset:
             self._on_voters_committed(event, leader, voters.offset)
 
     def _on_loss(self, event: ev.DiskLost, node: int) -> None:
         if event.from_offset < self._unsynced_commits.get(node, 0):
-            self._lasting.setdefault((ONLY_VOTER_UNSYNCED, node), event.time_us)
+            self._lasting.setdefault((ONLY_VOTER_UNSYNCED, node), event)
         tail = self._latest_tails.pop(node, None)
         if tail is not None and tail.is_counted and event.from_offset < tail.end_offset:
-            self._lasting.setdefault((UNSYNCED_START, node), event.time_us)
+            self._lasting.setdefault((UNSYNCED_START, node), event)
 
     # --- removed voters -------------------------------------------------------------------------------------------
 
@@ -199,11 +211,11 @@ class _Scan:
         if _is_voter(event):
             self._end(event, node, _NEEDED)
         elif before is not None and _is_voter(before) and event.offset > self._committed_voters_offset:
-            self._lasting[_NEEDED, node] = event.time_us
+            self._lasting[_NEEDED, node] = event
             if process.leads:
                 process.removal = process.request
                 if len(event.voters) == 1:
-                    self._lasting[_AWAY, node] = event.time_us
+                    self._lasting[_AWAY, node] = event
 
     def _on_voters_committed(self, event: Event, leader: int, offset: int) -> None:
         self._committed_voters_offset = max(self._committed_voters_offset, offset)
@@ -211,7 +223,7 @@ class _Scan:
             if latest.offset <= offset:
                 self._end(event, node, _NEEDED)
         if self._processes[leader].is_removal_expired or self._has_timed_out(event, leader):
-            self._lasting.setdefault((_STAYS, leader), event.time_us)
+            self._lasting.setdefault((_STAYS, leader), event)
 
     def _has_timed_out(self, commit: Event, leader: int) -> bool:
         """Return whether a leader's own removal has timed out for its client. Whole Kafka shows no more."""
@@ -223,7 +235,9 @@ class _Scan:
     def _on_fatal(self, event: Event, node: int, reason: str) -> None:
         """Only Kafka's exception tells these exits from others in the same state."""
         if (_ADDRESS, node) in self._lasting and _NOT_CAUGHT_UP in reason:
-            self._acts += self._history.on_broker(_ADDRESS, node, event, self._history.following(event, ev.NodeStarted))
+            restart_us = time_of(self._history.following(event, ev.NodeStarted))
+            self._signs.append(Sign(event, _ADDRESS, WHOLE_CLUSTER, events=only(event)))
+            self._signs.append(missing_broker(event, _ADDRESS, node, restart_us))
         process, voters = self._processes[node], self._voters.get(node)
         role = process.role
         # On whole Kafka, the role is the one that the process has found in its quorum-state file.
@@ -238,31 +252,30 @@ class _Scan:
         else:
             return
         history = self._history
-        self._acts.append(Act(event.time_us, flaw, WHOLE_CLUSTER, events=only(event)))
+        self._signs.append(Sign(event, flaw, WHOLE_CLUSTER, events=only(event)))
         for fault in history.all(ev.ServerFault, node=node):
             if 0 <= event.time_us - fault.at_us <= HANDLING_US and any(line in reason for line in fault.lines[1:2]):
-                self._acts.append(Act(fault.time_us, flaw, WHOLE_CLUSTER, events=only(fault)))
+                self._signs.append(Sign(fault, flaw, WHOLE_CLUSTER, events=only(fault)))
         restart = history.following(event, ev.NodeStarted)
-        self._acts += history.on_broker(flaw, node, event, restart)
-        self._acts.append(Act(event.time_us, flaw, QUORUM, time_of(restart), f"broker {node}", rules=_OF_ELECTIONS))
+        self._signs.append(missing_broker(event, flaw, node, time_of(restart)))
+        self._signs.append(Sign(event, flaw, QUORUM, DamageKind.CONTROLLER, time_of(restart)))
 
 
 @finds(_UNREACHED)
-def _unreached_leaders(history: History) -> Iterator[Act]:
+def _unreached_leaders(history: History) -> Iterator[Sign]:
     elections = [one for one in history.all(ev.RaftState) if one.state == LEADER]
     for first, second in pairwise(elections):
         commit = next(history.later(first.index, ev.RaftHighWatermark), None)
         if first.node != second.node or index_of(commit) < second.index or not _has_unknown_address(history, second):
             continue
-        for act in _on_quorum(_UNREACHED, first.node, first.time_us, time_of(commit)):
-            yield act._replace(rules=_rules_without_exit(_UNREACHED))
+        yield Sign(first, _UNREACHED, WHOLE_CLUSTER, DamageKind.CONTROLLER)
         for stop in history.later(first.index, ev.NodeStopped):
             start = history.last(stop.index, ev.NodeStarted, node=stop.node)
             is_starting = (
                 start is not None and index_of(history.registration_after(stop.node, start.index)) > stop.index
             )
             if stop.index < index_of(commit) and stop.node in history.header.brokers and is_starting:
-                yield Act(stop.time_us, _UNREACHED, WHOLE_CLUSTER, events=only(stop))
+                yield Sign(stop, _UNREACHED, WHOLE_CLUSTER, events=only(stop))
 
 
 def _has_unknown_address(history: History, elected: ev.RaftState) -> bool:
@@ -274,23 +287,20 @@ def _has_unknown_address(history: History, elected: ev.RaftState) -> bool:
     return any(voter[:2] == leaders.own[:2] and voter[2] != leaders.own[2] for voter in listed)
 
 
-def _rules_without_exit(flaw: str) -> tuple[str, ...]:
-    """An exit has a trigger of its own, so that a lasting one does not explain every crash."""
-    return tuple(rule for rule in rules_of(flaw) if rule != "NoUnexplainedExit")
+def _at_once(flaw: str, event: Event, rule: str) -> Sign:
+    return Sign(event, flaw, QUORUM, until_us=event.time_us, node=event.node, rules=(rule,))
 
 
-def _at_once(flaw: str, event: Event, rule: str) -> Act:
-    return Act(event.time_us, flaw, QUORUM, event.time_us, node=event.node, rules=(rule,))
-
-
-def _on_quorum(flaw: str, node: int, from_us: int, until_us: int | None) -> list[Act]:
-    """Return a trigger on the quorum, and on all that depends on it."""
+def _lasting_signs(flaw: str, node: int, start: Event, until_us: int) -> list[Sign]:
+    if flaw == _MISSED:  # Only that node counts the wrong voters for a commit.
+        sign = Sign(start, flaw, WHOLE_CLUSTER, DamageKind.METADATA, until_us, rules=_OF_TWO_QUORUMS)
+        return [sign, Sign(start, flaw, QUORUM, node=node, rules=("MajorityReachedHighWatermark",))]
     if flaw == _ADDRESS:  # only an observer is lost
-        own = Act(from_us, flaw, f"broker {node}", until_us, rules=_rules_without_exit(flaw))
-        return [own, own._replace(object=WHOLE_CLUSTER, through=own.object, node=node)]
-    act = Act(from_us, flaw, QUORUM, until_us, rules=LOST_METADATA if flaw == UNSYNCED_START else None)
-    rules = tuple(rule for rule in rules_of(flaw) if rule not in _OF_ANY_LOG)
-    return [act, act._replace(object=WHOLE_CLUSTER, through=QUORUM, rules=tuple({*rules} & {*(act.rules or rules)}))]
+        unaware = Sign(start, flaw, WHOLE_CLUSTER, until_us=until_us, node=node, rules=_OF_OBSERVERS)
+        return [unaware, missing_broker(start, flaw, node, until_us)]
+    return [
+        Sign(start, flaw, WHOLE_CLUSTER, DamageKind.METADATA if flaw in _OF_LOSSES else DamageKind.CONTROLLER, until_us)
+    ]
 
 
 def _is_voter(event: ev.RaftVoters) -> bool:

@@ -2,18 +2,21 @@
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator
-from itertools import groupby
+from copy import deepcopy
+from itertools import combinations, groupby
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.metadata.served_metadata import outdated
 from fencepost.checkers.kafka.specification.settings import normalised
+from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.harness.engines.kafka.evidence.images import Image
-from fencepost.harness.java.kafka_code.part import WHOLE_CLUSTER, Act
 from fencepost.harness.judging.triggers.history import (
     HANDLING_US,
     History,
     SeenMetadataRecord,
+    Sign,
+    early_deletion,
     finds,
     index_of,
     only,
@@ -30,6 +33,8 @@ _OF_DELETIONS = ("NoAckedRecordLost", "RetainedRecordsKept", "OnlyExpiredPrefixD
 _RETENTION = {
     prefix + name for prefix in ("", "log.") for name in ("retention.ms", "retention.bytes", "cleanup.policy")
 }
+#: Each choice among so many stale settings is compared with a snapshot.
+_MOST_STALE = 8
 
 
 class _Stale(NamedTuple):
@@ -53,25 +58,52 @@ class _Stale(NamedTuple):
 
 
 @finds(_DELETED, _REVIVED)
-def _stale_settings(history: History) -> Iterator[Act]:
+def _stale_settings(history: History) -> Iterator[Sign]:
     stale = [*_of_deleted_topics(history), *_revived(history)]
     for one in (one for one in stale if one.is_shown):
-        yield Act(one.start.time_us, one.flaw, WHOLE_CLUSTER, time_of(one.end), node=one.node, rules=_OF_IMAGES)
+        # Whole Kafka shows an image only in a snapshot, whose digest is predicted below.
+        is_proof = one.flaw == _REVIVED or not _has_digests(history)
+        yield Sign(one.start, one.flaw, WHOLE_CLUSTER, None, time_of(one.end), one.node, _OF_IMAGES, is_proof=is_proof)
         raises = history.later(one.start.index, ev.LogStart, node=one.node) if one.name in _RETENTION else ()
         for raised in filter(one.lasts_at, raises):
             topic = topic_of(raised.key)
             is_overridden = one.name.removeprefix("log.") in history.metadata.view.own_settings("topic", topic)
             if one.topic in (None, topic) and not is_overridden:
-                yield Act(raised.time_us, one.flaw, raised.key, rules=_OF_DELETIONS)
+                yield early_deletion(one.flaw, raised)._replace(rules=_OF_DELETIONS)
         for write in _dual_writes(history, one):
-            yield Act(write.time_us, one.flaw, one.topic or "", events=only(write), rules=("WrittenBehind",))
+            yield Sign(write, one.flaw, one.topic or "", events=only(write), rules=("WrittenBehind",))
+    for snapshot in history.all(ev.RaftSnapshotCreated) if _has_digests(history) else ():
+        if snapshot.index in history.cited and _has_stale_settings(history, snapshot, stale):
+            yield Sign(snapshot, _DELETED, WHOLE_CLUSTER, rules=_OF_IMAGES, events=only(snapshot))
     for read in history.all(ev.DescribeConfig):
         if read.type == OK and _shows_only(history, read, [one for one in stale if one.lasts_at(read)]):
-            yield Act(read.time_us, _DELETED, read.key, read.time_us)
+            yield Sign(read, _DELETED, read.key, until_us=read.time_us)
     for described in history.all(ev.BrokerDescribed):
         own = [one for one in stale if one.node == described.node and one.lasts_at(described)]
         for flaw in _explaining(history, described, own):
-            yield Act(described.time_us, flaw, WHOLE_CLUSTER, events=only(described))
+            yield Sign(described, flaw, WHOLE_CLUSTER, events=only(described))
+
+
+def _has_digests(history: History) -> bool:
+    """Return whether the digest of a snapshot can be computed from the committed records."""
+    return history.header.is_tapped and history.header.mode == "kraft"
+
+
+def _has_stale_settings(history: History, snapshot: ev.RaftSnapshotCreated, stale: list[_Stale]) -> bool:
+    """Return whether a snapshot has exactly the committed metadata, and some of its node's stale settings."""
+    commits = history.all(ev.MetadataApplied)
+    log = [record for commit in commits for record in commit.records if record[0] < snapshot.end_offset]
+    written = {
+        (fields["resource_name"], fields["name"], fields["value"]): (offset, kind, fields)
+        for offset, kind, fields in log
+        if kind == "ConfigRecord" and fields["resource_type"] == "topic"
+    }
+    own = {(one.topic, one.name, one.value) for one in stale if one.node == snapshot.node and one.start < snapshot}
+    kept = [record for setting, record in written.items() if setting in own][-_MOST_STALE:]
+    committed = Image().take(log)
+    choices = (some for size in range(len(kept), 0, -1) for some in combinations(kept, size))
+    is_wrong = committed.digest != snapshot.digest
+    return is_wrong and any(deepcopy(committed).take(some).digest == snapshot.digest for some in choices)
 
 
 def _dual_writes(history: History, stale: _Stale) -> Iterator[ev.MetadataApplied]:
@@ -91,7 +123,7 @@ def _dual_writes(history: History, stale: _Stale) -> Iterator[ev.MetadataApplied
 
 
 @finds("ZK-LOST-SETTING")
-def _overwritten_settings(history: History) -> Iterator[Act]:
+def _overwritten_settings(history: History) -> Iterator[Sign]:
     last: dict[tuple[str, str], int] = {}
     records = (one for one in history.records("ConfigRecord") if one.fields["resource_type"] == "topic")
     for (event, topic), together in groupby(records, lambda one: (one.event, one.fields["resource_name"])):
@@ -99,7 +131,7 @@ def _overwritten_settings(history: History) -> Iterator[Act]:
         calls = [one for one in history.earlier(event.index, ev.AlterConfig, key=topic) if one.type == INVOKE]
         asked = {one.name: one.index for one in reversed(calls) if one.name in names}
         if any(last.get((topic, name), -1) > index for own, index in asked.items() for name in names if name != own):
-            yield Act(event.time_us, "ZK-LOST-SETTING", topic)
+            yield Sign(event, "ZK-LOST-SETTING", topic)
         last |= {(topic, name): event.index for name in names}
 
 

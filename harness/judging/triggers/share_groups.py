@@ -2,8 +2,13 @@
 
 from collections.abc import Iterator
 
-from fencepost.harness.java.kafka_code.part import Act
-from fencepost.harness.judging.triggers.history import HANDLING_US, History, finds
+from fencepost.checkers.suite.damage import DamageKind
+from fencepost.harness.judging.triggers.history import (
+    HANDLING_US,
+    History,
+    Sign,
+    finds,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.group_partitions import SHARE_TOPIC, share_partition_key
 from fencepost.histories.partition_names import index_of, key_of, topic_id_of, topic_of
@@ -12,23 +17,24 @@ _LIMIT = "log.retention.bytes"
 
 
 @finds("SHARE-STATE-RETENTION")
-def _states_beyond_retention(history: History) -> Iterator[Act]:
+def _states_beyond_retention(history: History) -> Iterator[Sign]:
     for start in (one for one in history.all(ev.LogStart) if topic_of(one.key) == SHARE_TOPIC):
         limits = (_limit_of(history, start.node, start.time_us - lag_us) for lag_us in (0, HANDLING_US))
         # Retention by size leaves at least its limit. Otherwise the coordinator has pruned its log.
         if any(limit.isdecimal() and int(limit) <= start.file_bytes for limit in limits):
-            stored = dict.fromkeys(_partitions_with_state_in(history, start.key))
-            yield from (Act(start.time_us, "SHARE-STATE-RETENTION", key, through=start.key) for key in stored)
+            for group, key in dict.fromkeys(_with_state_in(history, start.key)):
+                yield Sign(start, "SHARE-STATE-RETENTION", key)
+                yield Sign(start, "SHARE-STATE-RETENTION", group, DamageKind.STORED_STATE, rules=())
 
 
-def _partitions_with_state_in(history: History, state_log: str) -> Iterator[str]:
-    """Yield them by the subscriptions, because a group that loses its state early never fetches a record."""
+def _with_state_in(history: History, state_log: str) -> Iterator[tuple[str, str]]:
+    """Yield each group and partition by the subscriptions. A group that loses its state early fetches nothing."""
     subscriptions = {(poll.key, topic) for poll in history.all(ev.SharePoll) for topic in poll.topics}
     for group, topic in sorted(subscriptions):
         for name in (one for one in history.metadata.updates if topic_of(one) == topic):
             owner = share_partition_key(group, topic_id_of(name), index_of(key_of(name)))
             if history.metadata.view.home(SHARE_TOPIC, owner) == state_log:
-                yield key_of(name)
+                yield group, key_of(name)
 
 
 def _limit_of(history: History, broker: int, time_us: int) -> str:

@@ -1,11 +1,18 @@
 """Finds the triggers of the flaws that end a transaction wrongly in one of its partitions."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import takewhile
 
 from fencepost.checkers.state.transaction_logs import COMPLETED, PREPARED
-from fencepost.harness.java.kafka_code.part import Act
-from fencepost.harness.judging.triggers.history import HANDLING_US, History, finds, index_of, only
+from fencepost.checkers.suite.damage import DamageKind
+from fencepost.harness.judging.triggers.history import (
+    HANDLING_US,
+    History,
+    Sign,
+    finds,
+    index_of,
+    only,
+)
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import key_of
@@ -29,16 +36,20 @@ def _skipped_markers(history: History) -> Iterator[tuple[ev.TxnStateWritten, ev.
                 yield decision, completion, key
 
 
-def _until_next_marker(history: History, flaw: str, decision: ev.TxnStateWritten, key: str) -> Iterator[Act]:
+def _torn(start: Event, flaw: str, subjects: Iterable[str], events: range) -> Iterator[Sign]:
+    """Yield the signs of a transaction that these events end wrongly. subjects: its id and its partitions."""
+    return (Sign(start, flaw, subject, DamageKind.TRANSACTION, events=events) for subject in subjects)
+
+
+def _until_next_marker(history: History, flaw: str, decision: ev.TxnStateWritten, key: str) -> Iterator[Sign]:
     """The records stay open until the producer's next marker. What that decides shows only in the final read."""
     marker = next(_markers(history, decision, key), None)
     events = range(decision.index, index_of(marker) + 1)
-    yield from (act._replace(events=events) for act in history.on_partition(flaw, key, decision))
-    yield Act(decision.time_us, flaw, decision.key, through=key, events=events)
+    return _torn(decision, flaw, (key, decision.key), events)
 
 
 @finds("KAFKA-20734")
-def _leaderless_markers(history: History) -> Iterator[Act]:
+def _leaderless_markers(history: History) -> Iterator[Sign]:
     for decision, completion, key in _skipped_markers(history):
         names = [name for name in history.metadata.updates if key_of(name) == key]
         for update in (update for name in names for update in history.metadata.updates[name]):
@@ -52,15 +63,15 @@ def _leaderless_markers(history: History) -> Iterator[Act]:
 
 
 @finds("KAFKA-20785")
-def _commits_after_aborts(history: History) -> Iterator[Act]:
+def _commits_after_aborts(history: History) -> Iterator[Sign]:
     for response in history.all(ev.TxnResponse):
         state = history.last(response.index, ev.TxnStateWritten, key=response.key)
         if response.error == "INVALID_TXN_STATE" and state is not None and state.state == "CompleteAbort":
-            yield Act(response.time_us, "KAFKA-20785", response.key, events=only(response))
+            yield Sign(response, "KAFKA-20785", response.key, events=only(response))
 
 
 @finds("ZK-SKIPPED-MARKER")
-def _markers_before_metadata(history: History) -> Iterator[Act]:
+def _markers_before_metadata(history: History) -> Iterator[Sign]:
     for decision, completion, key in _skipped_markers(history):
         start = history.last(completion.index, ev.NodeStarted, node=completion.node)
         claim = history.last(completion.index, ev.ControllerClaimed)
@@ -69,7 +80,7 @@ def _markers_before_metadata(history: History) -> Iterator[Act]:
 
 
 @finds("TXN-PARTIAL-LOAD", "KAFKA-18137")
-def _markers_of_unfinished_loads(history: History) -> Iterator[Act]:
+def _markers_of_unfinished_loads(history: History) -> Iterator[Sign]:
     owners = {state.producer_id: state for state in history.all(ev.TxnStateWritten)}
     for append in (one for one in history.all(ev.LogAppend) if one.role == "leader"):
         if not (append.marker and append.producer and (owner := owners.get(append.producer[0]))):
@@ -77,9 +88,7 @@ def _markers_of_unfinished_loads(history: History) -> Iterator[Act]:
         state, epoch = history.last(append.index, ev.TxnStateWritten, key=owner.key), append.marker[1]
         if state and state.state not in PREPARED and _has_not_loaded(history, owner.partition, epoch):
             for flaw in ("TXN-PARTIAL-LOAD", "KAFKA-18137"):
-                acts = history.on_partition(flaw, append.key, append)
-                acts.append(Act(append.time_us, flaw, owner.key, through=append.key))
-                yield from (act._replace(events=only(append)) for act in acts)
+                yield from _torn(append, flaw, (append.key, owner.key), only(append))
 
 
 def _has_not_loaded(history: History, key: str, epoch: int) -> bool:
@@ -90,12 +99,12 @@ def _has_not_loaded(history: History, key: str, epoch: int) -> bool:
 
 
 @finds("TXN-UNREPLICATED-DECISION")
-def _uses_of_unreplicated_states(history: History) -> Iterator[Act]:
+def _uses_of_unreplicated_states(history: History) -> Iterator[Sign]:
     yield from _markers_of_unreplicated_decisions(history)
     yield from _answers_from_unreplicated_states(history)
 
 
-def _markers_of_unreplicated_decisions(history: History) -> Iterator[Act]:
+def _markers_of_unreplicated_decisions(history: History) -> Iterator[Sign]:
     for decision in (one for one in history.all(ev.TxnStateWritten) if one.state in PREPARED):
         committed = index_of(_commit_of(history, decision))
         # A broker that leads again before it has registered loads its log in the same epoch.
@@ -105,19 +114,17 @@ def _markers_of_unreplicated_decisions(history: History) -> Iterator[Act]:
             if not (append and append.marker and append.index < committed):
                 continue
             if append.marker[1] > decision.coordinator_epoch or restarted < append.index:
-                acts = history.on_partition("TXN-UNREPLICATED-DECISION", key, append)
-                acts.append(Act(append.time_us, "TXN-UNREPLICATED-DECISION", decision.key, through=key))
-                yield from (act._replace(events=only(append)) for act in acts)
+                yield from _torn(append, "TXN-UNREPLICATED-DECISION", (key, decision.key), only(append))
 
 
-def _answers_from_unreplicated_states(history: History) -> Iterator[Act]:
+def _answers_from_unreplicated_states(history: History) -> Iterator[Sign]:
     for response in (one for one in history.all(ev.TxnResponse) if one.error is None):
         if (state := history.last(response.index, ev.TxnStateWritten, key=response.key)) is None:
             continue
         load = history.last(response.index, ev.TxnCoordinatorLoaded, node=response.node, key=state.partition)
         if load and state.index < load.index and response.index < index_of(_commit_of(history, state)):
             flaw, rules = "TXN-UNREPLICATED-DECISION", ("TxnResponseIsTrue",)
-            yield Act(response.time_us, flaw, response.key, events=only(response), rules=rules)
+            yield Sign(response, flaw, response.key, events=only(response), rules=rules)
 
 
 def _commit_of(history: History, state: ev.TxnStateWritten) -> Event | None:
@@ -126,7 +133,7 @@ def _commit_of(history: History, state: ev.TxnStateWritten) -> Event | None:
 
 
 @finds("KAFKA-17754")
-def _late_ends(history: History) -> Iterator[Act]:
+def _late_ends(history: History) -> Iterator[Sign]:
     for late in (one for one in history.all(ev.LateRequest) if one.api == "EndTxn"):
         decision = history.following(late, ev.TxnStateWritten, key=late.key)
         if decision is None or decision.why != "end" or decision.transaction_version > 1:
@@ -136,7 +143,7 @@ def _late_ends(history: History) -> Iterator[Act]:
     yield from _late_markers(history)
 
 
-def _late_markers(history: History) -> Iterator[Act]:
+def _late_markers(history: History) -> Iterator[Sign]:
     """A late copy of a marker has the producer's current epoch too. It ends the next transaction in its partition."""
     owners = {state.producer_id: state.key for state in history.all(ev.TxnStateWritten)}
     for late in (one for one in history.all(ev.LateRequest) if one.api == "WriteTxnMarkers"):
@@ -150,9 +157,7 @@ def _late_markers(history: History) -> Iterator[Act]:
             if completion is None or completion.transaction_version > 1:
                 continue
             if (COMPLETED[completion.state], completion.producer_epoch) == (append.marker[0], append.producer[1]):
-                acts = history.on_partition("KAFKA-17754", append.key, append)
-                acts.append(Act(append.time_us, "KAFKA-17754", completion.key, through=append.key))
-                yield from (act._replace(events=only(append)) for act in acts)
+                yield from _torn(append, "KAFKA-17754", (append.key, completion.key), only(append))
 
 
 def _has_own_request(history: History, late: Event, decision: ev.TxnStateWritten) -> bool:
@@ -161,13 +166,11 @@ def _has_own_request(history: History, late: Event, decision: ev.TxnStateWritten
     return any(one.time_us > late.time_us for one in takewhile(lambda one: one.index < decision.index, requests))
 
 
-def _torn_in_two(history: History, decision: ev.TxnStateWritten) -> Iterator[Act]:
+def _torn_in_two(history: History, decision: ev.TxnStateWritten) -> Iterator[Sign]:
     """The rest of the producer's transaction becomes one of its own, which the next decision ends."""
     later = history.later(decision.index, ev.TxnStateWritten, key=decision.key)
     rest = next((one for one in later if one.state in PREPARED), None)
     keys = sorted({*decision.partitions, *(rest.partitions if rest else ())})
     ends = [index_of(next(_markers(history, rest or decision, key), None)) for key in (rest or decision).partitions]
     events = range(decision.index, max(ends, default=decision.index) + 1)
-    yield Act(decision.time_us, "KAFKA-17754", decision.key, events=events)
-    for act in (act for key in keys for act in history.on_partition("KAFKA-17754", key, decision)):
-        yield act._replace(through=decision.key, events=events)
+    return _torn(decision, "KAFKA-17754", (decision.key, *keys), events)

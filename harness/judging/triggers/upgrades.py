@@ -2,13 +2,18 @@
 
 from collections.abc import Iterator
 
-from fencepost.harness.java.kafka_code.part import Act
-from fencepost.harness.judging.triggers.history import History, finds, index_of
+from fencepost.checkers.suite.damage import DamageKind
+from fencepost.harness.judging.triggers.history import (
+    History,
+    Sign,
+    finds,
+    index_of,
+)
 from fencepost.model.configuration.releases import ELR_FEATURE
 
 
 @finds("ELR-ENABLED-OFFLINE")
-def _offline_when_enabled(history: History) -> Iterator[Act]:
+def _offline_when_enabled(history: History) -> Iterator[Sign]:
     levels = (one for one in history.records("FeatureLevelRecord") if one.fields["name"] == ELR_FEATURE)
     for enabling in (one.event for one in levels if one.fields["level"]):
         for name, updates in list(history.metadata.updates.items()):
@@ -18,5 +23,5 @@ def _offline_when_enabled(history: History) -> Iterator[Act]:
             end = history.until(name, enabling.index, lambda later: later.leader >= 0)
             for update in (one for one in updates if enabling.index < one.event.index < index_of(end)):
                 if update.after and not update.after.isr and not update.after.eligible_leader_replicas:
-                    yield from history.on_partition("ELR-ENABLED-OFFLINE", update.key, update.event, end)
+                    yield Sign(update.event, "ELR-ENABLED-OFFLINE", name, DamageKind.PARTITION)
                     break

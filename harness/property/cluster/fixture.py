@@ -21,13 +21,15 @@ from hypothesis import currently_in_test_context
 from hypothesis.errors import HypothesisException
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.core.notes import Note, NoteKind
 from fencepost.checkers.core.plugin_claims import PATCH_WORDS, change_words, plugin_gaps
-from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, is_by_chance
+from fencepost.checkers.core.series import OF_GENERATED_EXAMPLES, Series, damaged_share, is_by_chance
 from fencepost.checkers.core.verdict import VALID, Verdict
 from fencepost.checkers.kafka.run.requested_faults import NO_FAULT_INJECTED, injected_faults
 from fencepost.harness.engines.choice import engine_of
+from fencepost.harness.judging.acceptance import accepted_flaws
 from fencepost.harness.judging.run import Triage, run_with_triage
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults
@@ -42,6 +44,7 @@ from fencepost.harness.property.strategies.operations import check_topics
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.results.analysis.baseline.comparison import BaselineComparison
 from fencepost.harness.results.analysis.baseline.words import more_loss_lines
+from fencepost.harness.results.analysis.flaw_lines import damage_lines
 from fencepost.harness.results.analysis.skips import skipped_faults
 from fencepost.harness.results.runs.header_rows import header_rows
 from fencepost.harness.results.runs.result import RunResult, cluster_of
@@ -69,7 +72,7 @@ _SHOWN, _LINE = 8, 200
 _OF_FILES = ("properties", "topic_config", "profile")
 _ALL_SETTINGS = frozenset(OPTIONS) - {"schedule", "real_kafka"}
 #: The subjects that at least one example of a Hypothesis test must test.
-_FAULTS, _OPERATIONS = "faults", "operations"
+_FAULTS, _OPERATIONS, _UNDAMAGED = "faults", "operations", "undamaged objects"
 _EMPTY = "the generated schedule was empty; allow more examples, or larger ones"
 
 
@@ -98,6 +101,19 @@ class ClusterRun:
         """The text that pytest prints if `assert cluster.run(...)` fails."""
         why = self._rules or self._result.evidence.reasons
         return f"<{self._result.verdict.upper()} run{self._changes}{': ' if why else ''}{'; '.join(why)}>"
+
+    @property
+    def _is_accepted(self) -> bool:
+        return any(gap.kind == GapKind.ACCEPTED_FLAW for gap in self._result.acceptance)
+
+    @property
+    def _counted(self) -> Conclusion:
+        """The verdict for the test. That of an accepted run rests on what has held outside its damage."""
+        if not self._is_accepted:
+            return self._result.conclusion
+        series = Series(by_chance=())
+        series.add("unknown", self._result.acceptance, self._result.claims)
+        return series.conclude()
 
     @property
     def _changes(self) -> str:
@@ -177,7 +193,8 @@ class ClusterRun:
         """Raise ClusterFailure unless the verdict is `valid`. The verdict `unknown` also fails.
 
         A Hypothesis example does not count if no generated fault was injected, or if its operations tested nothing.
-        The test fails if there are too many of those.
+        The test fails if there are too many of those. A run that the marker's `accept` covers passes, unless more than
+        half of its checks fell within damage.
         """
         __tracebackhide__ = True
         if not self._passes():
@@ -192,7 +209,15 @@ class ClusterRun:
         # A gap is a reason why a run without violations is UNKNOWN. These kinds may be bad luck in one example.
         by_chance = [GapKind.IDLE_WORKLOAD, GapKind.IDLE_RULE, *([GapKind.NO_FAULT] if self._is_generated else [])]
         is_set_aside = currently_in_test_context() and not self.rules and is_by_chance(result.gaps, by_chance)
-        if result.verdict != VALID and not is_set_aside:
+        counted = self._counted
+        if self._is_accepted and currently_in_test_context():
+            # An example that fails would be shrunk, so one with too much damage is only left out.
+            is_set_aside = is_by_chance(result.acceptance, by_chance)
+            if is_set_aside and counted.verdict != VALID:
+                defer(_UNDAMAGED, counted.gaps[0].message)
+        if counted.verdict == VALID:
+            note_tested(_UNDAMAGED)
+        elif not is_set_aside:
             # The test fails for this run, so it must not also be blamed for testing nothing.
             self._count(_FAULTS, None)
             self._count(_OPERATIONS, None)
@@ -222,6 +247,9 @@ class ClusterRun:
     def notes(self) -> list[str]:
         """What a valid run did not test, and its losses by design, as the command line prints them."""
         result, faults = self._result, self._result.spec.schedule
+        if self._is_accepted:
+            lines = result.acceptance[0].message, *damage_lines(damaged_share(result.claims))
+            return [f"the run is accepted: {'; '.join(lines)}"]
         if result.verdict != VALID:
             return []
         skipped = skipped_faults(faults, result.events, result.spec.duration_us, True)
@@ -269,6 +297,7 @@ class ClusterRun:
         bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
         sizes = f"{count(len(spec.schedule), 'fault')}, {count(len(spec.workload or ()), 'operation')}"
         return {
+            "unknown": [gap.message for gap in self._counted.gaps] if self._is_accepted else [],
             "run": [f"{spec.mode}, seed {spec.seed}{bugs}, {sizes}"],
         }
 
@@ -299,13 +328,14 @@ class ClusterUnderTest:
 
     spec: the settings that all runs share.
     given: the marker's arguments that a generated case must leave as the spec has them; by default all.
+    accept: the known flaws that do not fail the test, as for `--accept`.
     """
 
-    def __init__(self, spec: RunSpec, given: Iterable[str] = _ALL_SETTINGS) -> None:
+    def __init__(self, spec: RunSpec, given: Iterable[str] = _ALL_SETTINGS, accept: Iterable[str] = ()) -> None:
         # A generated case must not change a cluster that files describe.
         named = frozenset(given)
         has_files = not named.isdisjoint(("cluster_file", "server_properties", "env_file", "zookeeper_properties"))
-        self.settings = ClusterSettings(spec, named.union(SIZES, _OF_FILES) if has_files else named)
+        self.settings = ClusterSettings(spec, named.union(SIZES, _OF_FILES) if has_files else named, tuple(accept))
 
     @property
     def spec(self) -> RunSpec:
@@ -314,7 +344,7 @@ class ClusterUnderTest:
 
     @spec.setter
     def spec(self, spec: RunSpec) -> None:
-        self.settings = ClusterSettings(spec, _ALL_SETTINGS)
+        self.settings = ClusterSettings(spec, _ALL_SETTINGS, self.settings.accept)
 
     def __repr__(self) -> str:
         """The text that Hypothesis prints next to an example."""
@@ -344,7 +374,9 @@ class ClusterUnderTest:
         if seed is not None:
             spec = replace(spec, seed=seed)
         test = context.test if seed is None else f"{context.test} seed{seed}"
-        return handed_to_test(run_for_test(spec, test, isinstance(faults, GeneratedFaults)))
+        return handed_to_test(
+            run_for_test(spec, test, isinstance(faults, GeneratedFaults), accept=self.settings.accept)
+        )
 
     def start(self, topics: Sequence[str] = TOPICS) -> SteppedCluster:
         """Start a cluster that the test drives step by step. Its `finish()` returns the checked run.
@@ -371,7 +403,7 @@ class SteppedCluster(ClusterSteps):
         if self._base.profile == SHORTENED:
             warn(f'{running_test()}: timeouts are a tenth of those in the files; profile="kafka-timeouts" keeps them')
         self._begin_steps("duration" in settings.given, skips_faults=False)
-        self._test = context.test
+        self._test, self._accept = context.test, settings.accept
         self._finished: ClusterRun | None = None
         context.watch(OpenedCluster(self._why_failed))
         context.on_failure.append(self._explain)
@@ -386,7 +418,7 @@ class SteppedCluster(ClusterSteps):
         return self._finished
 
     def _run(self) -> ClusterRun:
-        run = run_for_test(self._spec(self._heal_us), self._test)
+        run = run_for_test(self._spec(self._heal_us), self._test, accept=self._accept)
         self._warn_if_seen_otherwise(run._result.events)
         return run
 
@@ -413,7 +445,7 @@ class SteppedCluster(ClusterSteps):
 def handed_to_test(run: ClusterRun) -> ClusterRun:
     """Warn of a run's notes. If it is not valid, fail the test unless that looks at the verdict."""
     warn_of(run.notes)
-    if run.verdict != VALID:
+    if run.verdict != VALID and run._counted.verdict != VALID:
         context.unread.add(run, run._words, "Add .assert_valid(), or read its .verdict.")
     return run
 
@@ -423,15 +455,20 @@ def running_test() -> str:
     return context.test.partition("::")[2] or "cluster"
 
 
-def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chance: bool = False) -> ClusterRun:
-    """Run a spec with Hypothesis' line tracing turned off."""
+def run_for_test(
+    spec: RunSpec, test: str, expects_faults: bool = False, by_chance: bool = False, accept: Sequence[str] = ()
+) -> ClusterRun:
+    """Run a spec with Hypothesis' line tracing turned off. accept: as the values of `--accept`."""
     # Other examples may reach a plugin's changes. The pytest plugin fails the test at its end if none has.
     has_other_examples = currently_in_test_context() and context.examples is not None
     has_code = bool(spec.plugins) or spec.has_patch
     is_one_of_many = has_code and (has_other_examples or _has_tested_changes(spec))
     with untraced():
-        if not spec.abilities.is_costly or spec.has_patch or is_shown():
-            result = run_with_triage(spec, Triage() if is_shown() else None, is_one_of_many=is_one_of_many)
+        if not spec.abilities.is_costly or spec.has_patch or accept or is_shown():
+            triage = Triage(accepted_flaws(accept, spec)) if accept or is_shown() else None
+            result = run_with_triage(
+                spec, triage, is_one_of_many=is_one_of_many, is_in_series=currently_in_test_context()
+            )
         else:  # only a run that the user will see is worth its repetition in a fresh JVM
             result = engine_of(spec).perform(spec, is_one_of_many=is_one_of_many).concluded()
     for subject, gap in plugin_gaps(result.claims).items():
@@ -441,14 +478,15 @@ def run_for_test(spec: RunSpec, test: str, expects_faults: bool = False, by_chan
             context.unmatched.setdefault(subject, f"UNKNOWN: {gap.message}")
     for line in more_loss_lines(BaselineComparison.of(spec.seed, result.figures)):
         warn(line)  # no note, because Hypothesis shows only the notes that all examples have
-    note_run(result.verdict, result.claims, header_rows(cluster_of(result)))
+    checked = ClusterRun(result, test, expects_faults, by_chance)
+    note_run(checked._counted.verdict, checked._counted.claims, header_rows(cluster_of(result)))
     for claim in result.claims:
         if claim.kind == ClaimKind.USER_RULE:
             if idle := [gap.message for gap in claim.gaps if gap.kind == GapKind.IDLE_RULE]:
                 defer(claim.id, idle[0])
             else:
                 note_tested(claim.id)
-    return ClusterRun(result, test, expects_faults, by_chance)
+    return checked
 
 
 def _has_tested_changes(spec: RunSpec) -> bool:

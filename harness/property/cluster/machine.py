@@ -36,7 +36,7 @@ from fencepost.checkers.kafka.run.requested_faults import injected_faults
 from fencepost.harness.judging.run import injects_no_fault
 from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRun, run_for_test
 from fencepost.harness.property.cluster.machine_settings import settings_of
-from fencepost.harness.property.cluster.marker import FROM_FILES, OPTIONS, specs_of
+from fencepost.harness.property.cluster.marker import FROM_FILES, OPTIONS, accept_in, specs_of
 from fencepost.harness.property.cluster.run_spec import expect_workload, note_cluster
 from fencepost.harness.property.cluster.steps import ClusterSteps
 from fencepost.harness.property.context import OpenedCluster, context
@@ -98,7 +98,7 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
 
     mode, brokers, controllers, zookeepers, clients, bug, properties, topic_config, profile, workload, kafka_version:
         as for the `fencepost` marker. They override the module's marker; that of a test or a class overrides them.
-    strict, plugin, user_rules, as_released: likewise.
+    strict, plugin, user_rules, as_released, accept: likewise.
     duration: the shortest fault period. By default it ends with the last step, or with the last generated fault.
     seed: the seed of all choices that Hypothesis does not make; `--fencepost-seed` overrides it.
     topics: the topics, each with two partitions.
@@ -118,6 +118,7 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
     profile: str = "campaign"
     kafka_version: str | None = None
     as_released: bool = False
+    accept: str | Sequence[str] | None = None
     strict: bool = False
     user_rules: Sequence[UserRule | str | Path] = ()
     plugin: str | Path | Sequence[str | Path] = ()
@@ -133,6 +134,7 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
         if refused := [one for one in (*FROM_FILES, "real_kafka") if one in given]:
             raise InputError(f"{name}: a state machine takes no {refused[0]}; use the fixture `cluster`")
         self._base, *others = specs_of(given, context.seed, name)
+        self._accept = accept_in(given)
         if others:
             raise InputError(
                 f"{name}: a state machine is one test, and cannot have {len(others) + 1} seeds; set its seed"
@@ -227,7 +229,7 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
         spec = self._spec(self._heal_us)
         test = context.test.removesuffix("::runTest") or type(self).__module__
         name = f"{test}::{type(self).__name__}[seed{spec.seed}]"
-        run = run_for_test(spec, name, callable(self.inject), by_chance=True)
+        run = run_for_test(spec, name, callable(self.inject), by_chance=True, accept=self._accept)
         self._warn_if_seen_otherwise(run.result.events)
         return run
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.java.kafka_code.choice import is_version
+from fencepost.harness.judging.acceptance import accepted_flaws
 from fencepost.harness.property.cluster.run_arguments import TYPES, option_value, with_argument_names
 from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import DURATION, QUORUMS, SHAPE
@@ -68,6 +69,7 @@ class _Arguments:
     kafka_parts: str | Sequence[str] | None = None
     real_kafka: str | bool | None = None
     refactoring: bool = False
+    accept: str | Sequence[str] | None = None
 
 
 #: The marker's arguments and their defaults. `ClusterMachine` has them as attributes.
@@ -106,9 +108,21 @@ def specs_of(options: Mapping[str, Any], only_seed: int | None, where: str) -> l
         if name in options and options[name] in (None, "", (), [], {}):
             raise InputError(f"{where}: {name}={options[name]!r}: names no file or value; give one, or take it out")
     if options.keys().isdisjoint(FROM_FILES) and given.real_kafka is not True:
-        return [_spec(given, seed, where) for seed in seeds]
-    has_seed = only_seed is not None or "seeds" in options
-    return [_spec_as_in_run(given, options, seed if has_seed else None, where) for seed in seeds]
+        specs = [_spec(given, seed, where) for seed in seeds]
+    else:
+        has_seed = only_seed is not None or "seeds" in options
+        specs = [_spec_as_in_run(given, options, seed if has_seed else None, where) for seed in seeds]
+    try:
+        accepted_flaws(accept_in(options), specs[0])
+    except InputError as error:
+        words = str(error).replace("--accept", "accept").replace("--as-released", "as_released=True")
+        raise InputError(f"{where}: {words}") from None
+    return specs
+
+
+def accept_in(options: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the ids of the flaws that the marker's arguments accept, or `known`."""
+    return tuple(map(str, as_tuple(options.get("accept"))))
 
 
 def _for_whole_kafka(given: _Arguments, named: Collection[str], where: str) -> _Arguments:

@@ -42,8 +42,8 @@ _REMEMBERED_RUNS = 30
 class WholeKafkaCluster(ClusterUnderTest):
     """A cluster of one release of Kafka that a test can run any number of times."""
 
-    def __init__(self, spec: RunSpec, given: Iterable[str]) -> None:
-        super().__init__(spec, given)
+    def __init__(self, spec: RunSpec, given: Iterable[str], accept: Iterable[str] = ()) -> None:
+        super().__init__(spec, given, accept)
         #: Hypothesis repeats many examples, and each run takes seconds.
         self._recent: deque[tuple[RunSpec, ClusterRun]] = deque(maxlen=_REMEMBERED_RUNS)
 
@@ -71,10 +71,10 @@ class WholeKafkaCluster(ClusterUnderTest):
         test = context.test if seed is None else f"{context.test} seed{seed}"
         run = None if is_shown() else next((known for given, known in self._recent if given == spec), None)
         if run is None:
-            run = run_for_test(spec, test, isinstance(faults, GeneratedFaults))
+            run = run_for_test(spec, test, isinstance(faults, GeneratedFaults), accept=self.settings.accept)
             self._recent.appendleft((spec, run))
         else:
-            note_run(run._result.verdict, run._result.claims)
+            note_run(run._counted.verdict, run._counted.claims)
         return handed_to_test(run)
 
     def _spec_of(

@@ -172,12 +172,13 @@ def fencepost_cluster() -> ClusterUnderTest:
 
 def _cluster_of(spec: RunSpec, given: dict[str, Any]) -> ClusterUnderTest:
     from fencepost.harness.property.cluster.fixture import ClusterUnderTest
+    from fencepost.harness.property.cluster.marker import accept_in
 
     if "real_kafka" not in given:
-        return ClusterUnderTest(spec, given.keys())
+        return ClusterUnderTest(spec, given.keys(), accept_in(given))
     from fencepost.harness.property.cluster.whole_kafka import WholeKafkaCluster
 
-    return WholeKafkaCluster(spec, given.keys())
+    return WholeKafkaCluster(spec, given.keys(), accept_in(given))
 
 
 @pytest.fixture

@@ -9,18 +9,33 @@ from fencepost.histories.text.plurals import count
 
 
 def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
-    """Return a line for the rules that no known flaw of Kafka explains, then one for each flaw that does."""
-    traced = [violation for violation in violations if violation.flaws is not None]
-    explained = {violation.rule for violation in traced if violation.flaws}
+    """Return a line for the new violations, then those for each setting, and then those for each known flaw."""
+    traced = [violation for violation in violations if violation.flaws is not None or violation.after]
+    new = [violation for violation in traced if not (violation.known_flaws or violation.setting)]
+    others = {violation.rule for violation in traced if violation.known_flaws or violation.setting}
     unexplained = dict.fromkeys(
-        f"{one.rule} on {one.key}" if one.rule in explained and one.key else one.rule for one in traced if not one.flaws
+        f"{one.rule} on {one.key}" if one.rule in others and one.key else one.rule for one in new
     )
     lines = [f"no known flaw of this release explains {joined(unexplained)}"] if unexplained else []
+    for name in dict.fromkeys(flaw for violation in new for flaw in violation.may_be or ()):
+        words = _subjects_words([violation for violation in new if name in (violation.may_be or ())])
+        lines.append(f"{words} may be {name}, but the history shows only its occasion")
+    for setting in dict.fromkeys(violation.setting for violation in traced if violation.setting):
+        words = _subjects_words([violation for violation in traced if violation.setting == setting])
+        lines.append(f"none: your setting, {setting}, has caused {words}")
     flaws = {flaw["id"]: flaw for violation in traced for flaw in violation.flaws or ()}
     for name, flaw in flaws.items():
-        own = [one for one in traced if flaw in (one.flaws or ())]
+        own = [violation for violation in traced if flaw in (violation.flaws or ())]
         lines.append(f"{name} explains {_subjects_words(own)}. {flaw['summary']}")
+    for after in dict.fromkeys(tuple(violation.after) for violation in traced if violation.after):
+        words = _subjects_words([violation for violation in traced if tuple(violation.after or ()) == after])
+        lines.append(f"not judged, after {joined(after)}: {words}")
     return lines
+
+
+def damage_lines(share: float) -> list[str]:
+    """Return a line on the share of the checks that fell within damage, if any did."""
+    return [f"{'under 1%' if share < 0.01 else f'{share:.0%}'} of the checks fell within damage"] if share else []
 
 
 def _subjects_words(violations: Sequence[ReportedViolation]) -> str:

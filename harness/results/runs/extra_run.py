@@ -27,7 +27,8 @@ class ExtraRun:
     violations, counts: the first few violations of each rule, and the number of all.
     compared: the rules that were checked.
     acted: the flaws whose code has made a difference.
-    triggered: the flaws of Kafka's own code whose triggers precede the violations of a subject.
+    flaws: in the baseline of a patch, the known flaws that explain a violation.
+    is_idle: its workload has tested nothing.
     differs: its history lacks an event of the examined run.
     measures: those of a baseline.
     """
@@ -40,7 +41,8 @@ class ExtraRun:
     counts: Mapping[str, int] = field(default_factory=dict)
     compared: frozenset[str] = frozenset()
     acted: tuple[str, ...] = ()
-    triggered: Mapping[Subject, tuple[str, ...]] = field(default_factory=dict)
+    flaws: frozenset[str] = frozenset()
+    is_idle: bool = False
     differs: bool = True
     measures: Mapping[Measure, int] = field(default_factory=dict)
 

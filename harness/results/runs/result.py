@@ -16,6 +16,7 @@ from fencepost.checkers.core.findings import Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.verdict import VALID, Verdict, verdict_word
 from fencepost.checkers.suite.checker_set import run_checkers
+from fencepost.checkers.suite.damage import Account
 from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.results.analysis.coverage import Coverage, coverage
 from fencepost.harness.results.analysis.outages.totals import OutageStats
@@ -85,6 +86,7 @@ class RunResult:
     inherited: with a patch, each (rule, key) that broke before its first difference, and breaks in its baseline too.
     flaws_by_subject: the flaws behind each (rule, key) that was traced; empty if none explains it, and None if open.
     acceptance: what a campaign or a test counts in place of a failure that `--accept` covers, or may cover.
+    account: the damage that known flaws, losses by design and settings have done, and which violations lie within it.
     logs: what each real server has logged, and its threads, by the names of their files.
     fingerprint: identifies the code that has decided a run of whole Kafka.
     """
@@ -116,7 +118,8 @@ class RunResult:
     inherited: set[Subject] = field(default_factory=set)
     logs: dict[str, str] = field(default_factory=dict, repr=False)
     fingerprint: str | None = None
-    acceptance: Gap | None = None
+    acceptance: Sequence[Gap] = ()
+    account: Account = field(default_factory=Account, repr=False)
     _extra_runs: list[ExtraRun] = field(default_factory=list, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:

@@ -10,6 +10,7 @@ from fencepost.checkers.core.conclusion import Conclusion
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.rule import Layer
 from fencepost.checkers.core.verdict import INVALID
+from fencepost.checkers.suite.damage import Relation, Standing
 from fencepost.checkers.suite.layers import layer_of
 from fencepost.harness.java.kafka_code.choice import kafka_code_in
 from fencepost.harness.java.kafka_code.findings import CodeFindings
@@ -241,7 +242,17 @@ def add_known_causes(violations: Sequence[ReportedViolation], result: RunResult)
     """Attach to each violation of a result what extra runs have shown: its flaws, and its like in the baseline."""
     spec, header = result.spec, result.header
     for violation in violations:
-        if (flaws := result.flaws_by_subject.get(violation.subject)) is not None:
+        flaws = result.flaws_by_subject.get(violation.subject)
+        match result.account.standings.get(violation.identity) if result.flaws_by_subject else None:
+            case Standing(Relation.EXPLAINED, causes):
+                flaws = causes
+            case Standing(Relation.AFTER, causes):
+                flaws, violation.after = None, causes
+            case Standing(Relation.MAY_BE, causes) if not flaws:
+                violation.may_be = causes
+            case Standing(Relation.SETTING, causes):
+                flaws, violation.setting = (), causes[0]
+        if flaws is not None:
             release = header.release if header.is_real_kafka and header.release else exact_release(spec)
             violation.flaws = [_flaw_in(flaw, release, header.upgrade_to, spec.mode).to_data() for flaw in flaws]
         violation.without_change = result.rules_without_change

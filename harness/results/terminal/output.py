@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from fencepost.checkers.core.claims import Claim, ClaimKind, Count
 from fencepost.checkers.core.plugin_claims import patch_lines, waived_words
 from fencepost.checkers.core.rule import ENSEMBLE
+from fencepost.checkers.core.series import damaged_share
 from fencepost.checkers.core.verdict import Verdict
 from fencepost.checkers.kafka.recovery.liveness import LEADER_ELECTED
 from fencepost.checkers.policy.causes import MAJORITY_LOST
@@ -21,6 +22,7 @@ from fencepost.harness.results.analysis.baseline.patch import finding_rows
 from fencepost.harness.results.analysis.baseline.words import waiver_advice
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.analysis.fault_effects import FaultEffect, target_hints
+from fencepost.harness.results.analysis.flaw_lines import damage_lines
 from fencepost.harness.results.analysis.outages.totals import (
     Downtime,
     OutageStats,
@@ -374,6 +376,7 @@ def _add_findings(screen: Screen, report: RunReport, asked: Collection[ClaimKind
         if screen.verbose or position == 0:
             add_explanation(screen, violation)
     add_flaws(screen, violations)
+    screen.listed("damage", damage_lines(damaged_share(claims)))
     screen.listed("worse", list(report.baseline.much_worse.values()), style="yellow")
     if worse := _comparisons(claims):
         screen.listed("waive", [waiver_advice(worse, bool(report.plugins))])

@@ -13,16 +13,18 @@ from fencepost.harness.results.violations.reported import ReportedViolation
 def lowest_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolation]:
     """Order violations by their layer, but begin with those that nothing known explains.
 
+    Those that a setting permits follow, then the known ones, and last those that are not judged because of damage.
     Known are a flaw of Kafka, a bug of a client library, and the same violation in the baseline of a change or a patch.
     """
     violations = list(violations)
     known = {
-        one.subject
-        for one in violations
-        if one.flaws or one.client_bug or (one.in_baseline is not None and one.in_baseline.key == one.key)
+        one.subject for one in violations if one.client_bug or (one.in_baseline and one.in_baseline.key == one.key)
     }
-    new = [violation for violation in violations if violation.subject not in known]
-    return _by_layer(new) + _by_layer(violation for violation in violations if violation.subject in known)
+    groups: list[list[ReportedViolation]] = [[], [], [], []]
+    for violation in violations:
+        is_known = violation.flaws or violation.subject in known
+        groups[3 if violation.after else 2 if is_known else 1 if violation.setting else 0].append(violation)
+    return [violation for group in groups for violation in _by_layer(group)]
 
 
 def _by_layer(violations: Iterable[ReportedViolation]) -> list[ReportedViolation]:

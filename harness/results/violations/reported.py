@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, Self
 
 from fencepost.checkers.core.details import NO_DETAILS, Details
-from fencepost.checkers.core.findings import Result, Violation
+from fencepost.checkers.core.findings import Result, Violation, ViolationId
 from fencepost.harness.java.kafka_code.findings import CodeFindings
 from fencepost.harness.results.violations.explanation import Explanation, ExplanationStep, StoryLine
 from fencepost.model.bugs.released import FlawData
@@ -44,6 +44,9 @@ class ReportedViolation:
     because: the explanation as plain lines, if an early release stored the violation without steps.
     faults: on real servers, the faults that were in force.
     flaws: in a run as released, the known flaws that cause the violation. Empty if none does, None if not traced.
+    after: the known flaws within whose damage it lies. It is not judged, and `flaws` is None.
+    may_be: the known flaws of which the history shows only the occasion.
+    setting: the user's setting that permits it, as `name=value`.
     without_change: with a plugin's change, the rules that the same run breaks without the change.
     in_baseline: if the baseline of a change or a patch breaks this rule too, the most similar violation there.
     kafka_findings: with Kafka's own code, those of its run.
@@ -74,6 +77,9 @@ class ReportedViolation:
     logged: Sequence[str] | None = None
     output: Sequence[str] | None = None
     requests: Sequence[Mapping[str, Any]] | None = None
+    after: Sequence[str] | None = None
+    may_be: Sequence[str] | None = None
+    setting: str | None = None
     #: The JSON that it was read from, which may have the fields of another release. `replace` drops it.
     _stored: dict[str, Any] | None = field(default=None, init=False, compare=False, repr=False)
 
@@ -81,6 +87,16 @@ class ReportedViolation:
     def subject(self) -> Subject:
         """Its rule and its object. The violations of one subject have one cause."""
         return self.rule, self.key
+
+    @property
+    def identity(self) -> ViolationId:
+        """As that of its `Violation`."""
+        return self.rule, self.key, self.node, self.time_us, tuple(self.events)
+
+    @property
+    def known_flaws(self) -> tuple[str, ...]:
+        """The ids of the flaws that explain it, or within whose damage it lies."""
+        return tuple(self.after or (flaw["id"] for flaw in self.flaws or ()))
 
     @property
     def lacks_details(self) -> bool:
@@ -122,6 +138,9 @@ class ReportedViolation:
             **self.explanation.to_data(),
             **_present(faults=self.faults, flaws=self.flaws, without_change=self.without_change),
         }
+        data |= _present(after=self.after, may_be=self.may_be)
+        if self.setting is not None:
+            data["setting"] = self.setting
         if self.in_baseline is not None:
             data["in_baseline"] = self.in_baseline._asdict()
         if self.kafka_findings is not None:
@@ -158,6 +177,9 @@ class ReportedViolation:
             logged=data.get("logged"),
             output=data.get("output"),
             requests=data.get("requests"),
+            after=data.get("after"),
+            may_be=data.get("may_be"),
+            setting=data.get("setting"),
         )
         violation._stored = data
         return violation
@@ -195,6 +217,12 @@ def earliest_first(results: Iterable[Result]) -> list[tuple[str, Violation]]:
     """Return each violation with the name of its checker, in the order of a report."""
     violations = [(result.checker, violation) for result in results for violation in result.violations]
     return sorted(violations, key=lambda entry: (entry[1].time_us, entry[1].rule))
+
+
+def every_violation(results: Iterable[Result]) -> list[Violation]:
+    """Return all violations, also those beyond the first few of their rule. The earliest comes first."""
+    violations = [violation for result in results for violation in (*result.violations, *result.unlisted)]
+    return sorted(violations, key=lambda violation: violation.time_us)
 
 
 def subjects_of(results: Iterable[Result]) -> list[Subject]:

@@ -90,7 +90,9 @@ class CaseRun:
         spec = spec if self.fault is None else spec.with_schedule([*spec.schedule, self.fault])
         run = CheckedExecution(spec, self.config.sought if self.config.search_only else None, is_search=True)
         position = 0 if self.fault is None else 1  # The case without a fault comes first.
-        result = judge(run, position, triage=Triage(self.config.accepted, earlier=self.earlier_flaws))
+        result = judge(
+            run, position, triage=Triage(self.config.accepted, earlier=self.earlier_flaws), is_in_series=True
+        )
         outcome = self._concluded(run, result)
         if copied is not None and not policy.stores(outcome):
             why = "a copy of the run did not pass, and its replay took another course"

@@ -11,7 +11,7 @@ from suite.command_line import Command, in_process
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.series import OF_GENERATED_FAULTS, Series
 from fencepost.harness.cli.commands.campaign.broken_rules import doubtful_runs
-from fencepost.harness.judging import acceptance, attribution
+from fencepost.harness.judging import acceptance, examination
 from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
 from fencepost.harness.judging.attribution import name_flaws
 from fencepost.harness.judging.run import run
@@ -36,7 +36,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 @pytest.fixture
 def _without_triggers(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(attribution, "flaws_in_run", lambda _: [])
+    monkeypatch.setattr(examination, "flaws_to_recognise", lambda _: [])
 
 
 def flawed(bug_id: str, release: str = "4.4") -> RunSpec:
@@ -46,7 +46,7 @@ def flawed(bug_id: str, release: str = "4.4") -> RunSpec:
 def is_accepted(spec: RunSpec, *names: str) -> bool:
     name_flaws(result := run(spec))
     assert result.verdict == "invalid"
-    return acceptance_of(result, accepted_flaws(names, spec)) is not None
+    return bool(acceptance_of(result, accepted_flaws(names, spec)))
 
 
 def test_the_summary_begins_with_the_harm_and_lists_every_rule(fencepost: Command) -> None:
@@ -67,10 +67,11 @@ def test_the_summary_begins_with_the_harm_and_lists_every_rule(fencepost: Comman
     assert titles[0] == "NoAckedRecordLost (guarantee; ELR-REMOVED-REPLICA)"
 
 
-def test_a_campaign_in_which_every_run_is_accepted_is_unknown(fencepost: Command) -> None:
+def test_an_accepted_run_counts_for_what_lies_outside_its_damage(fencepost: Command) -> None:
     code, out, _ = fencepost(*_LOSS, *_ONE_JOB, "--accept", "known", "--json")
     broken = json.loads(out)["broken"]
-    assert (code, broken["harmed"], broken["accepted"]) == (2, 1, 1)
+    assert (code, broken["harmed"], broken["accepted"]) == (0, 1, 1)
+    assert 0 < broken["within_damage"] <= 0.5
     assert (broken["rules"][0]["rule"], broken["rules"][0]["accepted"]) == ("NoAckedRecordLost", True)
 
 
@@ -119,11 +120,10 @@ def test_a_bug_that_breaks_the_rule_of_a_flaw_is_not_accepted() -> None:
     assert not is_accepted(as_released(bug_reproduction("KAFKA-13959").run), "known")
 
 
-def test_accepted_runs_do_not_count_against_the_limit_but_one_run_must_pass() -> None:
+def test_accepted_runs_do_not_count_against_the_limit() -> None:
     series = Series(OF_GENERATED_FAULTS)
     for _ in range(9):
         series.add("unknown", [Gap(GapKind.ACCEPTED_FLAW, "accepted")])
-    assert [gap.kind for gap in series.gaps] == [GapKind.NOT_CHECKED]
     series.add("valid")
     assert series.gaps == []
     for _ in range(31):

@@ -15,7 +15,7 @@ from fencepost import RunResult, RunSpec, run
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.engines.model import checked_execution, engine
 from fencepost.harness.engines.model.checked_execution import CheckedExecution
-from fencepost.harness.judging import attribution
+from fencepost.harness.judging import examination
 from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
 from fencepost.harness.judging.attribution import name_flaws
 from fencepost.harness.judging.explanation import explain
@@ -133,7 +133,7 @@ def test_a_failure_repeats_only_its_own_run_and_keeps_no_other_history(monkeypat
     spec = Execution(stuck().with_plugins(["mine.py"])).spec
     name_flaws(result := run(spec, is_one_of_many=True))
     explain(result)
-    assert acceptance_of(result, accepted_flaws(["known"], spec)).kind is GapKind.ACCEPTED_FLAW
+    assert acceptance_of(result, accepted_flaws(["known"], spec))[-1].kind is GapKind.ACCEPTED_FLAW
     own, *others = Counter(specs).values()
     assert (own, set(others)) == (2, {1})
     gc.collect()
@@ -142,12 +142,12 @@ def test_a_failure_repeats_only_its_own_run_and_keeps_no_other_history(monkeypat
 
 @pytest.mark.slow
 def test_a_crash_of_the_repaired_model_leaves_the_cause_open(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(attribution, "flaws_in_run", lambda _: [])
+    monkeypatch.setattr(examination, "flaws_to_recognise", lambda _: [])
     result = run(stuck())
     with Edit("controller.partition_change:PartitionChangeBuilder._complete_reassignment", "", "1 / 0").applied():
         name_flaws(result)
     assert (result.flaws_by_subject, result.flaws_by_rule) == ({(ENDS, "orders-0"): None}, {})
-    assert acceptance_of(result, [STUCK]) is None
+    assert not acceptance_of(result, [STUCK])
 
 
 @pytest.mark.slow
@@ -161,7 +161,7 @@ def test_a_flaw_explains_only_its_own_violation_and_the_other_leads(topic: str) 
     with Edit("controller.partition_change:PartitionChangeBuilder._complete_reassignment", "", never_ends).applied():
         name_flaws(result := run(spec))
         explain(result)
-        assert acceptance_of(result, accepted_flaws(["known"], spec)) is None
+        assert not acceptance_of(result, accepted_flaws(["known"], spec))
         campaign = in_campaign(spec)
     assert result.flaws_by_subject == {(ENDS, "orders-0"): (STUCK,), (ENDS, f"{topic}-0"): ()}
     assert result.flaws_by_rule == {ENDS: ()}
@@ -193,13 +193,13 @@ def test_a_recognised_flaw_covers_its_rule_on_no_other_object() -> None:
     spec = bug_reproduction(late).run_without_bug
     properties = dict(all_entries()[late].kafka_config) | spec.properties
     name_flaws(result := run(replace(spec, properties=properties, flaws=())))
-    assert acceptance_of(result, [late]).kind is GapKind.ACCEPTED_FLAW
+    assert acceptance_of(result, [late])[-1].kind is GapKind.ACCEPTED_FLAW
     checker = next(one for one in result.results if one.violations)
     checker.violations.append(other := replace(checker.violations[0], key="other-0", flaw=""))
     result.flaws_by_subject, result.flaws_by_rule = {}, {}
     name_flaws(result)
     assert result.flaws_by_subject[other.rule, other.key] == ()
-    assert acceptance_of(result, [late]) is None
+    assert not acceptance_of(result, [late])
 
 
 @pytest.mark.slow

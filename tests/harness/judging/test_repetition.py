@@ -5,6 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from fencepost.checkers.core.findings import Result, Violation
+from fencepost.checkers.suite.damage import Account
 from fencepost.harness.engines.engine import Repetition
 from fencepost.harness.judging.questions import determinism
 from fencepost.harness.spec.run_spec import RunSpec
@@ -26,16 +27,15 @@ KNOWN, NEW = "TxnAtomicity", "NoAckedRecordLost"
     ],
 )
 def test_a_warm_run_is_repeated_in_the_sample_and_for_a_new_rule(
-    monkeypatch: pytest.MonkeyPatch,
     is_warm: bool,
     seed: int,
     broken: list[str],
     confirmed: list[str],
     is_repeated: bool,
 ) -> None:
-    monkeypatch.setattr(determinism, "triggered_flaws", lambda *_: {(KNOWN, "t-0"): ("KAFKA-20734",)})
     results = [Result("checker", violations=[Violation(rule, "", (), 1, None, "t-0") for rule in broken])]
     run = Mock(spec=["is_finished"], performed=Mock(is_warm=is_warm), results=results, header=Header(), events=())
+    run.account = Account(flaws_by_subject={(KNOWN, "t-0"): ("KAFKA-20734",)})
     run.spec = RunSpec(seed).on_whole_kafka("4.4.0")
     extra_runs = Mock(repeat=Mock(return_value=(Mock(index=7), Repetition(()))))
     determinism.ask_about_determinism(run, extra_runs, 0, confirmed)

@@ -315,7 +315,7 @@ def test_progress_shows_how_many_runs_are_done_and_failed(config):
     accepted = Campaign(config)
     accepted.series.add("unknown", [Gap(GapKind.ACCEPTED_FLAW, "it fails only because of a known flaw")])
     show(accepted)
-    assert watch.said[4] == "not counted 1"
+    assert watch.said[4] == "accepted 1"
 
 
 def test_a_seed_that_was_not_stored_is_run_again_with_the_options_of_its_campaign(config):

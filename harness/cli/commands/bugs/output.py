@@ -35,7 +35,7 @@ def bug_data(bug: KnownBug, reproduction: BugReproduction | None) -> dict[str, A
         **{name: listed_data(bug)[name] for name in ("releases", "on_zookeeper", "evidence", "harm", "workaround")},
         "symptom": bug.symptom,
         "trigger": reproduction and reproduction.trigger,
-        "recognised_by": bug.trigger and bug.trigger.statement,
+        "recognised_by": bug.trigger or None,
         "fix": reproduction and reproduction.fix,
         "guards": [guard._asdict() for guard in guards_of(bug)],
         "settings": dict(bug.consumer_config + bug.kafka_config),

@@ -7,7 +7,7 @@ from fencepost.checkers.core.rule import GUARANTEE
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.terminal.screen import Screen, Shown
 from fencepost.harness.runtime.text.words import joined
-from fencepost.harness.search.broken_rules import Breach
+from fencepost.harness.search.broken_rules import Breach, FailureCause
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.histories.text.plurals import count
@@ -35,11 +35,16 @@ def cause_words(breach: Breach) -> str:
     """Return the flaws behind a broken rule as released, and whether `--accept` covers its runs."""
     if breach.outcome.is_accepted and not breach.flaw_ids:
         return "the baseline breaks it too, accepted"
-    if breach.violation.flaws is None:
+    violation, accepted = breach.violation, ", accepted" if breach.outcome.is_accepted else ""
+    if violation.after:
+        return f"not judged, after {joined(violation.after)}"
+    if violation.setting:
+        return f"your setting, {violation.setting}"
+    if violation.may_be:
+        return f"may be {joined(violation.may_be)}"
+    if violation.flaws is None:
         return "not traced"
-    return (joined(breach.flaw_ids) if breach.flaw_ids else "no known flaw") + (
-        ", accepted" if breach.outcome.is_accepted else ""
-    )
+    return (joined(breach.flaw_ids) if breach.flaw_ids else "no known flaw") + accepted
 
 
 def _runs_words(breach: Breach) -> str:
@@ -48,23 +53,23 @@ def _runs_words(breach: Breach) -> str:
 
 
 def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: ReplayOf) -> None:
-    """Add every broken rule with a seed: first those without a known flaw, and then those of each flaw."""
-    groups = campaign.broken.by_flaw()
+    """Add every broken rule with a seed: first the new ones, then those of each setting, and of each known flaw."""
+    groups = campaign.broken.by_cause()
     breaches = [breach for group in groups.values() for breach in group]
-    for flaws, group in groups.items():
-        screen.heading(_group_words(campaign, flaws, group), style="bold", hang=2)
+    for cause, group in groups.items():
+        screen.heading(_group_words(campaign, cause, group), style="bold", hang=2)
         for breach in group:
-            is_open = breach.violation.flaws is None
+            is_open = breach.violation.flaws is None or breach.violation.may_be
             is_plain = not (is_open or breach.outcome.is_accepted)  # the heading says it all
-            remark = "" if is_plain else " (accepted)" if flaws else f" ({cause_words(breach)})"
+            remark = "" if is_plain else " (accepted)" if breach.violation.flaws else f" ({cause_words(breach)})"
             screen.heading((f"  {breach.violation.rule}", "bold"), f" {_runs_words(breach)}{remark}", hang=4)
             # One run often breaks several rules. Its worst says what happened.
             is_worst = breach is next(one for one in breaches if one.outcome is breach.outcome)
-            shown = Shown.ALWAYS if is_worst and (breach.kind is GUARANTEE or not flaws) else Shown.VERBOSE
+            shown = Shown.ALWAYS if is_worst and (breach.kind is GUARANTEE or not cause.flaws) else Shown.VERBOSE
             screen.heading(f"    {plain_message(breach.violation.message)}", hang=4, shown=shown)
             screen.command("replay", replay_of(breach.outcome), shown)
     if doubtful := doubtful_runs(campaign):
-        why = "nothing showed that accepted flaws are the only cause, or a check was incomplete"
+        why = "nothing showed that accepted flaws are the only cause, or a checker has crashed"
         screen.listed("doubtful", [f"{joined(doubtful)} not accepted: {why}"])
     known = {flaw["id"]: flaw for breach in breaches for flaw in breach.violation.flaws or ()}
     screen.listed("flaws", [f"{name}: {flaw['summary']}" for name, flaw in known.items()], Shown.VERBOSE, hang=2)
@@ -73,17 +78,24 @@ def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: Repl
     screen.listed("accept", accept_lines(campaign))
 
 
-def _group_words(campaign: Campaign, flaws: tuple[str, ...], group: Sequence[Breach]) -> str:
-    if not flaws:
-        return "No known flaw" if all(one.violation.flaws is not None for one in group) else "No flaw identified"
-    fixes = dict.fromkeys(flaw["fixed_in"] for flaw in group[0].violation.flaws or () if flaw["fixed_in"])
+def _group_words(campaign: Campaign, cause: FailureCause, group: Sequence[Breach]) -> str:
+    if cause.setting:
+        return f"Caused by your setting, {cause.setting}"
+    if not (flaws := cause.flaws):
+        return (
+            "New: no known flaw" if all(one.violation.flaws is not None for one in group) else "New: no flaw identified"
+        )
+    fixes = dict.fromkeys(
+        flaw["fixed_in"] for breach in group for flaw in breach.violation.flaws or () if flaw["fixed_in"]
+    )
     fixed = f"; fixed in {joined(fixes)}" if fixes else ""
-    return f"Known flaw {joined(flaws)}, in {count(campaign.runs_by_cause[flaws], 'run')}{fixed}"
+    runs = max(campaign.runs_by_cause[flaws], *(breach.runs for breach in group))
+    return f"Known flaw {joined(flaws)}, in {count(runs, 'run')}{fixed}"
 
 
 def accept_lines(campaign: Campaign) -> list[str]:
     """Return how to accept the known flaws that the campaign has met, unless it has accepted them all."""
-    met = dict.fromkeys(flaw for flaws in campaign.broken.by_flaw() for flaw in flaws)
+    met = dict.fromkeys(flaw for cause in campaign.broken.by_cause() for flaw in cause.flaws)
     if met.keys() <= set(campaign.config.accepted):
         return []
     return [f"to fail only for other causes, add --accept known or --accept {','.join(met)}"]
@@ -94,7 +106,7 @@ def doubtful_runs(campaign: Campaign) -> list[str]:
     accepted = set(campaign.config.accepted)
 
     def is_doubtful(outcome: SeedOutcome) -> bool:
-        covered = (one.flaws and {flaw["id"] for flaw in one.flaws} <= accepted for one in outcome.violations)
+        covered = (one.known_flaws and {*one.known_flaws} <= accepted for one in outcome.violations)
         return not outcome.is_accepted and all(covered)
 
     return list(dict.fromkeys(one.outcome.name for one in campaign.broken.worst_first() if is_doubtful(one.outcome)))
@@ -118,11 +130,19 @@ def broken_data(campaign: Campaign, replay_of: ReplayOf) -> dict[str, Any]:
             "seed": breach.outcome.seed,
             "message": breach.violation.message,
             "flaws": None if breach.violation.flaws is None else list(breach.flaw_ids),
+            "after": list(breach.violation.after or ()),
+            "may_be": list(breach.violation.may_be or ()),
+            "setting": breach.violation.setting,
             "accepted": breach.outcome.is_accepted,
             "replay": replay_of(breach.outcome),
         }
-        for group in broken.by_flaw().values()
+        for group in broken.by_cause().values()
         for breach in group
     ]
     counts = {"harmed": broken.harmed, "triggered": broken.triggered, "unexplained": broken.unexplained}
-    return {**counts, "accepted": campaign.series.accepted_flaws, "rules": rules}
+    return {
+        **counts,
+        "accepted": campaign.series.accepted_flaws,
+        "within_damage": round(campaign.series.damaged_share, 4),
+        "rules": rules,
+    }

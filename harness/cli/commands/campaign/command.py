@@ -57,7 +57,7 @@ class CampaignOptions(SearchOptions, SimulationOptions):
 @Option(
     "--accept",
     Text("ID"),
-    "With --as-released, --real-kafka or --kafka-code, do not count the runs that fail only because of this flaw. "
+    "With --as-released, --real-kafka or --kafka-code, do not fail for this flaw, or for what lies within its damage. "
     "`known` accepts all. A rule such as NoMoreDowntime waives that comparison with the baseline.",
     multiple=True,
 )

@@ -31,7 +31,7 @@ from fencepost.harness.judging.shrinking.shrinker import Shrunk
 from fencepost.harness.options.option_effects import missing_faults, with_missing_faults
 from fencepost.harness.results.analysis.baseline.words import waiver_advice, worse_by_rule
 from fencepost.harness.results.analysis.coverage import checked_words, coverage_words
-from fencepost.harness.results.analysis.flaw_lines import change_lines
+from fencepost.harness.results.analysis.flaw_lines import change_lines, damage_lines
 from fencepost.harness.results.analysis.sentences import plain_message
 from fencepost.harness.results.analysis.skips import skip_counts
 from fencepost.harness.results.terminal import guarantees, output, totals
@@ -130,9 +130,10 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
             shown, done_before, resumed_before = campaign.round, campaign.done, campaign.resumed
             size = shown.size if limit_s is None else None
             watch.begin(*(of_seeds if shown.title is None else (shown.title, "cases", size, limit_s)))
-        set_aside = campaign.series.set_aside.total()
+        set_aside, accepted = campaign.series.set_aside.total(), campaign.series.accepted_flaws
         counts = ("invalid", campaign.count("invalid")), ("unknown", campaign.count("unknown") - set_aside)
-        words = [f"{name} {number}" for name, number in (*counts, ("not counted", set_aside)) if number]
+        others = ("accepted", accepted), ("not counted", set_aside - accepted)
+        words = [f"{name} {number}" for name, number in (*counts, *others) if number]
         also = "   ".join(filter(None, (workers_words(campaign.workers), *words)))
         watch.at(campaign.done + campaign.waiting - done_before, also, campaign.resumed - resumed_before)
 
@@ -141,7 +142,8 @@ def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig
 
 def summary_of(campaign: Campaign) -> Summary:
     """Return the summary of the runs that count. Those that were set aside have tested nothing."""
-    runs = campaign.done - min(campaign.count("unknown"), campaign.series.set_aside.total())
+    series = campaign.series
+    runs = campaign.done - min(campaign.count("unknown"), series.set_aside.total() - series.accepted_flaws)
     return Summary(campaign.conclusion().claims, runs, campaign.losses_by_design.elements())
 
 
@@ -288,6 +290,7 @@ def add_verdict(
         screen.listed("plugin" if has_plugin else "patch", [waiver_advice(broken, has_plugin)])
     output.add_caveats(screen, verdict, "warning", warnings, "yellow")
     output.add_caveats(screen, verdict, "note", notes)
+    screen.listed("damage", damage_lines(campaign.series.damaged_share))
     summary = summary_of(campaign)
     if output.is_brief(screen, _layout_of(campaign), conclusion.claims):
         screen.listed("by design", summary.by_design())
@@ -398,8 +401,7 @@ def _add_failures_as_released(screen: Screen, campaign: Campaign, smallest: Mapp
         screen.heading(f"What happened in {outcome.name}", style="bold")
         smallest.get(rule, failure_of(campaign, outcome)._replace(violation=violation)).add_to(screen)
     if campaign.series.accepted_flaws and campaign.verdict == "valid":
-        code, passed = campaign.config.kafka_code, f"The {count(campaign.count('valid'), 'run')} without a violation"
-        screen.heading("All other checks" if code and code.baseline else passed, style="bold")
+        screen.heading("All other checks", style="bold")
 
 
 def _seeds_words(campaign: Campaign, outcomes: Sequence[SeedOutcome], total: int) -> str:

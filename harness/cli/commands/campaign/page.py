@@ -119,9 +119,9 @@ def _by_rule(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list
 
 
 def _as_released(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list[FailureGroup]:
-    """Return a group for each broken rule and its flaws, those without a known flaw first."""
+    """Return a group for each broken rule and its flaws, the new ones first."""
     groups, shrunk_from = [], campaign.failures_to_tell()
-    for breach in (breach for group in campaign.broken.by_flaw().values() for breach in group):
+    for breach in (breach for group in campaign.broken.by_cause().values() for breach in group):
         rule = breach.violation.rule
         shrunk = smallest.get(rule) if shrunk_from.get(rule) is breach.outcome else None
         groups.append(

@@ -2,9 +2,9 @@
 
 from collections.abc import Collection, Sequence
 
-from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.findings import Result, Violation
 from fencepost.harness.java.kafka_code.findings import DifferentDecision
-from fencepost.harness.results.violations.reported import ReportedViolation, Subject, violations_of
+from fencepost.harness.results.violations.reported import Subject, every_violation
 from fencepost.histories.event import Event
 
 
@@ -15,15 +15,11 @@ def inherited_subjects(
 
     usual: what the baseline's run breaks.
     """
-    violations = violations_of(results)
-    if first is None:
-        return {one.subject for one in violations}.intersection(usual)
+    violations = every_violation(results)
 
-    def is_earlier(one: ReportedViolation) -> bool:
-        # Only the first violations of a rule are listed, and the others may be later.
-        listed = sum(other.rule == one.rule for other in violations)
-        last_us = max([one.time_us, *(events[index].time_us for index in one.events)])
-        return last_us < first.time_us and listed >= sum(result.counts.get(one.rule, 0) for result in results)
+    def is_later(violation: Violation) -> bool:
+        last_us = max([violation.time_us, *(events[index].time_us for index in violation.events)])
+        return first is not None and last_us >= first.time_us
 
-    later = {one.subject for one in violations if not is_earlier(one)}
-    return {one.subject for one in violations}.intersection(usual) - later
+    later = {(violation.rule, violation.key) for violation in violations if is_later(violation)}
+    return {(violation.rule, violation.key) for violation in violations}.intersection(usual) - later

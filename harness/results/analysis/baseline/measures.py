@@ -26,6 +26,8 @@ class Measure(StrEnum):
     FAILED_CALLS = "failed_calls"
     REPEATED_DELIVERIES = "repeated_deliveries"
     STORM_REQUESTS = "storm_requests"
+    #: The known flaws that explain a violation in this run, and none in the other run of its seed.
+    FURTHER_FLAWS = "further_flaws"
     LEADER_FAILOVER = "leader_failover_us"
     CONTROLLER_FAILOVER = "controller_failover_us"
     LEADER_ELECTIONS = "leader_elections"
@@ -75,6 +77,7 @@ HARMS = {
     Measure.FAILED_CALLS: Harm("NoMoreFailedCalls", 10),
     Measure.REPEATED_DELIVERIES: Harm("NoMoreRedeliveries", 20),
     Measure.STORM_REQUESTS: Harm("NoMoreStorms", 100),
+    Measure.FURTHER_FLAWS: Harm("NoMoreFlaws", 0),
 }
 #: A change names this in `waives` to declare that it loses more data than Kafka.
 NO_MORE_LOSS = "NoMoreLoss"

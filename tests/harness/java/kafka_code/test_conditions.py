@@ -57,7 +57,7 @@ def test_an_accepted_run_counts_for_its_lines_and_its_other_checks(reason, verdi
     series.add("unknown", [Gap(reason, "")], [broken, *claims_of(True, 1, True, True)])
     conclusion = series.conclude()
     counted = [list(claim.rules) for claim in conclusion.claims if claim.kind == broken.kind]
-    assert (conclusion.verdict, counted) == (verdict, [["Other"]] if verdict == "valid" else [])
+    assert (conclusion.verdict, counted) == (verdict, [["Broken", "Other"]] if verdict == "valid" else [])
 
 
 def test_a_failure_whose_cause_is_open_makes_a_series_unknown():
@@ -75,25 +75,25 @@ def test_a_failure_whose_cause_is_open_makes_a_series_unknown():
         ([KNOWN], 0, GapKind.NOT_CHECKED, GapKind.ACCEPTED_FLAW),
         ([KNOWN], 1, GapKind.NOT_CHECKED, GapKind.NOT_CHECKED),
         ([KNOWN], 0, GapKind.IDLE_WORKLOAD, GapKind.ACCEPTED_FLAW),
-        ([KNOWN], 0, GapKind.CRASH, GapKind.NOT_CHECKED),
+        ([KNOWN], 0, GapKind.CRASH, GapKind.CRASH),
     ],
 )
 def test_only_accept_known_covers_the_baselines_violations(failure, accepted, differences, gap, kind):
     header = failure.header.updated(Header(kafka_code={}, different_decisions=differences))
     gaps = [Gap(gap, "")] if gap else []
     result = replace(failure, header=header, gaps=gaps, inherited=set(subjects_of(failure.results)))
-    assert getattr(acceptance_of(result, accepted), "kind", None) is kind
-    assert acceptance_of(replace(result, inherited=set()), accepted) is None
+    assert [gap.kind for gap in acceptance_of(result, accepted)[-1:]] == ([kind] if kind else [])
+    assert not acceptance_of(replace(result, inherited=set()), accepted)
 
 
 def test_whole_kafka_accepts_no_violation_that_a_checker_has_not_kept(failure):
     flaws = dict.fromkeys(subjects_of(failure.results), ("ELR-CLEARED",))
     result = replace(failure, spec=failure.spec.on_whole_kafka("4.4.0"), gaps=[], flaws_by_subject=flaws)
-    assert acceptance_of(result, ["RAFT-UNSYNCED-START"]) is None
-    assert acceptance_of(result, ["ELR-CLEARED"]).kind is GapKind.ACCEPTED_FLAW
+    assert not acceptance_of(result, ["RAFT-UNSYNCED-START"])
+    assert acceptance_of(result, ["ELR-CLEARED"])[-1].kind is GapKind.ACCEPTED_FLAW
     failed = next(one for one in result.results if one.violations)
     cut = [replace(failed, claims=failed.claims * 2)]  # counts each violation twice
-    assert acceptance_of(replace(result, results=cut), ["ELR-CLEARED"]) is None
+    assert not acceptance_of(replace(result, results=cut), ["ELR-CLEARED"])
 
 
 def test_a_violation_is_the_baselines_only_before_the_first_difference_and_on_the_same_object(failure):

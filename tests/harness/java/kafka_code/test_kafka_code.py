@@ -89,8 +89,8 @@ def spec_with(code, baseline=None, flaw=STUCK, excluded=()):
 
 def acceptance(result, *names):
     name_flaws(result)
-    gap = acceptance_of(result, accepted_flaws(names, result.spec))
-    return gap and gap.kind
+    gaps = acceptance_of(result, accepted_flaws(names, result.spec))
+    return gaps[-1].kind if gaps else None
 
 
 @pytest.fixture(autouse=True)
@@ -169,7 +169,9 @@ def test_a_flaw_of_kafkas_code_is_accepted_only_by_its_own_name(flaw):
     result = run(spec_with("4.3.0", flaw=flaw))
     assert result.verdict == "invalid"
     is_incomplete = flaw == "FAILED-DIRECTORY-ELECTED"  # no write succeeds in its reproduction
-    assert acceptance(result, "known") is (GapKind.NOT_CHECKED if is_incomplete else GapKind.ACCEPTED_FLAW)
+    assert acceptance(result, "known") in (
+        (GapKind.NOT_CHECKED, GapKind.IDLE_WORKLOAD) if is_incomplete else [GapKind.ACCEPTED_FLAW]
+    )
     assert any(flaw in flaws for flaws in result.flaws_by_rule.values())
     assert acceptance(result, "LATE-HEARTBEAT") is None
     if flaw == "ELR-STALE-INDEX":

@@ -1,10 +1,10 @@
 """A broker whose metadata thread is busy applies a topic's setting and its deletion at once."""
 
 import pytest
+from written.named_flaws import triggered_flaws
 from written.written_history import WrittenHistory
 
 from fencepost.harness.engines.kafka.evidence.images import Image
-from fencepost.harness.judging.triggers import triggered_flaws
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.header import Header
 
@@ -35,7 +35,8 @@ def test_a_broker_shows_the_setting_of_a_topic_that_was_soon_deleted(
     else:
         described = {"partitions": {}, "topics": {"t": {"flush.messages": shown}}, "settings": {}, "acls": None}
         end = history.observe("broker-described", 1, described)
-    failure = ReportedViolation("SnapshotEquivalence", "", "", end.time_us, node=1)
+    rule = "SnapshotEquivalence" if is_in_snapshot else "EventuallyMetadataConverges"
+    failure = ReportedViolation(rule, "", "", end.time_us, node=1, events=[end.index])
     header = Header(mode="kraft", target="kafka", observations=["log-append"], brokers=[1], controllers=[101])
     assert bool(triggered_flaws(["DELETED-TOPIC-SETTINGS"], [failure], header, history.recorder.events)) == is_named
 
@@ -50,5 +51,5 @@ def test_only_a_deletion_in_a_later_delta_removes_the_setting(fetches_after: int
         if place in (0, fetches_after):
             history.observe("raft-append", 1, {"base_offset": 0, "end_offset": 10 * place + 1}, leader_epoch=1)
     failure = ReportedViolation("SnapshotEquivalence", "", "", history.now_us + 1_000_000, node=1)
-    header = Header(mode="kraft", target="kafka", observations=["log-append"], brokers=[1], controllers=[101])
+    header = Header(mode="kraft", brokers=[1], controllers=[101])
     assert bool(triggered_flaws(["DELETED-TOPIC-SETTINGS"], [failure], header, history.recorder.events)) == is_named

@@ -13,12 +13,14 @@ import pytest
 from written.written_history import WrittenHistory
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
-from fencepost.checkers.core.findings import Result, Violation
-from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.findings import Offsets, Result, Violation
+from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
+from fencepost.checkers.suite.damage import Relation
 from fencepost.checkers.suite.registry import RULES
 from fencepost.harness.judging import attribution
 from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
+from fencepost.harness.judging.damage.account import account_of
 from fencepost.harness.judging.run import run
 from fencepost.harness.judging.triggers import flaws_in_run
 from fencepost.harness.judging.triggers.history import FINDERS
@@ -33,7 +35,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.header import Header
 from fencepost.histories.modes import Mode
 from fencepost.histories.vocabulary.nodes import bytes_from
-from fencepost.model.bugs.catalogue import all_entries, rules_of
+from fencepost.model.bugs.catalogue import all_entries
 
 Record = tuple[str, dict[str, Any]]
 Failure = tuple["Cluster", Violation]
@@ -46,7 +48,6 @@ BEYOND_TRIGGER = {
     "ELR-STALE-INDEX": {"EventuallyLeaderElected", "NoStrayReplica"},
     "REASSIGNMENT-CHANGED": {"MetadataWritesLinearizable"},
     "TXN-PARTIAL-LOAD": {"TxnStateMatchesLog"},
-    "STATIC-LEAVE-REVOKING": {"NoEarlyTimeout"},
 }
 END_US = 600_000_000
 
@@ -111,9 +112,9 @@ def _gap(has_trigger: bool) -> Failure:
 
 @written("UNSYNCED-TIME-INDEX")
 def _time_index(has_trigger: bool) -> Failure:
-    cluster = Cluster(**{"flush.messages": "1"}) if has_trigger else Cluster()
+    cluster = Cluster(**{"flush.messages": "1"})
     cluster.of_replica("log-append", 1, role="leader", base_offset=5, records=["a"])
-    cluster.observe("node-stopped", 1, {"how": "power-loss"})
+    cluster.observe("disk-lost", 1, {"lost": bytes_from(2)}, f"data/t-0/{0 if has_trigger else 5:020}.timeindex")
     return cluster, at(cluster.of_replica("log-start", 1, log_start_offset=5), "OnlyExpiredPrefixDeleted", "t-0", 1)
 
 
@@ -570,15 +571,20 @@ def on_whole_kafka(release: str = "4.4.0", mode: Mode = "kraft") -> RunSpec:
     return replace(RunSpec(1, mode=mode).with_release(branch), kafka_patch=int(patch), whole_kafka=WholeKafka(release))
 
 
-def failed(spec: RunSpec, header: Header, events: Sequence[Event], violations: Sequence[Violation]) -> RunResult:
+def failed(
+    spec: RunSpec, header: Header, events: Sequence[Event], violations: Sequence[Violation], flaws: Sequence[str] = ()
+) -> RunResult:
     result = RunResult(spec, header, events, [Result("checker", list(violations))], "invalid")
+    result.account = account_of(flaws or flaws_in_run(spec), result.results, header, events)
     attribution.name_flaws(result)
     return result
 
 
-def is_accepted(cluster: Cluster, *violations: Violation, spec: RunSpec | None = None) -> bool:
-    result = failed(spec or on_whole_kafka(), cluster.header, cluster.recorder.events, violations)
-    return acceptance_of(result, accepted_flaws(["known"], result.spec)) is not None
+def is_accepted(
+    cluster: Cluster, *violations: Violation, spec: RunSpec | None = None, flaws: Sequence[str] = ()
+) -> bool:
+    result = failed(spec or on_whole_kafka(), cluster.header, cluster.recorder.events, violations, flaws)
+    return bool(acceptance_of(result, flaws or accepted_flaws(["known"], result.spec)))
 
 
 @pytest.mark.parametrize(
@@ -600,16 +606,15 @@ def test_a_late_copy_of_a_marker_is_known_in_version_1(
 
 def test_the_catalogue_states_each_trigger_that_is_found_and_names_only_real_rules() -> None:
     assert sorted({flaw for flaws in FINDERS.values() for flaw in flaws}) == WITH_TRIGGER
-    assert {rule for flaw in WITH_TRIGGER for rule in rules_of(flaw)} - {rule.name for rule in RULES} == set()
+    assert {rule for bug in all_entries().values() for rule in bug.rules + bug.also} - {
+        rule.name for rule in RULES
+    } == set()
 
 
 @pytest.mark.parametrize(
     "flaw", [pytest.param(one, marks=[pytest.mark.slow] * (one not in WRITTEN)) for one in WITH_TRIGGER]
 )
-def test_a_trigger_explains_its_own_failure_but_no_mistake_beside_it(
-    flaw: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(attribution, "flaws_in_run", lambda _: [flaw])
+def test_a_trigger_explains_its_own_failure_but_no_mistake_beside_it(flaw: str) -> None:
     if flaw in WRITTEN:
         cluster, violation = WRITTEN[flaw](True)
         header, events, own = cluster.header, cluster.recorder.events, [violation]
@@ -620,24 +625,25 @@ def test_a_trigger_explains_its_own_failure_but_no_mistake_beside_it(
             one for each in result.results for one in each.violations if one.rule not in BEYOND_TRIGGER.get(flaw, ())
         ]
 
-    def gap_with(*planted: Violation) -> GapKind | None:
-        gap = acceptance_of(failed(on_whole_kafka(), header, events, [*own, *planted]), [flaw])
-        return gap and gap.kind
+    def result_with(*planted: Violation) -> RunResult:
+        return failed(on_whole_kafka(), header, events, [*own, *planted], [flaw])
 
     first = min(own, key=lambda one: one.time_us)
-    elsewhere = Violation(first.rule, "", (), first.time_us, node=99, key="other-0")
-    mistakes = {"another rule": replace(first, rule="DenialEnforced"), "earlier": replace(first, time_us=0)}
-    # A cluster without a controller takes every object with it, but not their logs.
-    is_total = not {"EventuallyLeaderElected", "ControllerAvailability"}.isdisjoint(rules_of(flaw))
-    mistakes["elsewhere"] = replace(elsewhere, rule="LogMatching") if is_total else elsewhere
-    assert gap_with() is GapKind.ACCEPTED_FLAW
-    assert [name for name, mistake in mistakes.items() if gap_with(mistake)] == []
+    mistakes = {
+        "earlier": replace(first, time_us=0, events=()),
+        "elsewhere": Violation("NoAckedRecordLost", "", (), first.time_us, 99, "other-0", offsets=Offsets(0, 0)),
+    }
+    result = result_with()
+    assert [(one.rule, one.key) for one in own if one.identity not in result.account.standings] == []
+    assert [gap.kind for gap in acceptance_of(result, [flaw])] == [GapKind.ACCEPTED_FLAW]
+    assert [name for name, mistake in mistakes.items() if acceptance_of(result_with(mistake), [flaw])] == []
+    standing = result_with(other := replace(first, rule="DenialEnforced")).account.standings.get(other.identity)
+    assert standing is None or standing.relation is Relation.AFTER
 
 
 @pytest.mark.parametrize("flaw", WRITTEN)
-def test_a_history_that_just_misses_the_trigger_names_no_flaw(flaw: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(attribution, "flaws_in_run", lambda _: WITH_TRIGGER)
-    assert not is_accepted(*WRITTEN[flaw](False))
+def test_a_history_that_just_misses_the_trigger_names_no_flaw(flaw: str) -> None:
+    assert not is_accepted(*WRITTEN[flaw](False), flaws=WITH_TRIGGER)
 
 
 @pytest.mark.parametrize("missing", [None, "fault", "no-op records", "time", "end of the fault"])
@@ -673,7 +679,8 @@ def test_a_compacted_tail_explains_a_final_read_that_cannot_reach_the_end(missin
 def test_a_gap_explains_lost_records_only_once_its_replica_has_led(has_led: bool, is_known: bool) -> None:
     cluster, violation = WRITTEN["GAP-AFTER-ROLL"](True)
     cluster.of_replica("leader-start", 2 if has_led else 1)
-    assert is_accepted(cluster, violation, Violation("NoAckedRecordLost", "", (), END_US, 1, "t-0")) == is_known
+    lost = Violation("NoAckedRecordLost", "", (), END_US, 1, "t-0", offsets=Offsets(0, 4))
+    assert is_accepted(cluster, violation, lost) == is_known
 
 
 @pytest.mark.parametrize(
@@ -787,7 +794,7 @@ def test_a_resent_batch_explains_no_other_duplicate_of_its_topic(read: str, is_k
 
 
 @pytest.mark.parametrize(("elections", "delay_us", "is_known"), [(2, 0, True), (1, 0, False), (2, 3_000_000, False)])
-def test_a_second_election_of_a_coordinator_counts_only_while_it_can_load(
+def test_a_second_election_of_a_coordinator_may_be_a_flaw_while_it_can_load(
     elections: int, delay_us: int, is_known: bool
 ) -> None:
     cluster = Cluster()
@@ -795,7 +802,10 @@ def test_a_second_election_of_a_coordinator_counts_only_while_it_can_load(
         cluster.of_replica("leader-start", 1, epoch)
     loaded = cluster.observe("coordinator-loaded", 1, {"loaded_to": 5, "log_end_offset": 5}, "t-0")
     violation = Violation("GroupStateMatchesLog", "", (), loaded.time_us + delay_us, 1, "t-0")
-    assert is_accepted(cluster, violation) == is_known
+    result = failed(on_whole_kafka(), cluster.header, cluster.recorder.events, [violation])
+    add_known_causes(violations := violations_of(result.results), result)
+    assert any("may be GROUP-ELECTED-TWICE" in line for line in flaw_lines(violations)) == is_known
+    assert not is_accepted(cluster, violation)
 
 
 @pytest.mark.parametrize(("topic", "is_known"), [("t", True), ("u", False)])
@@ -865,7 +875,7 @@ def test_a_flaw_is_named_although_one_with_another_trigger_includes_its_code() -
     assert is_accepted(cluster, violation, spec=on_whole_kafka("3.9.1", "zk"))
 
 
-@pytest.mark.parametrize("replicas", [[3, 1, 2], [1, 2, 3]])
+@pytest.mark.parametrize("replicas", [[3, 1, 2], [3, 1]])
 def test_a_kept_removal_explains_its_own_request_after_the_topic_is_gone(replicas: list[int]) -> None:
     cluster = Cluster()
     cluster.change(removing_replicas=[2])
@@ -959,9 +969,9 @@ def test_a_release_with_the_fix_and_the_model_lack_a_flaw_of_the_java_client() -
 def test_a_run_whose_checker_has_crashed_is_never_accepted() -> None:
     cluster, violation = WRITTEN["GAP-AFTER-ROLL"](True)
     result = failed(on_whole_kafka(), cluster.header, cluster.recorder.events, [violation])
-    assert acceptance_of(result, ["GAP-AFTER-ROLL"]) is not None
+    assert acceptance_of(result, ["GAP-AFTER-ROLL"])
     result.results.append(Result("ledger", claims=[Claim(ClaimKind.COMPLETE_RUN)], crashed=True))
-    assert acceptance_of(result, ["GAP-AFTER-ROLL"]) is None
+    assert not acceptance_of(result, ["GAP-AFTER-ROLL"])
 
 
 @pytest.mark.parametrize("epoch", [0, 1])
@@ -1019,3 +1029,34 @@ def test_a_revived_setting_of_a_broker_hides_the_default_of_the_cluster(shown: s
         "broker-described", 1, {"partitions": partitions, "topics": {}, "settings": settings, "acls": None}
     )
     assert is_accepted(cluster, at(end, "EventuallyMetadataConverges", node=1)) == is_named
+
+
+@pytest.mark.parametrize(("delay_us", "is_known"), [(900_000, True), (1_100_000, False)])
+def test_a_raised_minimum_explains_a_loss_only_while_the_leader_may_not_have_applied_it(
+    delay_us: int, is_known: bool
+) -> None:
+    cluster, minimum = Cluster(**{"min.insync.replicas": "1"}), {"name": "min.insync.replicas", "value": "2"}
+    raised = cluster.commit(("ConfigRecord", {"resource_type": "topic", "resource_name": "t", **minimum}))
+    cluster.observe("node-started", 3, {}, at_us=raised.time_us + delay_us)
+    shrunk = cluster.change(isr=[1], eligible_leader_replicas=[2])
+    assert is_accepted(cluster, at(shrunk, "LeaderCandidateCompleteness", "t-0", 2)) == is_known
+
+
+def test_a_request_to_delete_records_is_no_deletion_by_a_lost_time_index() -> None:
+    cluster = Cluster(**{"flush.messages": "1"})
+    cluster.client("invoke", "delete-records", "t-0", {"offset": 5})
+    cluster.of_replica("log-append", 1, role="leader", base_offset=5, records=["a"])
+    cluster.observe("disk-lost", 1, {"lost": bytes_from(2)}, f"data/t-0/{0:020}.timeindex")
+    raised = cluster.of_replica("log-start", 1, log_start_offset=5)
+    assert not is_accepted(cluster, at(raised, "OnlyExpiredPrefixDeleted", "t-0", 1))
+
+
+@pytest.mark.parametrize(("subject", "kinds"), [("t-0", []), ("u-0", [GapKind.NOT_CHECKED])])
+def test_a_gap_belongs_to_a_flaw_only_on_the_partition_that_it_keeps_offline(
+    subject: str, kinds: list[GapKind]
+) -> None:
+    cluster, violation = WRITTEN["ELR-ENABLED-OFFLINE"](True)
+    result = failed(on_whole_kafka(), cluster.header, cluster.recorder.events, [violation], ["ELR-ENABLED-OFFLINE"])
+    result.results[0].gap_subjects = {Gap(GapKind.NOT_CHECKED, "unread"): (subject,)}
+    result.gaps = [Gap(GapKind.NOT_CHECKED, "checker: unread")]
+    assert [gap.kind for gap in acceptance_of(result, ["ELR-ENABLED-OFFLINE"])] == [GapKind.ACCEPTED_FLAW, *kinds]

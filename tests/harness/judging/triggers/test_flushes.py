@@ -2,10 +2,10 @@
 
 import pytest
 from advising.advice_clusters import cluster
+from written.named_flaws import triggered_flaws
 from written.partition_history import KEY, PartitionHistory
 
 from fencepost.checkers.state.settings import FLUSH_PERIOD
-from fencepost.harness.judging.triggers import triggered_flaws
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.tools.advice.cluster.flaws import _is_flushed
 from fencepost.harness.tools.advice.cluster.subjects import AdviceSubject
@@ -16,7 +16,7 @@ def test_the_flushers_period_exposes_a_log(period: str, is_exposed: bool) -> Non
     history = PartitionHistory(properties={FLUSH_PERIOD: period})
     history.writes(1, 0, "r0")
     history.writes(1, 0, "r1")
-    history.observe("node-stopped", 1, None, {"how": "power-loss"})
+    history.observe("disk-lost", 1, f"data/{KEY}/{0:020}.timeindex", {"lost": "the bytes from 2 on"})
     history.about("log-start", 1, {"log_start_offset": 1})
     failure = ReportedViolation("OnlyExpiredPrefixDeleted", "", "", history.events[-1].time_us, node=1, key=KEY)
     assert bool(triggered_flaws(["UNSYNCED-TIME-INDEX"], [failure], history.header, history.events)) == is_exposed

@@ -1,9 +1,9 @@
 """A loaded state explains a coordinator's answer only while that state is above the high watermark."""
 
 import pytest
+from written.named_flaws import triggered_flaws
 from written.written_history import WrittenHistory
 
-from fencepost.harness.judging.triggers import triggered_flaws
 from fencepost.harness.results.violations.reported import ReportedViolation
 
 LOG = "__transaction_state-0"

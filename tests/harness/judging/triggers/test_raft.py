@@ -3,6 +3,7 @@
 import pytest
 from written.written_history import WrittenHistory
 
+from fencepost.checkers.core.observations import NEVER
 from fencepost.harness.judging.triggers.history import History
 from fencepost.harness.judging.triggers.raft import raft_triggers
 
@@ -12,8 +13,8 @@ LOG = "__cluster_metadata-0"
 def triggers(history):
     """Return each flaw, and whether its trigger has ended."""
     acts = raft_triggers(History(history.header, history.recorder.events))
-    lasting = {act.flaw for act in acts if act.until_us is None and act.events is None}
-    return {act.flaw: act.flaw not in lasting for act in acts}
+    lasting = {act.cause for act in acts if act.until_us == NEVER}
+    return {act.cause: act.cause not in lasting for act in acts}
 
 
 def voters(history, node, ids, offset, f="raft-voters"):
@@ -154,4 +155,4 @@ def test_a_stale_address_explains_only_the_exit_of_a_broker_that_has_not_caught_
     history.observe("node-stopped", 1, {"how": "shutdown", "exit_code": 1, "log_tail": [reason]})
     acts = raft_triggers(History(history.header, history.recorder.events))
     assert acts
-    assert any(act.rules is None or "NoUnexplainedExit" in act.rules for act in acts) == is_explained
+    assert any(act.events is not None for act in acts) == is_explained

@@ -1,10 +1,10 @@
 """What a restarted broker explains, if it has lost records and is still taken for the former process."""
 
 import pytest
+from written.named_flaws import triggered_flaws
 from written.partition_history import KEY, PartitionHistory
 from written.written_history import WrittenHistory
 
-from fencepost.harness.judging.triggers import triggered_flaws
 from fencepost.harness.judging.triggers.history import HANDLING_US
 from fencepost.harness.results.violations.reported import ReportedViolation
 
@@ -56,11 +56,10 @@ def test_a_failover_explains_a_resumed_epoch_only_if_it_hides_the_restart(missin
     ("step", "end_offset", "read", "flaws"),
     [
         ("hybrid", 0, "aab", {"LeaderCompleteness": "MIG-EARLY-OBEDIENCE", "duplicate": "MIG-EARLY-OBEDIENCE"}),
-        ("hybrid", 0, "aabb", {"LeaderCompleteness": "MIG-EARLY-OBEDIENCE"}),
         ("hybrid", 5, "aab", {}),
-        ("kraft", 0, "aab", {"LeaderCompleteness": "UNREGISTERED-LEADER"}),
+        ("kraft", 0, "aab", {"LeaderCompleteness": "UNREGISTERED-LEADER", "duplicate": "UNREGISTERED-LEADER"}),
     ],
-    ids=["its own duplicate", "another duplicate", "a whole log", "in KRaft mode"],
+    ids=["its own duplicate", "a whole log", "in KRaft mode"],
 )
 def test_the_mode_of_an_unregistered_leader_decides_its_flaw(
     step: str, end_offset: int, read: str, flaws: dict[str, str]

@@ -3,9 +3,9 @@
 from typing import Any
 
 import pytest
+from written.named_flaws import triggered_flaws
 from written.written_history import WrittenHistory
 
-from fencepost.harness.judging.triggers import triggered_flaws
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.histories.header import Header
 

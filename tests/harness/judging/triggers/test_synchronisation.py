@@ -1,9 +1,9 @@
 """A topic that is created again during a driver's synchronisation counts only if a later attempt has met it."""
 
 import pytest
+from written.named_flaws import triggered_flaws
 from written.written_history import WrittenHistory
 
-from fencepost.harness.judging.triggers import triggered_flaws
 from fencepost.harness.results.violations.reported import ReportedViolation
 
 

@@ -1,0 +1,230 @@
+"""The account of damage: what known flaws, losses by design and the user's settings have done to a run.
+
+An entry has a cause, a subject, an extent and the event that proves it. Example: GAP-AFTER-ROLL lets broker 2 lead
+orders-0 in epoch 3 without the offsets from 40 on. That entry covers the loss of offsets 40 to 44 of epoch 2, and a
+consumer that has read them. It does not cover a write that broker 2 acknowledges at offset 40, nor a stuck ISR.
+
+`harness/judging/damage` makes the account from a history.
+"""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from functools import cache
+from typing import NamedTuple
+
+from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Offsets, ViolationId
+from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
+from fencepost.checkers.suite.layers import is_deadline
+from fencepost.checkers.suite.registry import CHECKERS
+
+#: The subject of the violations that name no partition, group or topic.
+QUORUM = "(quorum)"
+
+
+class DamageKind(Enum):
+    """What is wrong with the subject of an entry. That decides which findings rest on it, and when it has healed."""
+
+    #: A replica's log differs from its leader's, and fetching does not repair that.
+    REPLICA = auto()
+    #: A replica may be elected, although it lacks the end of the committed log.
+    CANDIDATE = auto()
+    #: A partition has lost committed records.
+    RECORDS = auto()
+    #: A partition does not serve its clients, or neither does a group or a transactional id that needs it.
+    PARTITION = auto()
+    #: A broker does not return.
+    BROKER = auto()
+    #: The coordinator of a partition serves another state than its log has.
+    COORDINATOR = auto()
+    #: A group has wrong members, or a wrong assignment.
+    GROUP = auto()
+    #: What a coordinator had stored for a group or a transactional id is gone.
+    STORED_STATE = auto()
+    #: A transaction has ended differently in its partitions, or not at all in one.
+    TRANSACTION = auto()
+    #: The quorum commits nothing.
+    CONTROLLER = auto()
+    #: In a migration, the brokers on ZooKeeper get no metadata.
+    DRIVER = auto()
+    #: The quorum has lost committed metadata, or has two logs.
+    METADATA = auto()
+    #: The two sides of a migration differ in a topic's settings, a quota or an ACL.
+    ENTRY = auto()
+    #: A topic or a partition has gone back to an earlier one of its name.
+    TOPIC = auto()
+
+
+_OF_COORDINATORS = (ClaimKind.COMMITTED_OFFSETS, ClaimKind.CONSUMER_GROUPS, ClaimKind.TRANSACTIONS)
+_OF_CLIENTS = (*_OF_COORDINATORS, ClaimKind.ACKNOWLEDGED_RECORDS, ClaimKind.SHARE_GROUPS)
+_OF_METADATA = (ClaimKind.SINGLE_CONTROLLER, ClaimKind.EPOCH_FENCING, ClaimKind.METADATA_CONSISTENCY)
+#: The claims whose safety rules rest on a subject of each kind. The other kinds only withhold a service.
+_CLAIMS: Mapping[DamageKind, Collection[ClaimKind]] = {
+    DamageKind.REPLICA: [ClaimKind.REPLICATED_LOGS],
+    DamageKind.CANDIDATE: [ClaimKind.REPLICATED_LOGS],
+    DamageKind.RECORDS: [ClaimKind.REPLICATED_LOGS, *_OF_CLIENTS],
+    DamageKind.COORDINATOR: _OF_COORDINATORS,
+    DamageKind.GROUP: [ClaimKind.CONSUMER_GROUPS],
+    DamageKind.STORED_STATE: _OF_CLIENTS,
+    DamageKind.TRANSACTION: [ClaimKind.TRANSACTIONS, ClaimKind.COMMITTED_OFFSETS, ClaimKind.SHARE_GROUPS],
+    DamageKind.DRIVER: [ClaimKind.METADATA_CONSISTENCY],
+    DamageKind.METADATA: [*_OF_METADATA, ClaimKind.REPLICATED_LOGS, ClaimKind.RECOVERY],
+    DamageKind.ENTRY: [ClaimKind.METADATA_CONSISTENCY],
+    DamageKind.TOPIC: [*_OF_METADATA, ClaimKind.REPLICATED_LOGS, *_OF_CLIENTS],
+}
+#: These keep serving their clients.
+_OF_LOGS = (DamageKind.REPLICA, DamageKind.CANDIDATE, DamageKind.RECORDS)
+#: What these have taken stays lost, so a finding rests on it if it cites an event from before they healed.
+_OF_LOSSES = (DamageKind.RECORDS, DamageKind.STORED_STATE)
+
+
+@cache
+def _claims_checked_by(rule_name: str) -> frozenset[ClaimKind]:
+    return frozenset(
+        checker.other_claims.get(rule, checker.claim)
+        for checker in CHECKERS
+        for rule in checker.rules
+        if rule.name == rule_name
+    )
+
+
+def _needs_service(rule: str) -> bool:
+    """Return whether a rule only demands that something is served or repaired. No outage lets a server throw."""
+    return rule == "NoFalseRefusal" or (is_deadline(rule) and rule != "NoServerFault")
+
+
+class Checked(NamedTuple):
+    """What a violation or a client's operation is about.
+
+    subjects: its partitions, groups, transactional ids and topics.
+    began_us: the time of the earliest of its `events`.
+    """
+
+    subjects: Collection[str | None]
+    time_us: int
+    began_us: int
+    nodes: Collection[int | None] = ()
+    events: Sequence[int] = ()
+    offsets: Offsets | None = None
+
+
+class Damage(NamedTuple):
+    """One entry of the account.
+
+    cause: the id of a flaw, the name of the reason of a loss by design, or a setting.
+    kind: None if nothing rests on it. Such an entry only delimits where a flaw is recognised.
+    subject: a partition, a group, a transactional id, a topic, "broker 2", `QUORUM` or `WHOLE_CLUSTER`.
+    proof: the index of the event that shows it.
+    until_us: when it has healed.
+    node, events: if given, it covers only what names this node, and cites an event with one of these indexes.
+    offsets, epoch: of a log, it covers only the records at these offsets, of this leader epoch or an earlier one.
+    """
+
+    cause: str
+    kind: DamageKind | None
+    subject: str
+    proof: int
+    since_us: int
+    until_us: int = NEVER
+    node: int | None = None
+    events: range | None = None
+    offsets: range | None = None
+    epoch: int = NEVER
+
+    def covers(self, rule: str, finding: Checked) -> bool:
+        """Return whether a violation of this rule rests on the subject, and lies within the extent."""
+        if self.kind is not None:
+            is_of_claim = not _claims_checked_by(rule).isdisjoint(_CLAIMS.get(self.kind, ()))
+            if not (is_of_claim or (self.kind not in _OF_LOGS and _needs_service(rule))):
+                return False
+            if finding.offsets is not None and self.kind not in (*_OF_LOGS, DamageKind.TOPIC):
+                return False
+        return self.reaches(finding)
+
+    def reaches(self, checked: Checked) -> bool:
+        """Return whether something is about the subject, and lies within the extent."""
+        # A checker that has traced a finding to a loss cites that loss, even if the finding has an earlier time.
+        cites_loss = self.kind is DamageKind.RECORDS and self.proof in checked.events
+        if cites_loss and checked.offsets is None:
+            return True
+        if self.subject != WHOLE_CLUSTER and self.subject not in checked.subjects:
+            return False
+        if checked.time_us < self.since_us and not cites_loss:
+            return False
+        if self.node is not None and self.node not in checked.nodes:
+            return False
+        if self.events is not None and not any(index in self.events for index in checked.events):
+            return False
+        if checked.offsets is not None and self.offsets is not None:
+            if self.kind is DamageKind.RECORDS:
+                return self.has_taken(checked.offsets)
+            if checked.offsets.first not in self.offsets:
+                return False
+        return (checked.began_us if self.kind in _OF_LOSSES else checked.time_us) <= self.until_us
+
+    def has_taken(self, records: Offsets) -> bool:
+        """Return whether all these records of the subject are among the lost ones."""
+        if self.kind is not DamageKind.RECORDS or self.offsets is None:
+            return False
+        return records.first in self.offsets and records.last in self.offsets and records.epoch <= self.epoch
+
+    def keeps_unread(self, subject: str) -> bool:
+        """Return whether it can keep the clients from reading a subject at the end of the run."""
+        is_lasting = self.until_us == NEVER and (self.events is None or NEVER in self.events)
+        withholds = is_lasting and self.node is None and self.kind not in (None, *_OF_LOGS)
+        return withholds and self.subject in (WHOLE_CLUSTER, subject)
+
+
+class Relation(Enum):
+    """How a violation relates to its causes."""
+
+    #: It has the wrong value that these flaws predict.
+    EXPLAINED = auto()
+    #: It lies within the damage of these flaws, and so is not judged.
+    AFTER = auto()
+    #: The history shows only the occasion of these flaws. `--accept` does not cover that.
+    MAY_BE = auto()
+    #: The user's setting permits it, or the loss that it follows.
+    SETTING = auto()
+
+
+class Standing(NamedTuple):
+    """What the account says about a violation. causes: the ids of flaws, or a setting as `name=value`."""
+
+    relation: Relation
+    causes: tuple[str, ...]
+
+    @property
+    def is_known(self) -> bool:
+        """Whether `--accept` can cover the violation."""
+        return self.relation in (Relation.EXPLAINED, Relation.AFTER)
+
+
+@dataclass(frozen=True, slots=True)
+class Account:
+    """The damage in one run.
+
+    of_flaws: the entries of the flaws that a violation has proved.
+    by_design: those of the losses that Kafka's guarantees allow. The policy has already tolerated what they excuse.
+    standings: for each violation that is not new.
+    flaws_by_subject: by rule and key, the flaws that explain all of those violations or have damaged their subject.
+    """
+
+    of_flaws: Sequence[Damage] = ()
+    by_design: Sequence[Damage] = ()
+    standings: Mapping[ViolationId, Standing] = field(default_factory=dict)
+    flaws_by_subject: Mapping[tuple[str, str | None], tuple[str, ...]] = field(default_factory=dict)
+
+    @property
+    def flaws(self) -> frozenset[str]:
+        """The flaws that explain a violation."""
+        explained = (standing for standing in self.standings.values() if standing.relation is Relation.EXPLAINED)
+        return frozenset(flaw for standing in explained for flaw in standing.causes)
+
+    def flaws_behind_gap(self, subject: str) -> Iterator[str]:
+        """Yield the flaws because of which a subject may have stayed unchecked at the end of the run."""
+        for damage in self.of_flaws:
+            if damage.keeps_unread(subject) or (damage.kind is DamageKind.RECORDS and damage.subject == subject):
+                yield damage.cause

@@ -1,0 +1,26 @@
+"""How much of a run fell within damage, and does that hide a new violation among the unlisted ones?"""
+
+from fencepost.harness.judging.damage.share import damaged_checks
+from fencepost.harness.judging.examination import Examination
+
+
+def ask_about_damage(run: Examination, is_alone: bool) -> None:
+    """Note the checks within damage, and list the first new violation of each subject.
+
+    is_alone: the run is not one of a campaign or of a test's examples.
+    """
+    account = run.account
+    if account.of_flaws or account.by_design:
+        run.header.damaged_checks = list(damaged_checks(account, run.header, run.events))
+        run.header.is_judged_alone = is_alone
+    if not account.flaws:
+        return
+    # The listed violations of a rule may all be known.
+    for result in run.results:
+        listed = {(one.rule, one.key) for one in result.violations if one.identity not in account.standings}
+        for violation in list(result.unlisted):
+            standing, subject = account.standings.get(violation.identity), (violation.rule, violation.key)
+            if not (standing and standing.is_known) and subject not in listed:
+                listed.add(subject)
+                result.unlisted.remove(violation)
+                result.violations.append(violation)
