@@ -1,7 +1,7 @@
 """Finds the triggers of the flaws in a migration's claim, its copy and its dual writes."""
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import takewhile
 from typing import NamedTuple
 
@@ -133,7 +133,10 @@ def _dropped_elections(history: History) -> Iterator[Sign]:
             continue
         has_begun = (claim.node, claim.controller_epoch) in begun
         end, at_us = history.following(claim, ev.ControllerRenounced, ev.NodeStopped), claim.time_us
-        if not has_begun and _is_disturbed(history, claim.node, at_us - HANDLING_US, at_us + HANDLING_US):
+        # A controller that has never reached ZooKeeper has no session that could expire.
+        has_session = not history.all(ev.ZkAnswered) or history.last(claim.index, ev.ZkAnswered, node=claim.node)
+        is_disturbed = _is_disturbed(history, claim.node, at_us - HANDLING_US, at_us + HANDLING_US)
+        if not has_begun and has_session and is_disturbed:
             yield Sign(claim, "MIG-EXPIRED-SESSION", WHOLE_CLUSTER, DamageKind.DRIVER, time_of(end))
 
 
@@ -153,8 +156,15 @@ def _late_writes(history: History) -> Iterator[Sign]:
         for offset, kind, fields in commit.records:
             if offset // RECORDS_PER_TRANSACTION in of_brokers and (flaw := _OF_LATE_RECORDS.get(kind)):
                 _, quorum = _sides(history, max(copy.index, commit.index) + 1)
-                if not quorum.holds(kind, fields):
+                if not quorum.holds(kind, fields) and not _is_of_quorum(history, commit, kind, fields):
                     yield from _on_entry(flaw, quorum, entries_of(kind, fields)[0][0], commit)
+
+
+def _is_of_quorum(history: History, write: Event, kind: str, fields: Mapping[str, object]) -> bool:
+    """Return whether the quorum has committed this record since the copy. A write of it is a controller's."""
+    commits = history.later(index_of(_copy_in(history)), ev.MetadataApplied)
+    earlier = (commit for commit in commits if commit.index < write.index and commit.node in history.header.controllers)
+    return any((kind, fields) == (other, its) for commit in earlier for _, other, its in commit.records)
 
 
 @finds("MIG-ABORTED-UNFENCING")
@@ -513,11 +523,20 @@ def _stray_logs(history: History) -> Iterator[Sign]:
                 continue
             unfencing = _unfencing_after(history, broker, fencing.index)
             flaw = "ROLL-BACK-STRAY" if release and release.index <= index_of(unfencing) else "MIG-STRAY-TOPIC"
-            yield Sign(removal, flaw, key, until_us=time_of(end), node=broker, rules=("NoStrayReplica",))
+            # The history does not show whether a LeaderAndIsr is a full one, which the flaw withholds.
+            is_proof = flaw == "ROLL-BACK-STRAY" or not _gets_leader_and_isr(history, broker, unfencing)
+            yield Sign(
+                removal, flaw, key, until_us=time_of(end), node=broker, rules=("NoStrayReplica",), is_proof=is_proof
+            )
             for later in history.metadata.updates.values():
                 own = (one for one in later if one.key == key and one.after and broker in one.after.replicas)
                 if (first := next(own, None)) and removal.index < first.event.index < index_of(end):
-                    yield Sign(first.event, flaw, key, DamageKind.PARTITION, time_of(end))
+                    yield Sign(first.event, flaw, key, DamageKind.PARTITION, time_of(end), is_proof=is_proof)
+
+
+def _gets_leader_and_isr(history: History, broker: int, unfencing: Event | None) -> bool:
+    requests = (one for one in history.all(ev.ControlRequest) if (one.request, one.to) == ("LeaderAndIsr", broker))
+    return any(0 <= request.time_us - time_of(unfencing) <= HANDLING_US for request in requests)
 
 
 def _end_of_stray(history: History, opened: ev.LogOpened, removal: Event) -> Event | None:

@@ -19,7 +19,7 @@ from fencepost.model.bugs.catalogue import all_bugs, all_entries
 
 FLAWS = [name for name, bug in all_entries().items() if bug.trigger]
 #: CI runs these. Most of them break a rule in the same way as another flaw does.
-SAMPLE = ("KAFKA-15019", "KAFKA-13959", "KAFKA-19522", "LATE-HEARTBEAT", "MISSED-VOTERS", "ZK-SKIPPED-MARKER")
+SAMPLE = ("KAFKA-15605", "KAFKA-17506", "LATE-HEARTBEAT", "MIG-FENCE", "MISSED-VOTERS", "VOTER-WITHOUT-DIRECTORY")
 MUTANTS_PER_SEED = 60
 
 
