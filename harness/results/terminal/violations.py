@@ -88,7 +88,9 @@ def _add_log_lines(screen: Screen, explanation: Explanation) -> None:
     for quote in explanation.log_lines:
         if quote.text not in said:
             words = f"{quote.who} at {seconds(quote.time_us)}: {quote.text}"
-            screen.listed("logged", [words], Shown.BACKGROUND, hang=2)
+            # The last one is nearest to the harm.
+            shown = Shown.USEFUL if quote is explanation.log_lines[-1] else Shown.BACKGROUND
+            screen.listed("logged", [words], shown, hang=2)
 
 
 def add_difference(screen: Screen, difference: StateDifference | None) -> None:

@@ -57,18 +57,19 @@ def quotes(
 
 
 def frequent_lines(lines: Sequence[LogLine], scope: Scope, names: NodeNames) -> list[FrequentLine]:
-    """Return the commonest kinds of ERROR and then of WARN line up to a violation, each with its first line.
+    """Return the commonest kinds of ERROR and then of WARN line that began before a violation.
 
     A line counts if it names one of the violation's partitions, topics, groups or ids; without any, if its node is one
     of the violation's.
     """
-    pattern = _pattern_of([*scope.keys, *sorted(scope.topics)]) if scope.keys else None
+    pattern = _pattern_of([*scope.keys, *sorted(scope.topics), *scope.share_groups]) if scope.keys else None
     kinds: dict[str, list[LogLine]] = {}
     for line in lines:
-        is_complaint = 0 <= line.time_us <= scope.time_us and line.text.startswith(("ERROR", "WARN"))
+        is_complaint = line.time_us >= 0 and line.text.startswith(("ERROR", "WARN"))
         if is_complaint and (pattern.search(_in_one_line(line)) if pattern else line.node in scope.nodes):
             kinds.setdefault(_statement(line), []).append(line)
-    ordered = sorted(kinds.values(), key=lambda same: (same[0].text.startswith("WARN"), -len(same)))
+    begun = [same for same in kinds.values() if same[0].time_us <= scope.time_us]
+    ordered = sorted(begun, key=lambda same: (same[0].text.startswith("WARN"), -len(same)))
     return [
         FrequentLine(len(same), same[0].time_us, names(same[0].node), _shortened(same[0]))
         for same in ordered[:_MOST_KINDS]

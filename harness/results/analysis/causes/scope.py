@@ -107,6 +107,11 @@ def _coordinator_partitions(history_index: HistoryIndex, keys: Sequence[str]) ->
     return partitions
 
 
+def _share_groups(history_index: HistoryIndex, topics: set[str]) -> list[str]:
+    polls = (event for event in history_index.events if isinstance(event, ev.SharePoll) and event.type == INVOKE)
+    return list(dict.fromkeys(poll.key for poll in polls if not topics.isdisjoint(poll.topics)))
+
+
 def _only_allocates_producer_ids(event: Event) -> bool:
     """Return whether a metadata write only gives a broker producer ids, which affects no partition."""
     return {kind for kind, _ in records_of(event)} == {"ProducerIdsRecord"}
@@ -123,6 +128,7 @@ class Scope:
     harm: the event that did the harm, if the checker has named one. Nothing after it is a cause.
     onset_us: since when the state has been wrong.
     keys: its partitions, groups and transactional ids.
+    share_groups: for a rule about share groups, whose key is a partition, the groups that read its topic.
     producers: the producer ids of those transactional ids.
     further: the subset of `keys` that played a part in the violation, but is not where the rule was broken.
     times_us, offsets, errors: the moments, metadata offsets and error codes that matter.
@@ -173,6 +179,7 @@ class Scope:
             topic_of(key) if is_partition(key) and not history_index.all(*_COORDINATED, key=key) else key
             for key in self.keys
         }
+        self.share_groups = _share_groups(history_index, self.topics) if "Share" in violation.rule else []
         named = [
             violation.node if self.wrong_node is None else self.wrong_node,
             *details.nodes,

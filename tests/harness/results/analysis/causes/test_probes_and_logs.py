@@ -41,3 +41,13 @@ def test_errors_about_the_object_come_before_warnings_and_the_commonest_first() 
         (2, "ERROR Rare failure 0 of orders-0"),
         (9, "WARN Retrying 0 for the topic orders"),
     ]
+
+
+@pytest.mark.parametrize(("rule", "is_quoted"), [("ShareRecordDelivered", True), ("NoAckedRecordLost", False)])
+def test_errors_about_a_share_group_concern_only_its_own_rules(rule: str, is_quoted: bool) -> None:
+    recorder = Recorder()
+    recorder.client(1_000, "invoke", "share-poll", 1, "shop:workers", {"topics": ["orders"]})
+    causes = Causes(HEADER, recorder.events)
+    scope = causes.scope(reported({"rule": rule, "key": "orders-0", "time_us": 9_000_000}))
+    lines = [LogLine(2_000, 1, "ERROR Invalid key format: shop:workers:id:0")]
+    assert bool(frequent_lines(lines, scope, causes.history_index.names)) == is_quoted
