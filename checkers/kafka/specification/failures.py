@@ -239,7 +239,7 @@ class Failures(BaseChecker):
             is_silent = overlapping(attempt.span, silences) is not None
             if error in _OF_DISKS and not self._has_had_disk_fault(attempt.ended):
                 yield attempt.span, [attempt]
-            elif is_silent and error in SILENCE:
+            elif (is_silent or self._was_cut_off(attempt)) and error in SILENCE:
                 continue
             elif error in _OF_REPLICAS and isinstance(attempt.began, ev.Produce):
                 if overlapping(attempt.span, self._of_replicas(attempt.began.key)) is None:
@@ -253,6 +253,11 @@ class Failures(BaseChecker):
                 stale = exemptions.stale_client(attempt.ended.f, attempt.ended) if is_changed else ()
                 if not self.is_exempt(LASTING, stale, attempt.ended, attempt.ended.f, began=attempt.began):
                     yield attempt.span, [attempt]
+
+    def _was_cut_off(self, attempt: _Attempt) -> bool:
+        """Whether whole Kafka's client was stopped during the attempt, because the recovery period had ended."""
+        heal = self.state.faults.heal
+        return self.header.is_tapped and heal is not None and attempt.ended.time_us > heal.time_us + heal.quiet_us
 
     def _of_replicas(self, key: str) -> list[Span]:
         return merged([*self.state.disturbances.of_replicas(key), *self._explanations.missing(key)])

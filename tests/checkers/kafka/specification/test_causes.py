@@ -167,6 +167,13 @@ def test_a_silent_broker_explains_no_error_that_another_has_sent(error, expected
     assert history.fails(error).broken(Failures) == expected
 
 
+@pytest.mark.parametrize(("second", "seconds", "expected"), [(40, 1, []), (38, 1, LASTING), (34, 7, LASTING)])
+def test_a_request_that_the_end_of_the_run_cuts_off_is_judged_by_its_wait(second, seconds, expected):
+    history = ServedHistory(target="kafka", virtual_time=True).at(10)
+    history.fault("heal", {"quiet_us": 30_000_000})
+    assert history.at(second).fails("TIMED_OUT", seconds).broken(Failures) == expected
+
+
 def knowing_the_leader(replicas=(11, 12), keeps_producers=True):
     return ServedHistory(replicas, keeps_producers=keeps_producers).at(9).asks("produce", KEY, WRITE).at(10)
 
