@@ -49,17 +49,17 @@ def is_accepted(spec: RunSpec, *names: str) -> bool:
     return bool(acceptance_of(result, accepted_flaws(names, spec)))
 
 
-def test_the_summary_begins_with_the_harm_and_lists_every_rule(fencepost: Command) -> None:
+def test_the_summary_begins_with_the_harm_and_has_one_line_for_a_known_flaw(fencepost: Command) -> None:
     code, out, _ = fencepost(*_LOSS, *_ONE_JOB)
     lines = out.splitlines()
     assert code == 1
     assert lines[:3] == [
         "INVALID: 1 of 1 run broke a guarantee.",
-        "Known flaw ELR-REMOVED-REPLICA, in 1 run",
-        "  NoAckedRecordLost in seed 0",
+        "Known flaw ELR-REMOVED-REPLICA, in 1 run: NoAckedRecordLost in seed 0",
+        "  about    fencepost bugs show ELR-REMOVED-REPLICA",
     ]
-    assert lines[3].startswith("    orders-0 lost ")
-    assert "  LeaderCandidateCompleteness in seed 0" in lines
+    assert len(lines) <= 30
+    assert out.count("orders-0 lost ") == 1
     assert "add --accept known or --accept ELR-REMOVED-REPLICA" in " ".join(out.split())
     assert "can stay offline" not in out
     (summary,) = Path("store").glob("campaign-*.json")
@@ -73,6 +73,13 @@ def test_an_accepted_run_counts_for_what_lies_outside_its_damage(fencepost: Comm
     assert (code, broken["harmed"], broken["accepted"]) == (0, 1, 1)
     assert 0 < broken["within_damage"] <= 0.5
     assert (broken["rules"][0]["rule"], broken["rules"][0]["accepted"]) == ("NoAckedRecordLost", True)
+
+
+@pytest.mark.slow
+def test_an_accepted_flaw_is_nothing_new_and_verbose_lists_its_rules(fencepost: Command) -> None:
+    code, out, _ = fencepost(*_LOSS, *_ONE_JOB, "--accept", "known", "--verbose")
+    assert (code, out.splitlines()[0]) == (0, "VALID: nothing new in 1 run; 1 met a known flaw, all accepted.")
+    assert "  LeaderCandidateCompleteness in seed 0 (accepted)" in out
 
 
 def test_a_repaired_campaign_names_the_guarantees_that_a_broken_mechanism_led_to(fencepost: Command) -> None:

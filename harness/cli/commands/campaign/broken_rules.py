@@ -18,6 +18,9 @@ ReplayOf = Callable[[SeedOutcome], str]
 def harm_words(campaign: Campaign) -> str:
     """Return the headline of a campaign as released: how many runs broke a guarantee, and how many another rule."""
     broken, failed = campaign.broken, campaign.count("invalid")
+    if campaign.verdict == "valid":
+        accepted = broken.harmed + broken.triggered + broken.unexplained
+        return f"nothing new in {count(campaign.done, 'run')}; {accepted} met a known flaw, all accepted"
     kinds = (
         (broken.harmed, "broke a guarantee"),
         (broken.triggered, "met a known flaw that no client noticed"),
@@ -53,21 +56,33 @@ def _runs_words(breach: Breach) -> str:
 
 
 def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: ReplayOf) -> None:
-    """Add every broken rule with a seed: first the new ones, then those of each setting, and of each known flaw."""
+    """Add every broken rule with a seed: first the new ones, then those of each setting, and of each known flaw.
+
+    Without --verbose, a known flaw has one line.
+    """
     groups = campaign.broken.by_cause()
     breaches = [breach for group in groups.values() for breach in group]
+    explained = next(iter(campaign.failures_to_tell().values()), None)
     for cause, group in groups.items():
+        if cause.flaws and not screen.verbose:
+            continue
         screen.heading(_group_words(campaign, cause, group), style="bold", hang=2)
         for breach in group:
             is_open = breach.violation.flaws is None or breach.violation.may_be
             is_plain = not (is_open or breach.outcome.is_accepted)  # the heading says it all
             remark = "" if is_plain else " (accepted)" if breach.violation.flaws else f" ({cause_words(breach)})"
-            screen.heading((f"  {breach.violation.rule}", "bold"), f" {_runs_words(breach)}{remark}", hang=4)
             # One run often breaks several rules. Its worst says what happened.
             is_worst = breach is next(one for one in breaches if one.outcome is breach.outcome)
-            shown = Shown.ALWAYS if is_worst and (breach.kind is GUARANTEE or not cause.flaws) else Shown.VERBOSE
+            rule = (f"  {breach.violation.rule}", "bold")
+            screen.heading(
+                rule, f" {_runs_words(breach)}{remark}", hang=4, shown=Shown.ALWAYS if is_worst else Shown.USEFUL
+            )
+            shown = Shown.ALWAYS if is_worst and breach.outcome is not explained else Shown.VERBOSE
             screen.heading(f"    {plain_message(breach.violation.message)}", hang=4, shown=shown)
             screen.command("replay", replay_of(breach.outcome), shown)
+    if not screen.verbose:
+        for line in known_flaw_lines(campaign):
+            screen.heading(line, hang=2)
     if doubtful := doubtful_runs(campaign):
         why = "nothing showed that accepted flaws are the only cause, or a checker has crashed"
         screen.listed("doubtful", [f"{joined(doubtful)} not accepted: {why}"])
@@ -76,6 +91,24 @@ def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: Repl
     if known:
         screen.command("about", f"fencepost bugs show {next(iter(known))}")
     screen.listed("accept", accept_lines(campaign))
+
+
+def known_flaw_lines(campaign: Campaign) -> list[str]:
+    """Return a line for each known flaw: its runs, the worst rule that it broke with a seed, and its fix."""
+    by_flaw: dict[str, list[Breach]] = {}
+    for breach in campaign.broken.worst_first():
+        for flaw in breach.flaw_ids:
+            by_flaw.setdefault(flaw, []).append(breach)
+    lines = []
+    for flaw, breaches in by_flaw.items():
+        # A breach keeps only its first seeds.
+        runs = max(len({seed for breach in breaches for seed in breach.seeds}), *(breach.runs for breach in breaches))
+        worst = f"{breaches[0].violation.rule} in {breaches[0].outcome.name}"
+        fixes = (data["fixed_in"] for breach in breaches for data in breach.violation.flaws or () if data["id"] == flaw)
+        fixed = f"; fixed in {fix}" if (fix := next(fixes, None)) else ""
+        is_accepted = campaign.verdict == "invalid" and all(breach.outcome.is_accepted for breach in breaches)
+        lines.append(f"Known flaw {flaw}, in {count(runs, 'run')}: {worst}{fixed}{'; accepted' if is_accepted else ''}")
+    return lines
 
 
 def _group_words(campaign: Campaign, cause: FailureCause, group: Sequence[Breach]) -> str:

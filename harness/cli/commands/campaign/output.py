@@ -21,6 +21,7 @@ from fencepost.harness.cli.commands.campaign.broken_rules import (
     add_breaches_as_released,
     add_broken_guarantees,
     harm_words,
+    known_flaw_lines,
 )
 from fencepost.harness.cli.commands.common import shrink_output
 from fencepost.harness.cli.options import (
@@ -38,7 +39,7 @@ from fencepost.harness.results.terminal import guarantees, output, totals
 from fencepost.harness.results.terminal.baseline import add_comparison
 from fencepost.harness.results.terminal.failure import FailureSummary
 from fencepost.harness.results.terminal.own_failure import add_own_failure, has_crashed, is_all_generated
-from fencepost.harness.results.terminal.screen import COLUMNS, Screen, Shown
+from fencepost.harness.results.terminal.screen import COLUMNS, SCREEN_LINES, Screen, Shown
 from fencepost.harness.results.terminal.summary import Summary
 from fencepost.harness.results.terminal.violations import add_details
 from fencepost.harness.results.violations.order import lowest_first, rules
@@ -71,6 +72,8 @@ _MOST_VALID_CASES = 5000
 _MODEL_SEED_S, _WHOLE_KAFKA_SEED_S = 2, 70
 #: In a pipe, a campaign is announced if it is expected to take so many seconds.
 _ANNOUNCED_S = 120
+#: The room for a further failure: its rule, its message and its command.
+_LINES_OF_FAILURE = 4
 #: For each mode, a bug that a campaign catches within its first seeds.
 _EXAMPLES = {
     "kraft": "--bug KAFKA-1211",
@@ -169,6 +172,8 @@ def print_campaign(
     smallest = shrink_output.failures_of(shrunk or {})
     notes = [*cluster.surprises, *(f"in every run: {note}" for note in campaign.common_notes)]
     add_verdict(screen, campaign, smallest, notes, warnings)
+    if campaign.verdict == "invalid":
+        screen.fit(SCREEN_LINES + _lines_of_further_causes(campaign, smallest))
     if (sweep := grid_of(campaign)) is not None:
         screen.listed("sweep", sweep.lines())
     if has_written_faults:
@@ -191,6 +196,14 @@ def print_campaign(
     _add_next(screen, campaign)
     guarantees.add_rule_table(screen, campaign.conclusion().claims)
     screen.show()
+
+
+def _lines_of_further_causes(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> int:
+    """One failure fits the screen. Return the lines that the list of all others may add."""
+    if not campaign.config.is_as_released:
+        return _LINES_OF_FAILURE * max(0, len(broken_rules(campaign, smallest)) - 1)
+    seeds = {breach.outcome.seed for breach in campaign.broken.worst_first() if not breach.flaw_ids}
+    return max(0, len(known_flaw_lines(campaign)) - 1) + _LINES_OF_FAILURE * max(0, len(seeds) - 1)
 
 
 def _add_coverage(screen: Screen, campaign: Campaign) -> None:
@@ -388,15 +401,15 @@ def _add_failures(screen: Screen, campaign: Campaign, smallest: Mapping[str, Fai
         failure._replace(replay=failure.replay or replay_of(campaign, first)).add_to(screen)
         screen.listed("failed", [seeds])
         others = [other for other in rules(first.violations) if other != failure.violation.rule]
-        screen.listed("failed", [f"{first.name} also broke {joined(others)}"] if others else [])
+        screen.listed("failed", [f"{first.name} also broke {joined(others)}"] if others else [], Shown.USEFUL)
         for outcome in outcomes[:MAX_SEEDS]:
             screen.command("case" if outcome.case else outcome.name, replay_of(campaign, outcome), Shown.VERBOSE)
 
 
 def _add_failures_as_released(screen: Screen, campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> None:
-    """List every broken rule. Then explain the failures that no known flaw of Kafka causes, or else the worst."""
+    """List every broken rule. Then explain the worst failure, a new one first; with --verbose, each new one."""
     add_breaches_as_released(screen, campaign, partial(replay_of, campaign))
-    for rule, outcome in campaign.failures_to_tell().items():
+    for rule, outcome in list(campaign.failures_to_tell().items())[: None if screen.verbose else 1]:
         violation = next(violation for violation in lowest_first(outcome.violations) if violation.rule == rule)
         screen.heading(f"What happened in {outcome.name}", style="bold")
         smallest.get(rule, failure_of(campaign, outcome)._replace(violation=violation)).add_to(screen)
