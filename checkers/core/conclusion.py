@@ -16,6 +16,8 @@ from fencepost.checkers.core.verdict import INVALID, UNKNOWN, Verdict
 
 #: The reason for which the claim about the schedule leaves out a generated fault.
 NOT_INJECTED = "not-injected"
+#: The reason for which the violations of an accepted run count as not checked.
+AFTER_FLAW = "accepted-flaw"
 #: These gaps are not worth a line if the run has ended early, or has a violation.
 _CONSEQUENCES = (GapKind.UNSETTLED, GapKind.NO_FAULT)
 #: Nothing that a client does explains these gaps.

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 
 from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Count, checks_by_rule
-from fencepost.checkers.core.conclusion import NOT_INJECTED
+from fencepost.checkers.core.conclusion import AFTER_FLAW, NOT_INJECTED
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.rule import MECHANISM, Rule
 from fencepost.histories.header import Header
@@ -112,10 +112,13 @@ def _patch_gaps(claims: Collection[Claim]) -> dict[str, Gap | None]:
     kind = ClaimKind.CHANGED_CODE if has_lines else ClaimKind.PATCH
     is_whole = any(claim.counts[Count.COMPARED_RUNS] for claim in claims)
     way = "in another way" if is_whole else f"with `{WHOLE_KAFKA}` or in another way,"
+    where = (
+        " in a run without damage" if any(claim.waivers[AFTER_FLAW] for claim in claims if claim.kind == kind) else ""
+    )
     idle = Gap(
         GapKind.NOT_CHECKED,
-        f"the patch changes {_idle_code(claims, kind)}, which never ran; use more runs or faults that reach that "
-        f"code, or test it {way} and name its class or method in --exclude-class",
+        f"the patch changes {_idle_code(claims, kind)}, which never ran{where}; use more runs or faults that reach "
+        f"that code, or test it {way} and name its class or method in --exclude-class",
     )
     of_whole = NO_CHANGED_CODE if has_lines else NO_DIFFERENCE
     gaps = {

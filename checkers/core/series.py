@@ -17,7 +17,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from fencepost.checkers.core.claims import Checks, Claim, ClaimId, ClaimKind, Claims, Count
-from fencepost.checkers.core.conclusion import Conclusion
+from fencepost.checkers.core.conclusion import AFTER_FLAW, Conclusion
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.core.plugin_claims import leave_untested_open
 from fencepost.checkers.core.verdict import INVALID, UNKNOWN, VALID, Verdict
@@ -30,8 +30,6 @@ MOST_SET_ASIDE = 0.75
 MARGIN = 3
 #: At most this share of the checks may fall within damage.
 MOST_DAMAGED = 0.5
-#: The reason for which the violations of an accepted run count as not checked.
-AFTER_FLAW = "accepted-flaw"
 
 #: What chance explains if the faults are generated, and if the operations or the input are too.
 OF_GENERATED_FAULTS = (GapKind.NO_FAULT, GapKind.NOT_TRIGGERED, GapKind.IDLE_RULE)

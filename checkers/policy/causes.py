@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from fencepost.checkers.core.conclusion import AFTER_FLAW
 from fencepost.checkers.core.plugin_claims import WAIVED
-from fencepost.checkers.core.series import AFTER_FLAW
 from fencepost.histories.text import flags
 
 

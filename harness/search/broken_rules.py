@@ -69,7 +69,14 @@ class BrokenRules:
             return
         firsts: dict[tuple[object, ...], ReportedViolation] = {}
         for violation in worst_first(outcome.violations):
-            key = violation.rule, violation.flaws is None, violation.known_flaws, violation.setting, outcome.is_accepted
+            key = (
+                violation.rule,
+                violation.flaws is None,
+                violation.known_flaws,
+                bool(violation.after),
+                violation.setting,
+                outcome.is_accepted,
+            )
             firsts.setdefault(key, violation)
         for cause, violation in firsts.items():
             breach = self._breaches.setdefault(cause, Breach(outcome, violation))
@@ -106,5 +113,9 @@ class BrokenRules:
 
     def attributions_before(self, seed: int) -> tuple[Attribution, ...]:
         """Return what the seeds below this one have found. They must all be counted."""
-        early = (breach for breach in self._breaches.values() if breach.outcome.seed < seed and breach.violation.flaws)
+        early = (
+            breach
+            for breach in self._breaches.values()
+            if breach.outcome.seed < seed and breach.flaw_ids and not breach.violation.after
+        )
         return tuple((breach.violation.rule, breach.flaw_ids) for breach in early)

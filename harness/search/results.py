@@ -443,7 +443,7 @@ class Campaign:
         """As released, return by rule the runs to explain: those that no known flaw explains, or else the worst."""
         failed = [breach for breach in self.broken.worst_first() if not breach.outcome.is_accepted]
         told = [breach for breach in failed if breach.violation.flaws is not None and not breach.flaw_ids]
-        untraced = [breach for breach in failed if breach.violation.flaws is None and not breach.flaw_ids]
+        untraced = [breach for breach in failed if breach.violation.flaws is None]
         unaccepted = [breach for breach in failed if not set(breach.flaw_ids) <= set(self.config.accepted)]
         by_seed: dict[int, Breach] = {}
         for breach in told or untraced[:1] or unaccepted[:1] or failed[:1]:

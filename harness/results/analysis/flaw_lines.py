@@ -10,7 +10,7 @@ from fencepost.histories.text.plurals import count
 
 def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
     """Return a line for the new violations, then those for each setting, and then those for each known flaw."""
-    traced = [violation for violation in violations if violation.flaws is not None or violation.after]
+    traced = [violation for violation in violations if violation.flaws is not None]
     new = [violation for violation in traced if not (violation.known_flaws or violation.setting)]
     others = {violation.rule for violation in traced if violation.known_flaws or violation.setting}
     unexplained = dict.fromkeys(
@@ -23,9 +23,9 @@ def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
     for setting in dict.fromkeys(violation.setting for violation in traced if violation.setting):
         words = _subjects_words([violation for violation in traced if violation.setting == setting])
         lines.append(f"none: your setting, {setting}, has caused {words}")
-    flaws = {flaw["id"]: flaw for violation in traced for flaw in violation.flaws or ()}
+    flaws = {flaw["id"]: flaw for violation in traced if not violation.after for flaw in violation.flaws or ()}
     for name, flaw in flaws.items():
-        own = [violation for violation in traced if flaw in (violation.flaws or ())]
+        own = [violation for violation in traced if flaw in (violation.flaws or ()) and not violation.after]
         lines.append(f"{name} explains {_subjects_words(own)}. {flaw['summary']}")
     for after in dict.fromkeys(tuple(violation.after) for violation in traced if violation.after):
         words = _subjects_words([violation for violation in traced if tuple(violation.after or ()) == after])

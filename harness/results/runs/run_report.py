@@ -247,7 +247,7 @@ def add_known_causes(violations: Sequence[ReportedViolation], result: RunResult)
             case Standing(Relation.EXPLAINED, causes):
                 flaws = causes
             case Standing(Relation.AFTER, causes):
-                flaws, violation.after = None, causes
+                flaws = violation.after = causes
             case Standing(Relation.MAY_BE, causes) if not flaws:
                 violation.may_be = causes
             case Standing(Relation.SETTING, causes):

@@ -44,7 +44,7 @@ class ReportedViolation:
     because: the explanation as plain lines, if an early release stored the violation without steps.
     faults: on real servers, the faults that were in force.
     flaws: in a run as released, the known flaws that cause the violation. Empty if none does, None if not traced.
-    after: the known flaws within whose damage it lies. It is not judged, and `flaws` is None.
+    after: the ids of those flaws if it only lies within their damage, and so is not judged.
     may_be: the known flaws of which the history shows only the occasion.
     setting: the user's setting that permits it, as `name=value`.
     without_change: with a plugin's change, the rules that the same run breaks without the change.
@@ -96,7 +96,7 @@ class ReportedViolation:
     @property
     def known_flaws(self) -> tuple[str, ...]:
         """The ids of the flaws that explain it, or within whose damage it lies."""
-        return tuple(self.after or (flaw["id"] for flaw in self.flaws or ()))
+        return tuple(flaw["id"] for flaw in self.flaws or ())
 
     @property
     def lacks_details(self) -> bool:

@@ -68,9 +68,9 @@ def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: Repl
             continue
         screen.heading(_group_words(campaign, cause, group), style="bold", hang=2)
         for breach in group:
-            is_open = breach.violation.flaws is None or breach.violation.may_be
+            is_open = breach.violation.flaws is None or breach.violation.may_be or breach.violation.after
             is_plain = not (is_open or breach.outcome.is_accepted)  # the heading says it all
-            remark = "" if is_plain else " (accepted)" if breach.violation.flaws else f" ({cause_words(breach)})"
+            remark = "" if is_plain else " (accepted)" if cause.flaws and not is_open else f" ({cause_words(breach)})"
             # One run often breaks several rules. Its worst says what happened.
             is_worst = breach is next(one for one in breaches if one.outcome is breach.outcome)
             rule = (f"  {breach.violation.rule}", "bold")

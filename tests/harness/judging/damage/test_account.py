@@ -7,9 +7,10 @@ import pytest
 from written.partition_history import KEY, OK, PartitionHistory
 
 from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Count
+from fencepost.checkers.core.conclusion import AFTER_FLAW
 from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Offsets, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.checkers.core.series import AFTER_FLAW, Series
+from fencepost.checkers.core.series import Series
 from fencepost.checkers.suite.damage import Checked, Damage, DamageKind, Relation
 from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.judging.damage import account as accounts
@@ -184,6 +185,6 @@ def test_the_lines_of_a_patch_do_not_count_in_a_run_with_damage():
     series = Series([])
     lines = [Claim(ClaimKind.CHANGED_CODE, name, confirmed=1) for name in ("", "Log.java:7")]
     series.add("unknown", [ACCEPTED], [*accepted_run(1), *lines])
-    assert "Log.java:7, which never ran" in series.conclude().gaps[0].message
+    assert "Log.java:7, which never ran in a run without damage" in series.conclude().gaps[0].message
     series.add("valid", [], lines)
     assert series.conclude().verdict == "valid"
