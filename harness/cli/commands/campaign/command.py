@@ -110,8 +110,7 @@ def run_seeds(options: CampaignOptions) -> int:
         accepted=accepted_flaws(options.accept, run_options.spec),
         waived=accepted_comparisons(options.accept),
     )
-    campaign_output.announce_duration(config, is_on_this_machine=options.dask is None)
-    done = run_with_progress(config, options)
+    done = run_with_progress(config, options, announces=True)
     shrunk = {}
     try:
         if options.shrinks and not done.interrupted:
@@ -221,15 +220,20 @@ def campaign_config(tested: SystemUnderTest, seeds: int | None, options: SearchO
 
 
 def run_with_progress(
-    config: CampaignConfig, options: SearchOptions, is_here: bool = False, room: ConcurrencyLimit | None = None
+    config: CampaignConfig,
+    options: SearchOptions,
+    is_here: bool = False,
+    room: ConcurrencyLimit | None = None,
+    announces: bool = False,
 ) -> Campaign:
     """Run a campaign as --dask and --resume say.
 
     Raises FencepostError if a campaign over seeds ends before its first result.
     is_here: the cases run in this process. They show their own progress, and remove the old --junit.
     room: decides how many run at once. The user has not asked for that, so each failure must recur alone.
+    announces: say how long it will take, once nothing is left to refuse.
     """
-    from fencepost.harness.cli.commands.campaign.output import progress_callback
+    from fencepost.harness.cli.commands.campaign.output import announce_duration, progress_callback
     from fencepost.harness.results.terminal.junit import remove_junit
     from fencepost.harness.results.terminal.progress import ProgressDisplay
     from fencepost.harness.runtime.pool import Pool, ThisProcess
@@ -238,6 +242,8 @@ def run_with_progress(
     with pools(options.dask, config.jobs) as make_pool, ProgressDisplay(hidden=is_here) as watch:
         # An old report must not pass for the result of this campaign.
         remove_junit(None if is_here else options.junit)
+        if announces and options.dask is None:  # the number of Dask's workers is not known yet
+            announce_duration(config)
         show = progress_callback(watch, "campaign", config)
         if room is not None:
             make_pool = partial(Pool, room=room)

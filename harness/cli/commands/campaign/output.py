@@ -82,7 +82,7 @@ _EXAMPLES = {
 }
 
 
-def announce_duration(config: CampaignConfig, is_on_this_machine: bool) -> None:
+def announce_duration(config: CampaignConfig) -> None:
     """Say on stderr how long the seeds will take. In a pipe, a short campaign says nothing."""
     expected = expected_seconds(config)
     if expected is None or not (sys.stderr.isatty() or min(expected, config.time_limit_s or expected) >= _ANNOUNCED_S):
@@ -91,11 +91,9 @@ def announce_duration(config: CampaignConfig, is_on_this_machine: bool) -> None:
         remark(f"the campaign will take {clock(config.time_limit_s)}, which is its --time-limit")
         return
     runs = count(config.seeds, "run") + (" of whole Kafka" if config.spec.abilities.has_real_servers else "")
-    where = f"with {count(config.jobs, 'job')}" if is_on_this_machine else "divided by the number of Dask workers"
-    total_s = expected if is_on_this_machine else expected * min(config.jobs, config.seeds)
-    length = count(round(total_s / 60), "minute") if total_s >= _ANNOUNCED_S else count(math.ceil(total_s), "second")
+    length = count(round(expected / 60), "minute") if expected >= _ANNOUNCED_S else count(math.ceil(expected), "second")
     until = ", unless one fails first" if config.until_failure else ""
-    remark(f"{runs} will take about {length} {where}{until}; see --runs and --time-limit")
+    remark(f"{runs} will take about {length} with {count(config.jobs, 'job')}{until}; see --runs and --time-limit")
 
 
 def expected_seconds(config: CampaignConfig) -> float | None:

@@ -27,5 +27,5 @@ def test_a_long_campaign_is_announced_in_a_pipe(
     capsys: pytest.CaptureFixture[str], spec: RunSpec, seeds: int, limit_s: int | None, words: str
 ) -> None:
     config = CampaignConfig(SimulatedSeeds(spec), 0, seeds, 2, Path("store"), time_limit_s=limit_s)
-    announce_duration(config, is_on_this_machine=True)
+    announce_duration(config)
     assert capsys.readouterr().err.removeprefix("fencepost: ").partition(";")[0].strip() == words
