@@ -20,8 +20,10 @@ def damaged_checks(account: Account, header: Header, events: Sequence[Event]) ->
         is_of_flaw = any(_is_within(damage, operation) for damage in account.of_flaws)
         is_by_design = any(_is_within(damage, operation) for damage in account.by_design)
         checks += 1
-        within += is_of_flaw or is_by_design
-        unasked += is_of_flaw or (is_by_design and not is_asked)
+        if is_of_flaw or is_by_design:
+            within += 1
+        if is_of_flaw or (is_by_design and not is_asked):
+            unasked += 1
     return checks, within, unasked
 
 

@@ -22,7 +22,15 @@ def entries_of(history: History, sign: Sign) -> Iterator[Damage]:
     event, until_us = sign.event, healed_us(history, sign)
     subject = key_of(sign.subject) if sign.kind in _OF_PARTITIONS else sign.subject
     entry = Damage(
-        sign.cause, sign.kind, subject, event.index, event.time_us, until_us, sign.node, sign.events, sign.offsets
+        sign.cause,
+        sign.kind,
+        subject,
+        proof=event.index,
+        since_us=event.time_us,
+        until_us=until_us,
+        node=sign.node,
+        events=sign.events,
+        offsets=sign.offsets,
     )
     match sign.kind:
         case DamageKind.REPLICA | DamageKind.CANDIDATE:
@@ -57,7 +65,7 @@ def _of_lost_records(history: History, sign: Sign, entry: Damage) -> Iterator[Da
     if isinstance(start, ev.LeaderStart):
         earlier = history.earlier(start.index, ev.LeaderStart, key=start.key)
         is_resumed = any((name_of(one), one.leader_epoch) == (sign.subject, start.leader_epoch) for one in earlier)
-        entry = entry._replace(epoch=start.leader_epoch - (not is_resumed))
+        entry = entry._replace(epoch=start.leader_epoch if is_resumed else start.leader_epoch - 1)
         if is_resumed:  # It overwrites offsets within its epoch, so its followers may never fetch again.
             end = history.until(sign.subject, start.index, lambda state: len(state.isr) >= len(state.replicas))
             yield from entries_of(history, Sign(start, sign.cause, sign.subject, DamageKind.PARTITION, time_of(end)))

@@ -72,8 +72,8 @@ def _stale_settings(history: History) -> Iterator[Sign]:
                 yield early_deletion(one.flaw, raised)._replace(rules=_OF_DELETIONS)
         for write in _dual_writes(history, one):
             yield Sign(write, one.flaw, one.topic or "", events=only(write), rules=("WrittenBehind",))
-    for snapshot in history.all(ev.RaftSnapshotCreated) if _has_digests(history) else ():
-        if snapshot.index in history.cited and _has_stale_settings(history, snapshot, stale):
+    for snapshot in history.all(ev.RaftSnapshotCreated):
+        if _has_digests(history) and snapshot.index in history.cited and _has_stale_settings(history, snapshot, stale):
             yield Sign(snapshot, _DELETED, WHOLE_CLUSTER, rules=_OF_IMAGES, events=only(snapshot))
     for read in history.all(ev.DescribeConfig):
         if read.type == OK and _shows_only(history, read, [one for one in stale if one.lasts_at(read)]):

@@ -11,6 +11,7 @@ from fencepost.harness.judging.triggers.history import (
     Sign,
     finds,
     index_of,
+    name_of,
     only,
 )
 from fencepost.histories import vocabulary as ev
@@ -25,6 +26,15 @@ def _markers(history: History, decision: ev.TxnStateWritten, key: str) -> Iterat
             yield append
 
 
+def _lasting_marker(history: History, decision: ev.TxnStateWritten, key: str) -> ev.LogAppend | None:
+    """Return the first of those markers with which the next leader begins. One that it lacks has ended nothing."""
+    for marker in _markers(history, decision, key):
+        successor = next(history.later(marker.index, ev.LeaderStart, key=key), None)
+        if successor is None or name_of(successor) != name_of(marker) or successor.end_offset > marker.base_offset:
+            return marker
+    return None
+
+
 def _skipped_markers(history: History) -> Iterator[tuple[ev.TxnStateWritten, ev.TxnStateWritten, str]]:
     """Yield each decision with its completion, and a partition that got no marker between them."""
     for completion in (one for one in history.all(ev.TxnStateWritten) if one.state in COMPLETED):
@@ -32,7 +42,7 @@ def _skipped_markers(history: History) -> Iterator[tuple[ev.TxnStateWritten, ev.
         if decision is None or decision.state not in PREPARED:
             continue
         for key in decision.partitions:
-            if index_of(next(_markers(history, decision, key), None)) > completion.index:
+            if index_of(_lasting_marker(history, decision, key)) > completion.index:
                 yield decision, completion, key
 
 
@@ -43,7 +53,7 @@ def _torn(start: Event, flaw: str, subjects: Iterable[str], events: range) -> It
 
 def _until_next_marker(history: History, flaw: str, decision: ev.TxnStateWritten, key: str) -> Iterator[Sign]:
     """The records stay open until the producer's next marker. What that decides shows only in the final read."""
-    marker = next(_markers(history, decision, key), None)
+    marker = _lasting_marker(history, decision, key)
     events = range(decision.index, index_of(marker) + 1)
     return _torn(decision, flaw, (key, decision.key), events)
 

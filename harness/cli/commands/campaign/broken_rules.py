@@ -103,7 +103,10 @@ def known_flaw_lines(campaign: Campaign) -> list[str]:
     for flaw, breaches in by_flaw.items():
         # A breach keeps only its first seeds.
         runs = max(len({seed for breach in breaches for seed in breach.seeds}), *(breach.runs for breach in breaches))
-        worst = f"{breaches[0].violation.rule} in {breaches[0].outcome.name}"
+        first = min(breaches, key=lambda breach: bool(breach.violation.after))
+        worst = f"{first.violation.rule} in {first.outcome.name}"
+        if unjudged := dict.fromkeys(breach.violation.rule for breach in breaches if breach.violation.after):
+            worst += f"; not judged after it: {joined(unjudged)}"
         fixes = (data["fixed_in"] for breach in breaches for data in breach.violation.flaws or () if data["id"] == flaw)
         fixed = f"; fixed in {fix}" if (fix := next(fixes, None)) else ""
         is_accepted = campaign.verdict == "invalid" and all(breach.outcome.is_accepted for breach in breaches)

@@ -1060,3 +1060,16 @@ def test_a_gap_belongs_to_a_flaw_only_on_the_partition_that_it_keeps_offline(
     result.results[0].gap_subjects = {Gap(GapKind.NOT_CHECKED, "unread"): (subject,)}
     result.gaps = [Gap(GapKind.NOT_CHECKED, "checker: unread")]
     assert [gap.kind for gap in acceptance_of(result, ["ELR-ENABLED-OFFLINE"])] == [GapKind.ACCEPTED_FLAW, *kinds]
+
+
+@pytest.mark.parametrize(("successors_end", "is_known"), [(4, True), (5, False)])
+def test_a_marker_that_the_next_leader_lacks_has_ended_no_transaction(successors_end: int, is_known: bool) -> None:
+    cluster, state = Cluster(), {"why": "end", "partitions": ["t-0"], "partition": "__transaction_state-0"}
+    cluster.observe("txn-state-written", 3, {**state, "state": "PrepareCommit"}, "app", producer_id=7)
+    marker = {"role": "leader", "base_offset": 4, "records": ["m"], "marker": ["COMMIT", 0], "producer": [7, 0, -1]}
+    cluster.of_replica("log-append", 1, **marker)
+    cluster.change(leader=-1)
+    cluster.observe("txn-state-written", 3, {**state, "state": "CompleteCommit"}, "app", producer_id=7)
+    cluster.of_replica("leader-start", 2, 1, end_offset=successors_end)
+    read = cluster.client("ok", "final-read", "t-0", {"records": []})
+    assert is_accepted(cluster, at(read, "NoHangingTransaction", "t-0"), flaws=["KAFKA-20734"]) == is_known
