@@ -61,8 +61,9 @@ result says which was tested. `exec`, `client`, `advise` and `compare` use the r
 
 The first line counts the runs that broke a
 [guarantee](../results/verdicts.md#guarantees-and-mechanisms), and those that broke only an internal rule. The rules
-that no known flaw explains follow first, and only their runs are shrunk. The others are grouped by setting. Each known flaw has one line,
-with its worst rule and a seed, and `--verbose` lists all its rules. The counts are no rates in production. `--json` has them under `broken`.
+that no known flaw explains follow first, and only their runs are shrunk. The others are grouped by setting.
+Each known flaw has one line, with its worst rule and a seed, and `--verbose` lists all its rules.
+The counts are no rates in production. `--json` has them under `broken`.
 
 Both kinds of run are INVALID, and some flaws need no fault: in 4.1.0, deleting a topic that a share group reads
 triggers KAFKA-19695. To use the campaign as a gate, accept the flaws that you cannot avoid:
