@@ -19,4 +19,4 @@ class OverriddenSetting(NamedTuple):
 
     def words(self) -> str:
         """Return a sentence that names both values."""
-        return f"{self.name}={self.given} of {self.source} was overridden: the run had {self.used}"
+        return f"{self.name}={self.given} of {self.source} did not apply: the run had {self.used}"

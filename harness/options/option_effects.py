@@ -11,7 +11,7 @@ from fencepost.harness.options.configuration_files import consumer_options, name
 from fencepost.harness.options.given import SimulationOptions
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.contents import uses_transactions
-from fencepost.harness.spec.run_spec import PLAIN, RunSpec
+from fencepost.harness.spec.run_spec import PLAIN, RunSpec, names_own_workload
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.workload import Op
@@ -74,11 +74,14 @@ def check_effects(spec: RunSpec, options: SimulationOptions, schedule: str) -> l
     if options.has_own_workload:
         return []
     is_plain = options.workload_kind == PLAIN
+    is_file = names_own_workload(spec) and spec.workload is not None
+    schedule = spec.workload_kind if is_file else schedule
     if options.transaction_version and not uses_transactions(spec):
         raise InputError(
             "--transaction-version: --workload plain has no transactions; leave one of them out"
             if is_plain
-            else f"--transaction-version: the workload of {schedule} has no transactions; add --workload transactions"
+            else f"--transaction-version: the workload of {schedule} has no transactions; "
+            + ("add a txn to it, or leave the option out" if is_file else "add --workload transactions")
         )
     if spec.workload is not None and not any(map(_joins_group, spec.operations)):
         _, of_current_consumer = consumer_options(options)

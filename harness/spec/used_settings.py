@@ -10,6 +10,7 @@ from contextlib import suppress
 from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import GENERATED
+from fencepost.harness.spec.given_settings import consumer_uses
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
@@ -24,8 +25,11 @@ from fencepost.model.configuration.values import check_value
 
 #: The source of the settings in a schedule's `simulation`. Its author has fitted them to its operations.
 OF_SCHEDULE = "the schedule"
+#: The source of the consumers' settings, which a spec does not keep.
+OF_CONSUMERS = "consumer config"
 _NOT_USERS = (GENERATED, KAFKA_DEFAULT_ORIGIN, OF_SCHEDULE)
 _REPLICAS = "default.replication.factor"
+_IDEMPOTENCE, _TRANSACTIONAL_ID = "enable.idempotence", "transactional.id"
 _MOST_TOPICS = 3
 
 
@@ -33,7 +37,7 @@ def overridden_settings(spec: RunSpec, header: Header, events: Sequence[Event]) 
     """Return the user's settings in whose place the history shows another value."""
     sources = {name: source for name, source in spec.sources.items() if source not in _NOT_USERS}
     if not sources:
-        return []
+        return list(_by_consumers(spec, events))
     servers = {name: text for name, text in spec.properties.items() if name in sources and name in server_fields()}
     producers = {name: text for name, text in spec.producer_properties.items() if name in sources}
     differences = (
@@ -42,7 +46,10 @@ def overridden_settings(spec: RunSpec, header: Header, events: Sequence[Event]) 
         *_by_writes(producers, spec, events),
     )
     given = producers | servers
-    return [OverriddenSetting(name, given[name], sources[name], used, decides) for name, used, decides in differences]
+    return [
+        *(OverriddenSetting(name, given[name], sources[name], used, decides) for name, used, decides in differences),
+        *_by_consumers(spec, events),
+    ]
 
 
 def _is_same(name: str, given: str, used: str) -> bool:
@@ -104,8 +111,35 @@ def _value_in(creation: ev.CreateTopic, name: str | None) -> str:
 
 
 def _by_writes(given: Mapping[str, str], spec: RunSpec, events: Sequence[Event]) -> Iterator[tuple[str, str, bool]]:
-    if "acks" not in given:
+    if not given:
         return
-    sent = sorted({event.acks for event in events if isinstance(event, ev.Produce) and event.type == INVOKE})
-    if sent and config_of(spec).producer.required_acks not in sent:
+    producer = config_of(spec).producer
+    writes = [event for event in events if isinstance(event, ev.Produce) and event.type == INVOKE]
+    sent = sorted({write.acks for write in writes})
+    if "acks" in given and sent and producer.required_acks not in sent:
         yield "acks", f"{joined(['all' if acks == -1 else str(acks) for acks in sent])} in its writes", True
+    if _IDEMPOTENCE in given and {write.idempotent for write in writes} == {not producer.enable_idempotence}:
+        yield _IDEMPOTENCE, f"{str(not producer.enable_idempotence).lower()} in its writes", True
+    retrying = {write.idempotent or write.retries for write in writes if write.acks}
+    if "retries" in given and producer.required_acks and retrying == {not producer.retries}:
+        yield "retries", "no retry in its writes" if producer.retries else "retries in its writes", True
+    if _TRANSACTIONAL_ID in given and not any(isinstance(event, ev.Txn) for event in events):
+        yield _TRANSACTIONAL_ID, "no transaction", False
+
+
+def _by_consumers(spec: RunSpec, events: Sequence[Event]) -> Iterator[OverriddenSetting]:
+    """A history shows whether a consumer ran, and the operations show the values that it started with.
+
+    A generated workload has further consumers with settings of their own, such as a pipeline's. They are no surprise.
+    """
+    for use in consumer_uses(spec.operations if spec.workload else (), spec):
+        if not any(isinstance(event, ev.Poll | ev.Subscribe | ev.CommitOffsets) or _reads(event) for event in events):
+            yield OverriddenSetting(use.name, use.given, OF_CONSUMERS, "no consumer", False)
+        elif use.others and not use.is_used:
+            yield OverriddenSetting(use.name, use.given, OF_CONSUMERS, f"{joined(use.others)} in its consumers", True)
+        elif use.others and any(operation.asked for operation in spec.operations):
+            yield OverriddenSetting(use.name, use.given, OF_CONSUMERS, f"{joined(use.others)} in some consumers", False)
+
+
+def _reads(event: Event) -> bool:
+    return isinstance(event, ev.Txn) and event.group is not None

@@ -90,6 +90,8 @@ _PLUGIN_PREFIXES = ("rsm.config.", "rlmm.config.", "config.providers")
 _LISTENER_PREFIX = "listener.name."
 #: The minimum similarity (0 to 1) of a typo to a known name: about one or two letters in twenty may differ.
 _TYPO_SIMILARITY = 0.92
+#: In a name as short as `retries`, one wrong letter makes a larger difference.
+_SHORT_NAME, _SHORT_TYPO_SIMILARITY = 8, 0.85
 _SCALAR_TYPES = {"boolean", "short", "int", "long", "double"}
 _SERVER = re.compile(r"server\.\d+", re.ASCII)
 
@@ -214,7 +216,8 @@ def _without_listener(name: str) -> str:
 def likely_intended_name(name: str, scope: str) -> str | None:
     """Return the known name that `name` is probably a typo of, or None."""
     known = known_names(scope) | server_fields().keys() if scope == "broker" else known_names(scope)
-    near = get_close_matches(name.lower(), sorted(known), n=1, cutoff=_TYPO_SIMILARITY)
+    cutoff = _SHORT_TYPO_SIMILARITY if len(name) <= _SHORT_NAME else _TYPO_SIMILARITY
+    near = get_close_matches(name.lower(), sorted(known), n=1, cutoff=cutoff)
     meant = _ALIASES.get(name.lower(), tuple(near))
     return meant[0] if meant else None
 

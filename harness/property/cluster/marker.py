@@ -20,6 +20,7 @@ from fencepost.harness.results.runs.rule_files import rules_of
 from fencepost.harness.simulation.plugin_use import private_notes
 from fencepost.harness.spec.as_released import as_released, unknown_releases
 from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.further_settings import Reason
 from fencepost.harness.spec.generators.own_workload import with_own_operations
 from fencepost.harness.spec.kafka_code_checks import with_usable_parts
 from fencepost.harness.spec.memory import check_memory
@@ -34,6 +35,7 @@ from fencepost.histories.text.suggestions import did_you_mean
 from fencepost.histories.user_rule import UserRule
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.configuration.checked import GivenProperties, read_server_properties, read_topic_properties
+from fencepost.model.configuration.cluster.reading import GivenCluster
 from fencepost.model.configuration.cluster.unmodelled import UNMODELLED, Reach, is_unmodelled
 from fencepost.model.configuration.effective import PROFILES
 from fencepost.model.configuration.known import KAFKA_VERSION
@@ -214,17 +216,23 @@ def _located(where: str) -> Iterator[None]:
         raise InputError(f"{where}: {with_argument_names(str(error), ARGUMENTS)}") from None
 
 
-def read_properties(properties: Mapping[str, Any], where: str, earlier: Mapping[str, str]) -> dict[str, str]:
-    """Return the modelled broker properties, and warn about the others.
+def with_properties(spec: RunSpec, properties: Mapping[str, Any], where: str) -> RunSpec:
+    """Return the spec with these settings of brokers over its own. The value None removes one.
 
     Raises InputError for a bad name or value, and for a setting that is not modelled and can change the verdict.
-    earlier: the marker's properties. `properties` overrides them, and removes one with the value None.
     """
     if not isinstance(properties, Mapping):
         raise InputError(f"{where}: properties={properties!r:.60}: must be a dict of Kafka's names and their values")
-    _check_unset(properties, where, earlier)
-    kept = {name: value for name, value in earlier.items() if name not in properties}
-    return kept | _modelled(read_server_properties(_named(properties, where)), where)
+    _check_unset(properties, where, {**spec.further.servers, **spec.properties})
+
+    def kept(earlier: Mapping[str, str]) -> dict[str, str]:
+        return {name: value for name, value in earlier.items() if name not in properties}
+
+    servers = read_server_properties(_named(properties, where))
+    further = replace(spec.further.for_all_nodes(properties), servers=kept(spec.further.servers))
+    sources = kept(spec.sources) | {name: "properties" for name in servers.modelled if name in spec.sources}
+    spec = replace(spec, properties=kept(spec.properties) | servers.modelled, further=further, sources=sources)
+    return _with_unmodelled(spec, servers, GivenProperties(), where)
 
 
 def _check_unset(properties: Mapping[str, Any], where: str, earlier: Mapping[str, str]) -> None:
@@ -235,7 +243,25 @@ def _check_unset(properties: Mapping[str, Any], where: str, earlier: Mapping[str
             raise InputError(f"{where}: properties: {name} cannot be unset, because no marker sets it; {advice}")
 
 
-def _modelled(properties: GivenProperties, where: str) -> dict[str, str]:
+def _with_unmodelled(spec: RunSpec, servers: GivenProperties, topics: GivenProperties, where: str) -> RunSpec:
+    """Real servers get the settings that the model lacks, as on the command line."""
+    if not (spec.abilities.has_real_servers and (servers.without_effect or topics.without_effect)):
+        _leave_out(servers, where)
+        _leave_out(topics, where)
+        return spec
+    from fencepost.harness.options.configuration_files import Configuration
+    from fencepost.harness.options.further_settings import further_settings
+
+    configuration = Configuration(cluster=GivenCluster(servers), topics=topics)
+    further = further_settings(configuration, spec, has_own_classes=spec.kafka_code is not None)
+    for fate in further.fates({}):
+        if fate.reason is Reason.PLUGINS:
+            raise InputError(f"{where}: {fate.names[0]}: no release of Kafka has that; give your build as kafka_home")
+        warn(f"{where}: {fate.words()}")
+    return replace(spec, further=spec.further | further)
+
+
+def _leave_out(properties: GivenProperties, where: str) -> None:
     for name in (*properties.not_modelled, *properties.plugins):
         if (item := properties.items.get(name)) and is_unmodelled(item) and UNMODELLED[name].reach is not Reach.NOTHING:
             raise InputError(
@@ -243,7 +269,6 @@ def _modelled(properties: GivenProperties, where: str) -> dict[str, str]:
             )
     if ignored := [*properties.not_modelled, *properties.plugins]:
         warn(f"{where}: not modelled (accepted, without effect): {', '.join(ignored)}")
-    return properties.modelled
 
 
 def _check(given: _Arguments, where: str) -> None:
@@ -329,8 +354,9 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
         raise InputError(
             f"{where}: duration={given.duration!r}: must be at least 2s; the cluster needs half of it to start"
         )
-    properties = read_properties(given.properties, where, {})
-    topic_config = _modelled(read_topic_properties(_named(given.topic_config, where)), where)
+    _check_unset(given.properties, where, {})
+    servers = read_server_properties(_named(given.properties, where))
+    topics = read_topic_properties(_named(given.topic_config, where))
     plugins, user_rules = _users_code(given, where)
     spec = RunSpec(
         seed,
@@ -338,8 +364,8 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
         given.profile,
         shape,
         duration_us,
-        properties,
-        topic_config,
+        servers.modelled,
+        topics.modelled,
         bugs=bugs,
         excuses=not given.strict,
         workload_kind=_workload_kind(given),
@@ -367,6 +393,7 @@ def _spec(given: _Arguments, seed: int, where: str) -> RunSpec:
         spec = as_released(spec) if given.as_released else spec
         composer_with(bugs, mode, spec.flaws or ())
         check_memory(spec)
+    spec = _with_unmodelled(spec, servers, topics, where)
     check_spec(spec, where)
     for note in unknown_releases(spec):
         warn(f"{where}: {note}")

@@ -8,7 +8,7 @@ from typing import Any
 from hypothesis import currently_in_test_context, note
 
 from fencepost.harness.property.cluster.given_faults import Faults, check_written, read_faults
-from fencepost.harness.property.cluster.marker import read_properties, with_sources
+from fencepost.harness.property.cluster.marker import with_properties, with_sources
 from fencepost.harness.property.context import context
 from fencepost.harness.property.defaults import QUORUM, SIZES, TOPICS, ClusterSettings, GeneratedCluster
 from fencepost.harness.property.examples import defer, note_tested, warn
@@ -50,8 +50,7 @@ def _with_arguments(
             raise InputError(f"{where}: shape={shape!r:.60}: must be a fencepost.Shape")
         settings = ClusterSettings(replace(settings.spec, shape=shape), settings.given.union(SIZES))
     if properties is not None:
-        merged = read_properties(properties, where, settings.spec.properties)
-        settings = ClusterSettings(replace(settings.spec, properties=merged), settings.given | {"properties"})
+        settings = ClusterSettings(with_properties(settings.spec, properties, where), settings.given | {"properties"})
     return settings
 
 

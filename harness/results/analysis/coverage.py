@@ -13,6 +13,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, OK, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.header import Header
+from fencepost.histories.overridden_settings import OverriddenSetting
 from fencepost.histories.recorder import SkipReason
 from fencepost.histories.text.plurals import count
 
@@ -32,6 +33,7 @@ class Coverage:
     upgrades: likewise, such as "finished" or "stopped in the phase brokers". Any procedure counts as one.
     checked: the acknowledged records and offset commits of Fencepost's own clients, and their transactions by result.
     fault_roles: kind of fault -> role of the node that it hit -> number. Only a campaign's page shows it.
+    overridden: the user's settings that did not apply in some run, each with what the first such run had.
     """
 
     faults: dict[str, int] = field(default_factory=dict)
@@ -46,6 +48,7 @@ class Coverage:
     upgrades: dict[str, int] = field(default_factory=dict)
     checked: dict[str, int] = field(default_factory=dict)
     fault_roles: dict[str, dict[str, int]] = field(default_factory=dict)
+    overridden: tuple[OverriddenSetting, ...] = ()
 
     def add(self, other: Coverage) -> None:
         """Add another run's counts."""
@@ -55,6 +58,8 @@ class Coverage:
         for kind, by_role in other.fault_roles.items():
             for role, number in by_role.items():
                 _count(self.fault_roles.setdefault(kind, {}), role, number)
+        known = {(setting.name, setting.source) for setting in self.overridden}
+        self.overridden += tuple(setting for setting in other.overridden if (setting.name, setting.source) not in known)
         self.fail_overs += other.fail_overs
         self.isr_changes += other.isr_changes
         self.leader_changes += other.leader_changes
@@ -74,6 +79,7 @@ class Coverage:
             "checked": dict(sorted(self.checked.items())),
             **({"migrations": dict(sorted(self.migrations.items()))} if self.migrations else {}),
             **({"upgrades": dict(sorted(self.upgrades.items()))} if self.upgrades else {}),
+            **({"overridden": [setting._asdict() for setting in self.overridden]} if self.overridden else {}),
         }
 
     @classmethod
@@ -82,6 +88,7 @@ class Coverage:
         coverage = cls()
         for counts in _COUNTS:
             setattr(coverage, counts, dict(data.get(counts, {})))
+        coverage.overridden = tuple(OverriddenSetting(**setting) for setting in data.get("overridden", ()))
         coverage.fail_overs = data.get("controller_fail_overs", 0)
         coverage.isr_changes, coverage.leader_changes = data.get("isr_changes", 0), data.get("leader_changes", 0)
         return coverage
@@ -153,6 +160,7 @@ def coverage(events: Sequence[Event], header: Header | None = None) -> Coverage:
         elif event.process is not None and event.type != INVOKE:
             _count(reached.operations, f"{event.f} {event.type}")
             _count_checked(reached.checked, event)
+    reached.overridden = () if header is None else tuple(map(OverriddenSetting._make, header.overridden_settings))
     if header is not None and (end := _end_of_upgrade(header, events)) is not None:
         reached.upgrades[end] = 1
     # Simulated nodes record these changes themselves. `F` is an event's name.

@@ -26,7 +26,6 @@ from fencepost.harness.spec.generated_cluster import (
 from fencepost.harness.spec.implied_settings import implied_settings
 from fencepost.harness.spec.run_spec import RunSpec, has_own_files, has_short_timeouts, real_releases
 from fencepost.harness.spec.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
-from fencepost.histories.header import Header
 from fencepost.histories.modes import HistoryMode
 from fencepost.histories.overridden_settings import OverriddenSetting
 from fencepost.histories.text.plurals import count
@@ -107,15 +106,11 @@ class ClusterUnderTest:
     migrations: Mapping[str, int] = field(default_factory=dict)
 
     def after(self, coverage: Coverage) -> Self:
-        """Return the header with the ends of the upgrades and migrations that some runs have counted."""
-        return replace(self, upgrades=dict(coverage.upgrades), migrations=dict(coverage.migrations))
-
-    def as_used(self, header: Header) -> Self:
-        """Return the header of one run, in which no setting that its history contradicts is listed as given."""
-        overridden = tuple(map(OverriddenSetting._make, header.overridden_settings))
-        unused = {(setting.name, setting.given, setting.source) for setting in overridden}
+        """Return the header with what some runs have shown: how upgrades and migrations ended, and unused settings."""
+        unused = {(setting.name, setting.given, setting.source) for setting in coverage.overridden}
         settings, given = (tuple(item for item in items if item not in unused) for items in (self.settings, self.given))
-        return replace(self, settings=settings, given=given, overridden=overridden)
+        ended = replace(self, upgrades=dict(coverage.upgrades), migrations=dict(coverage.migrations))
+        return replace(ended, settings=settings, given=given, overridden=coverage.overridden)
 
     def to_data(self) -> dict[str, Any]:
         data = asdict(self)

@@ -5,8 +5,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from fencepost.harness.spec.configuration import config_of
+from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.used_settings import OF_CONSUMERS
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting
 from fencepost.model.configuration.known import KAFKA_VERSION
 
@@ -30,15 +32,19 @@ _UNSAFE = {
 
 
 def given_settings(spec: RunSpec) -> list[Setting]:
-    """Return every setting that the user has given for servers, topics or clients."""
-    further = spec.further
+    """Return every setting that the user has given for servers, topics or clients, and that the engine applies."""
+    further = spec.further if spec.abilities.has_real_servers else FurtherSettings()  # the model leaves them out
     scopes = (
         *(spec.properties, further.servers, spec.producer_properties, further.producers),
-        *(spec.consumer_properties, spec.consumer_config, further.consumers, spec.zookeeper_properties),
+        *(spec.consumer_config, spec.zookeeper_properties),
     )
     # Where the seed chooses the cluster, the engine adds a few settings without a source.
     unnamed = GENERATED if GENERATED in spec.sources.values() else _GIVEN
     given = [Setting(name, value, spec.sources.get(name, unnamed)) for scope in scopes for name, value in scope.items()]
+    given += [
+        Setting(name, value, GENERATED if spec.sources.get(name) == GENERATED else OF_CONSUMERS)
+        for name, value in {**spec.consumer_properties, **further.consumers}.items()
+    ]
     given += [Setting(name, value, "topic config") for name, value in {**spec.topic_config, **further.topics}.items()]
     return [setting for setting in given if setting.source != GENERATED and setting.name != KAFKA_VERSION]
 

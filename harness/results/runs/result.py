@@ -141,7 +141,7 @@ class RunResult:
         return cluster_of(self).to_data()
 
     def _cluster(self) -> ClusterUnderTest | ServersUnderTest:
-        return cluster_under_test(self.spec).after(self.coverage).as_used(self.header)
+        return cluster_under_test(self.spec).after(self.coverage)
 
 
 def cluster_of(result: RunResult) -> ClusterUnderTest | ServersUnderTest:

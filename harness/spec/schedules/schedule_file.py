@@ -17,6 +17,7 @@ These JSON fields show where the data comes from:
 - `target`, at the top level, marks the spec of a run in real time. Only its faults are used.
 """
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -29,7 +30,7 @@ from fencepost.harness.spec.procedures.reading import is_procedure
 from fencepost.harness.spec.run_spec import MIN_DURATION_US, RunSpec
 from fencepost.harness.spec.validation import check_faults
 from fencepost.harness.spec.virtual_time_format import in_current_format
-from fencepost.harness.spec.written_faults import read_written_faults
+from fencepost.harness.spec.written_faults import FileLine, read_written_faults
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import MODES, Mode
 from fencepost.histories.store import SPEC, read_json, run_file
@@ -73,7 +74,9 @@ _OPTIONS = {
     "fault": "it in `faults`",
 }
 #: The fields that are meant as comments. Any other unknown one is refused.
-_COMMENTS = ("about", "comment", "description", "name", "note", "title", "_", "#", "$", "//")
+_COMMENT = re.compile(r"(about|comment|description|name|note|title)s?[\W_]?\d*|(_|#|\$|//).*", re.DOTALL)
+#: In a text file of faults. No part of a fault begins with this sign.
+_LINE_COMMENT = re.compile(r"(^|\s)#.*")
 #: Earlier releases stored a line without `for` like this. Copied out of such a run, it still lasts until the heal.
 _OPEN_ENDED = {"asked": True, "duration_us": 86_400_000_000}
 #: A stored run with the most operations that a workload can have is smaller.
@@ -175,10 +178,12 @@ def content_of(path: Path) -> Any:
     if path.is_file() and path.stat().st_size > _MOST_BYTES:
         raise InputError(f"{path}: a schedule has at most {_MOST_BYTES // 2**20} MiB; repeat operations with `times`")
     if path.suffix != ".json" and path.is_file():
-        lines = [line.strip() for line in read_text(path).splitlines()]
-        lines = [line for line in lines if line and not line.startswith("#")]
-        if lines and not lines[0].startswith(("{", "[")):
-            return lines
+        lines = [_LINE_COMMENT.sub("", line).strip() for line in read_text(path).splitlines()]
+        faults = [FileLine.at(f"{path} line {number}", line) for number, line in enumerate(lines, 1) if line]
+        if not faults:
+            raise InputError(f'{path}: it has no fault; add a line such as "kill broker 1 for 3s"')
+        if not faults[0].startswith(("{", "[")):
+            return faults
     return read_json(path)
 
 
@@ -244,7 +249,7 @@ def check_field_names(data: Any, where: str, takes_steps: bool = False) -> None:
             if meant not in data and name not in _FIELDS and abs(len(meant) - len(name)) <= 1:
                 raise InputError(f"{where}: unknown field {name!r:.60}; did you mean {meant}?")
     known = (*_FIELDS, "faults", "mode", "simulation", *(("steps", "cluster") if is_procedure(data) else ()))
-    unknown = [name for name in data if name not in known and not name.startswith(_COMMENTS)]
+    unknown = [name for name in data if name not in known and not _COMMENT.fullmatch(name)]
     if is_hand_written and unknown:
         raise InputError(f'{where}: unknown field {unknown[0]!r:.60}; take it out, or put a comment into "about"')
 

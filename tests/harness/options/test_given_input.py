@@ -230,3 +230,24 @@ def test_an_unknown_release_is_named(options: tuple[str, ...], assumed: str | No
 def test_the_fixes_of_the_last_patch_releases_are_known(bug: str, with_it: str, without: str) -> None:
     releases = [*with_it.split(), *without.split()]
     assert list(filter(all_entries()[bug].releases.includes, releases)) == with_it.split()
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "words"),
+    [
+        ("faults.txt", "# first\n\nkill broker 1 # why\nkil broker 2\n", "faults.txt line 4: 'kil broker 2'"),
+        ("faults.txt", "# nothing\n", "faults.txt: it has no fault"),
+        ("faults.json", '{"faults": ["kill broker 1"], "note 2": "", "named_topics": {}}', "field 'named_topics'"),
+    ],
+)
+def test_an_error_in_a_schedule_names_its_place(name: str, content: str, words: str, tmp_path: Path) -> None:
+    (tmp_path / name).write_text(content)
+    with pytest.raises(InputError, match=words):
+        spec_of(f"--schedule={tmp_path / name}")
+
+
+def test_a_short_name_with_a_typo_is_no_secret(tmp_path: Path) -> None:
+    (tmp_path / "producer.properties").write_text("linger.ms=5\nack=1\nhunter=2\n")
+    planned = spec_of(f"--producer-properties={tmp_path / 'producer.properties'}")
+    printed = " ".join((*planned.notes, *planned.caveats))
+    assert ("did you mean acks?" in printed, "hunter" in printed) == (True, False)

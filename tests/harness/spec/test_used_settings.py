@@ -11,7 +11,7 @@ import pytest
 from suite.command_line import Command, in_process, spec_of
 
 from fencepost.harness.judging.run import run
-from fencepost.harness.property.cluster.marker import specs_of
+from fencepost.harness.property.cluster.marker import specs_of, with_properties
 from fencepost.harness.property.context import FencepostWarning
 from fencepost.harness.results.runs.header_rows import header_lines
 from fencepost.harness.results.runs.result import RunResult, cluster_of
@@ -21,6 +21,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import INVOKE
 from fencepost.histories.header import Header
+from fencepost.histories.workload import Op
 
 MIN_ISR, REPLICAS, UNCLEAN = "min.insync.replicas", "default.replication.factor", "unclean.leader.election.enable"
 VALUES = {MIN_ISR: ("1", "2"), REPLICAS: ("2", "3"), UNCLEAN: ("true", "false"), "acks": ("1", "all")}
@@ -49,7 +50,7 @@ def test_a_setting_that_each_written_topic_overrides_makes_the_run_unknown(fence
     assert [(item["name"], item["used"]) for item in report["judged"]["overridden"]] == [(MIN_ISR, "2 on topic t")]
     assert MIN_ISR not in [item["name"] for item in report["judged"]["given"]]
     code, out, _ = fencepost("check")
-    assert (code, "was overridden" in " ".join(out.split())) == (2, True)
+    assert (code, "did not apply" in " ".join(out.split())) == (2, True)
 
 
 def test_a_setting_that_one_topic_keeps_is_only_printed() -> None:
@@ -57,7 +58,7 @@ def test_a_setting_that_one_topic_keeps_is_only_printed() -> None:
     own = workload_of(CREATE | {"configs": {MIN_ISR: "2"}}, WRITE | SAFE, *other)
     result = run(spec_of(*SMALL, *own, f"--broker-property={MIN_ISR}=1").spec)
     assert result.verdict == "valid"
-    words = f"config: {MIN_ISR}=1 of --broker-property was overridden: the run had 2 on topic t"
+    words = f"config: {MIN_ISR}=1 of --broker-property did not apply: the run had 2 on topic t"
     assert words in header_lines(cluster_of(result))
 
 
@@ -68,6 +69,76 @@ def test_the_servers_and_the_writes_must_have_the_given_values(started: str, ack
     overridden = overridden_settings(spec, Header(properties={UNCLEAN: started}), [write])
     assert [setting.name for setting in overridden if setting.decides] == names
     assert not overridden_settings(replace(spec, sources={}), Header(properties={UNCLEAN: started}), [write])
+
+
+@pytest.mark.parametrize(
+    ("given", "sent", "names"),
+    [
+        ("enable.idempotence=false", {"idempotent": True}, ["enable.idempotence"]),
+        ("enable.idempotence=false", {}, []),
+        ("retries=0", {"retries": True}, ["retries"]),
+        ("retries=0", {}, []),
+        ("retries=3", {}, ["retries"]),
+        ("retries=3", {"idempotent": True}, []),
+    ],
+)
+def test_the_writes_must_retry_as_the_producers_do(given: str, sent: dict[str, bool], names: list[str]) -> None:
+    spec = spec_of(f"--producer-property={given}").spec
+    write = ev.Produce(0, 0, INVOKE, ev.Produce.F, key="t-0", value={"records": ["a"], "acks": -1} | sent)
+    assert [setting.name for setting in overridden_settings(spec, Header(), [write]) if setting.decides] == names
+
+
+@pytest.mark.parametrize(
+    ("own", "expected"),
+    [
+        ([], [("no consumer", False)]),
+        ([None, True], []),
+        ([None, False], [("auto_commit=false in some consumers", False)]),
+        ([False], [("auto_commit=false in its consumers", True)]),
+    ],
+)
+def test_the_consumers_must_have_run_with_the_given_values(own: list[bool | None], expected: list[Any]) -> None:
+    polls = [Op("poll", group="g", topics=["t"], asked=True) | Op(auto_commit=value) for value in own]
+    spec = spec_of("--consumer-property=enable.auto.commit=true").spec.with_operations(polls)
+    events = [ev.Poll(0, 0, INVOKE, ev.Poll.F, value={"group": "g"}) for _ in polls]
+    assert [(setting.used, setting.decides) for setting in overridden_settings(spec, Header(), events)] == expected
+
+
+def test_a_campaign_does_not_list_an_overridden_setting_as_given(fencepost: Command) -> None:
+    own = workload_of(CREATE | {"configs": {}}, WRITE | SAFE)
+    given = f"--broker-property={REPLICAS}=2", "--producer-property=linger.ms=5"
+    code, out, _ = fencepost("campaign", "--runs=2", "--jobs=1", *SMALL, *own, *given, "--json")
+    judged = json.loads(out)["judged"]
+    assert (code, [item["name"] for item in judged["overridden"]]) == (2, [REPLICAS])
+    assert {REPLICAS, "linger.ms"}.isdisjoint(item["name"] for item in judged["given"])
+
+
+def test_a_written_produce_inherits_retries_or_is_refused() -> None:
+    given = "--producer-property=retries=3", "--producer-property=enable.idempotence=false"
+    spec = spec_of(*workload_of(WRITE | SAFE), *given).spec
+    assert [write.retries for write in spec.operations if write.f == "produce" and write.asked] == [True]
+    with pytest.raises(InputError, match="retries=false contradicts retries=3"):
+        spec_of(*workload_of(WRITE | SAFE | {"retries": False}), *given)
+    with pytest.raises(InputError, match="retries=true contradicts retries=0"):
+        spec_of(*workload_of(WRITE | SAFE | {"retries": True}), "--producer-property=retries=0")
+
+
+def test_some_transaction_must_have_the_given_timeout() -> None:
+    usual, given = {"client": 0, "f": "txn", "key": "app"}, "--producer-property=transaction.timeout.ms=9000"
+    assert spec_of(*workload_of(usual, usual | {"timeout": "5s"}), given).spec.workload
+    with pytest.raises(InputError, match=r"in each txn contradicts transaction\.timeout\.ms=9000"):
+        spec_of(*workload_of(usual | {"timeout": "5s"}), given)
+
+
+def test_a_test_gives_whole_kafka_the_settings_that_the_model_lacks() -> None:
+    given = {"properties": {"message.max.bytes": 9000}, "topic_config": {"compression.type": "gzip"}}
+    (spec,) = specs_of({"real_kafka": "4.4.0", **given}, None, "test")
+    assert (spec.further.servers, spec.further.topics) == ({"message.max.bytes": "9000"}, {"compression.type": "gzip"})
+    spec = replace(spec, further=replace(spec.further, of_nodes={1: {MIN_ISR: "1"}}))
+    changed = with_properties(spec, {"message.max.bytes": None, "num.io.threads": 3, MIN_ISR: 2}, "test")
+    assert (changed.further.servers, changed.further.of_nodes) == ({"num.io.threads": "3"}, {})
+    with pytest.raises(InputError, match="no release of Kafka has that"):
+        with_properties(spec, {"replica.selector.class": "com.example.Selector"}, "test")
 
 
 @dataclass

@@ -113,7 +113,7 @@ def run_and_print(
     except StoreError as error:
         report.stored_at = StoredAt(None, replay := typed_command(), str(error))
     generated = result.spec if spec.abilities.has_real_servers else with_generated_cluster(spec)
-    cluster = cluster_under_test(replace(generated, draws_cluster=False)).after(result.coverage).as_used(result.header)
+    cluster = cluster_under_test(replace(generated, draws_cluster=False)).after(result.coverage)
     figures = engine_of(spec).figures(result)
     if options.as_json:
         own: dict[str, Any] = {
