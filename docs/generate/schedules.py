@@ -54,7 +54,7 @@ Fencepost saves faults in that form. In your own files, you can also use these s
 
 A schedule file can also be a JSON object with the list in its `faults` field, like the `spec.json` of a saved run. The
 object's `mode` field selects the type of cluster, and `fencepost run` also uses its [`workload`](operations.md) and
-`duration`. The fields `about`, `comment`, `description`, `name`, `note` and `title` are comments, as is one that begins
+`duration`. Fields such as `about`, `comment` and `description` are comments, as is one that begins
 with `_`, `#`, `$` or `//`. Any other field is refused, such as `bug` or `seed`.
 
 A file whose name does not end in `.json` may instead have one [line](#lines) for each fault. There, `#` begins a

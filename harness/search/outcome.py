@@ -24,6 +24,7 @@ from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.results.violations.reported import ReportedLoss, ReportedViolation
 from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.search.branching.counts import BranchCounts
+from fencepost.histories.overridden_settings import OverriddenSetting
 
 if TYPE_CHECKING:
     from fencepost.harness.results.runs.report import RunReport
@@ -190,6 +191,7 @@ class SeedOutcome:
     @classmethod
     def from_data(cls, data: dict[str, Any]) -> SeedOutcome:
         """The inverse of `to_data`. Raises LookupError, TypeError, ValueError or AttributeError for other data."""
+        overridden = data["coverage"].get("overridden", ())
         # Only format 1 has the field `trouble`.
         data = _from_format_1(data) if "trouble" in data else data
         lengths_us, worst = data["away"]
@@ -207,7 +209,7 @@ class SeedOutcome:
         typed = {
             "violations": list(map(ReportedViolation.from_data, data.get("violations", ()))),
             "excused": tuple(map(ReportedLoss.from_data, data.get("excused", ()))),
-            "coverage": Coverage(**data["coverage"]),
+            "coverage": Coverage(**{**data["coverage"], "overridden": tuple(map(OverriddenSetting._make, overridden))}),
             "away": away,
             "kafka_findings": CodeFindings.from_data(data.get("kafka_findings")),
             "branches": BranchCounts.from_data(data["branches"]) if "branches" in data else BranchCounts(),

@@ -10,17 +10,21 @@ from typing import Any
 import pytest
 from suite.command_line import Command, in_process, spec_of
 
+from fencepost.checkers.core.verdict import UNKNOWN
 from fencepost.harness.judging.run import run
 from fencepost.harness.property.cluster.marker import specs_of, with_properties
 from fencepost.harness.property.context import FencepostWarning
+from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.runs.header_rows import header_lines
 from fencepost.harness.results.runs.result import RunResult, cluster_of
+from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.used_settings import overridden_settings
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import INVOKE
 from fencepost.histories.header import Header
+from fencepost.histories.overridden_settings import OverriddenSetting
 from fencepost.histories.workload import Op
 
 MIN_ISR, REPLICAS, UNCLEAN = "min.insync.replicas", "default.replication.factor", "unclean.leader.election.enable"
@@ -111,6 +115,12 @@ def test_a_campaign_does_not_list_an_overridden_setting_as_given(fencepost: Comm
     judged = json.loads(out)["judged"]
     assert (code, [item["name"] for item in judged["overridden"]]) == (2, [REPLICAS])
     assert {REPLICAS, "linger.ms"}.isdisjoint(item["name"] for item in judged["given"])
+
+
+def test_a_journal_keeps_the_overridden_settings_of_a_seed() -> None:
+    setting = OverriddenSetting("acks", "1", "a file", "all", True)
+    outcome = SeedOutcome(1, UNKNOWN, coverage=Coverage(overridden=(setting,)))
+    assert SeedOutcome.from_data(json.loads(outcome.to_json())).coverage.overridden[0].name == setting.name
 
 
 def test_a_written_produce_inherits_retries_or_is_refused() -> None:
