@@ -40,6 +40,7 @@ from fencepost.harness.tools.applications.deployment.cluster_plan import LiveClu
 from fencepost.harness.tools.applications.deployment.description import Deployment
 from fencepost.harness.tools.applications.deployment.planned_faults import planned_faults
 from fencepost.harness.tools.applications.deployment.run_records import LiveClusterRecord, Verification
+from fencepost.harness.tools.applications.results.header import header_of
 from fencepost.harness.tools.applications.results.verdict import ApplicationResult
 from fencepost.harness.tools.applications.running import real_time
 from fencepost.harness.tools.applications.running.plan import ApplicationPlan, RunCase, Time
@@ -257,7 +258,7 @@ def _checked(plan: ApplicationPlan, run: RunCase, time: _TestTime) -> CoroutineR
                 [*(error.removeprefix("AssertionError: ") for error in errors), _words(plan, run, time, result, notes)]
             )
         )
-    note_run(result.verdict, result.run.claims)
+    note_run(result.verdict, result.run.claims, header_of(result.report))
     warn_of(result.report.application_facts.notes)
     return CoroutineRun(result, endings.get(0, Ending()).value, cluster)
 

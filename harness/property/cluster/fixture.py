@@ -50,6 +50,7 @@ from fencepost.harness.results.runs.header_rows import header_rows
 from fencepost.harness.results.runs.result import RunResult, cluster_of
 from fencepost.harness.results.runs.run_report import report_of
 from fencepost.harness.results.terminal.notes import checker_notes
+from fencepost.harness.results.terminal.screen import SCREEN_LINES, Screen, Shown, height_of
 from fencepost.harness.results.terminal.summary import Summary
 from fencepost.harness.results.violations.order import lowest_first
 from fencepost.harness.runtime.frameworks.of_hypothesis import after_example
@@ -303,24 +304,23 @@ class ClusterRun:
 
     def _words(self) -> str:
         """Return the error message: the output of `fencepost run`, plus the violation's events and the faults."""
-        from fencepost.harness.results.terminal.output import print_verdict
+        from fencepost.harness.results.terminal.output import add_header, add_verdict
 
-        about = self._about()
-        spec, report = self.result.spec, report_of(self.result)
-        text = StringIO()
-        page = Printer(text, context.width)
-        print_verdict(page, report)
-        if not report.violations and report.run is not None:
-            page.listed("skipped", [skip.words() for skip in report.run.skipped[:_SHOWN]], 2)
+        spec, report, commands = self.result.spec, report_of(self.result), self.commands()
+        screen = Screen(Printer(text := StringIO(), context.width))
+        add_verdict(screen, report)
+        if report.violations:
+            screen.fit(SCREEN_LINES - height_of(commands.splitlines()))
+        elif report.run is not None:
+            screen.listed("skipped", [skip.words() for skip in report.run.skipped[:_SHOWN]])
         events = (lowest_first(report.violations)[0].events if report.violations else [])[-_SHOWN:]
-        page.listed("event", [_short(event_line(self.result.events[index])) for index in events], 2)
-        for label, lines, _ in header_rows(cluster_of(self.result)):
-            page.listed(label, lines, 2)
-        for label, lines in about.items():
-            page.listed(label, lines, 2)
-        for line in schedule_lines(spec.schedule)[:_SHOWN]:
-            page.listed("fault", [_short(line)], 2)
-        return text.getvalue() + self.commands()
+        screen.listed("event", [_short(event_line(self.result.events[index])) for index in events], Shown.BACKGROUND)
+        add_header(screen, cluster_of(self.result))
+        for label, lines in self._about().items():
+            screen.listed(label, lines)
+        screen.listed("fault", [_short(line) for line in schedule_lines(spec.schedule)[:_SHOWN]])
+        screen.show()
+        return text.getvalue() + commands
 
 
 class ClusterUnderTest:

@@ -15,6 +15,7 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.tools.applications.cluster import live_cluster
 from fencepost.harness.tools.applications.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.tools.applications.processes.output_tail import STDOUT
+from fencepost.harness.tools.applications.results.header import header_of
 from fencepost.harness.tools.applications.results.verdict import ApplicationResult
 from fencepost.harness.tools.applications.running.plan import run_directory
 from fencepost.harness.tools.applications.running.real_time import set_up
@@ -45,7 +46,7 @@ class LiveCluster(live_cluster.LiveCluster):
         why = self._why_failed()
         if self.last_result is not None:
             # Count it for the summary that pytest prints at the end of the session.
-            note_run(self.last_result.verdict, self.last_result.run.claims)
+            note_run(self.last_result.verdict, self.last_result.run.claims, header_of(self.last_result.report))
         return why
 
     def _why_failed(self) -> str | None:

@@ -11,8 +11,8 @@ from fencepost.histories.text.plurals import count
 def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
     """Return a line for the new violations, then those for each setting, and then those for each known flaw."""
     traced = [violation for violation in violations if violation.flaws is not None]
-    new = [violation for violation in traced if not (violation.known_flaws or violation.setting)]
-    others = {violation.rule for violation in traced if violation.known_flaws or violation.setting}
+    new = [violation for violation in traced if violation.is_new]
+    others = {violation.rule for violation in traced if not violation.is_new}
     unexplained = dict.fromkeys(
         f"{one.rule} on {one.key}" if one.rule in others and one.key else one.rule for one in new
     )

@@ -33,10 +33,15 @@ from fencepost.model.configuration.modelled import field_text
 
 #: JIRA takes 32,767 characters in a description, and the rest of the report needs some of them.
 _LONGEST_SPEC = 20_000
-#: An absolute path in a usual folder of a machine. A znode, such as /brokers/ids/1, is no local path.
-_LOCAL_PATH = re.compile(
-    r"(?<![\w.)-])(?:/(?:home|Users|root|tmp|private|var|opt|srv|mnt|media|usr|etc|data|Volumes)|~|[A-Z]:(?=\\))"
-    r"[/\\][^\s\"',;)\]]*"
+#: A path from the root, a home folder or a drive. The name of a folder may have a space.
+_ABSOLUTE_PATH = re.compile(
+    r"(?:(?<![\w./)\]*<>-])(?:~?/(?=[\w.])|[A-Z]:\\)|(?<=file:)/+)"
+    r"(?:[^\s\"',;:)\]/\\]+(?: [\w.-]+)?[/\\]+)*[^\s\"',;:)\]]*"
+)
+#: These look like paths too: Kafka's znodes, and Java's form of an address.
+_NOT_LOCAL = re.compile(
+    r"/(?:admin|brokers|cluster|config|consumers|controller|controller_epoch|feature|isr_change_notification"
+    r"|latest_producer_id_block|log_dir_event_notification|migration|zookeeper|\d+(?:\.\d+){3})(?![\w-])"
 )
 _PATH, _SECRET = "<path>", "***"
 _MARKUP = re.compile(r"([\\`*_\[\]<>#|!{}&~])")
@@ -55,7 +60,7 @@ def bug_report(run: CheckedRun) -> str:
     first = violations[0]
     cluster = report.run.cluster if report.run else None
     release = cluster.release if cluster and cluster.release else run.header.release
-    writer = _Writer(run.directory)
+    writer = _Writer(run)
     writer.heading(f"Kafka {release}: {first.rule} is violated" + (f" on {first.key}" if first.key else ""), level=1)
     writer.paragraph(plain_message(first.message))
     if others := [rule for rule in rules(violations) if rule != first.rule]:
@@ -65,7 +70,7 @@ def bug_report(run: CheckedRun) -> str:
     writer.heading("Expected")
     writer.paragraph(_expectation(first, spec))
     writer.heading("Release and cluster")
-    about = [row for row in header_rows(cluster) if row.label not in ("config", "unusual", "risk")]
+    about = [row for row in header_rows(cluster) if row.label not in ("config", "unusual")]
     writer.bullets([*(f"{row.label.capitalize()}: {line}" for row in about for line in row.lines), *_limits(run, spec)])
     writer.heading("Settings that differ from Kafka's defaults")
     writer.block(list(_settings(run, spec)) or ["# none"], "properties")
@@ -96,6 +101,8 @@ def _limits(run: CheckedRun, spec: RunSpec | None) -> Iterator[str]:
     if spec is None:
         yield "The run was not shrunk."
         return
+    if not spec.excuses:
+        yield "The run counts a loss that Kafka permits by design as a violation too (--strict)."
     size = f"{count(len(spec.schedule), 'fault')} and {count(len(spec.operations), 'client operation')}"
     if report.shrunk_from is None:
         yield f"The run was not shrunk, so it may not need all of its {size}."
@@ -167,12 +174,11 @@ def _add_repetition(writer: _Writer, run: CheckedRun, spec: RunSpec | None) -> N
     options += "".join(" --plugin PLUGIN.py" for _ in spec.plugins)
     options += " --kafka-code KAFKA_DIRECTORY" if spec.kafka_code else ""
     text = _portable_spec(run.directory)
-    is_short = len(text) <= _LONGEST_SPEC
-    where = f"save the JSON below as {SPEC}" if is_short else f"download the attached {SPEC}"
-    writer.paragraph(f"The run is deterministic. With {tool}, {where}, and run:")
+    writer.paragraph(f"The run is deterministic. With {tool}, save the JSON below as {SPEC}, and run:")
     writer.block([f"fencepost run{options} --schedule {SPEC}"], "sh")
-    if is_short:
-        writer.block(text.splitlines(), "json")
+    if len(text) > _LONGEST_SPEC:
+        writer.paragraph("This JSON is too long for a description in JIRA, so it belongs in an attachment.")
+    writer.block(text.splitlines(), "json")
 
 
 def _portable_spec(run_directory: Path) -> str:
@@ -189,11 +195,10 @@ def _portable_spec(run_directory: Path) -> str:
 class _Writer:
     """Collects the parts of the Markdown, and takes secrets and local paths out of each."""
 
-    def __init__(self, run_directory: Path) -> None:
+    def __init__(self, run: CheckedRun) -> None:
         self.parts: list[str] = []
-        folders = (run_directory.resolve().parent, Path.cwd(), Path.home())
-        own = "|".join(re.escape(str(folder)) for folder in folders if folder != folder.parent)
-        self._paths = [_LOCAL_PATH, *([re.compile(rf"(?<![\w.-])(?:{own})(?![\w-])[^\s\"',;)\]]*")] if own else [])]
+        #: The znodes that the clients of a ZooKeeper ensemble have used.
+        self._znodes = {event.key for event in run.events if isinstance(event.key, str) and event.key.startswith("/")}
 
     def heading(self, text: str, level: int = 2) -> None:
         self.parts.append(f"{'#' * level} {self._prose(text)}")
@@ -215,6 +220,8 @@ class _Writer:
     def _cleaned(self, text: str) -> str:
         for secret in filter(None, secrets_in_command([text], {})):
             text = text.replace(secret, _SECRET)
-        for pattern in self._paths:
-            text = pattern.sub(_PATH, text)
-        return printable(text)
+        return printable(_ABSOLUTE_PATH.sub(self._unless_local, text))
+
+    def _unless_local(self, path: re.Match[str]) -> str:
+        is_znode = path[0].partition(" ")[0].rstrip(".") in self._znodes
+        return path[0] if is_znode or _NOT_LOCAL.match(path[0]) else _PATH

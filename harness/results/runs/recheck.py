@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.settlement import conclude
+from fencepost.harness.results.runs.cluster_under_test import ClusterUnderTest, ServersUnderTest
 from fencepost.harness.results.runs.loading import damage_of, stored_report
 from fencepost.harness.results.runs.replay import stored_execution
 from fencepost.harness.results.runs.report import RunReport
@@ -24,15 +25,20 @@ from fencepost.histories.store import RESULTS, history_file
 
 
 class Rechecked(NamedTuple):
-    """The report on a stored history, with the notes about its file."""
+    """The report on a stored history, with the notes about its file.
+
+    cluster: the header of the stored run; None for a history alone, a damaged one, or that of a program.
+    """
 
     report: RunReport
     history: Path
     notes: Sequence[str]
+    cluster: ClusterUnderTest | ServersUnderTest | None = None
 
     def to_data(self) -> dict[str, Any]:
         """Return the output of `check --json`."""
-        return {**report_to_data(self.report), "history": str(self.history), "notes": list(self.notes)}
+        judged = {"judged": self.cluster.to_data()} if self.cluster else {}
+        return {**report_to_data(self.report), **judged, "history": str(self.history), "notes": list(self.notes)}
 
 
 def recheck(
@@ -51,11 +57,13 @@ def recheck(
         header = header.updated(Header(is_one_of_many=False))
     results = check_events(header, history.events, watch, [rule for plugin in plugins for rule in plugin.rules])
     results = with_settled_flaws(header, results)
-    gaps = damage_of(history, stored_report(path) if (path / RESULTS).is_file() else None)
+    stored = stored_report(path) if (path / RESULTS).is_file() else None
+    gaps = damage_of(history, stored)
+    cluster = stored.run.cluster if stored and stored.run and stored.application is None and not gaps else None
     for edit in other_code(plugins_in(header), [plugin for plugin in plugins if plugin.changes]):
         advice = "`fencepost replay` with the same option runs its changes"
         gaps.append(Gap(GapKind.NOT_CHECKED, f"{edit}, and `check` simulates nothing; {advice}"))
     conclusion = conclude(header, history.events, results, gaps)
     start = (lambda: stored_execution(path, stored_report(path), plugins)) if path.is_dir() else None
     report = verdict_report(conclusion, history.digest, header, history.events, results, start=start)
-    return Rechecked(report, path, history.notes)
+    return Rechecked(report, path, history.notes, cluster)

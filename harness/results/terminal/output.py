@@ -147,7 +147,7 @@ def print_run(
     with screen.verbose_if(verdict == "invalid"):
         _add_run_details(screen, result, report, details)
     add_commands(screen, report.replay or "", report.run_directory, bool(report.violations))
-    if result.header.is_real_kafka and report.run_directory and any(found.flaws == [] for found in report.violations):
+    if result.header.is_real_kafka and report.run_directory and any(found.is_new for found in report.violations):
         screen.command("send", f"fencepost convert {shlex.quote(report.run_directory)} --to bug-report", Shown.USEFUL)
     if is_generated and (verdict == "invalid" or has_crashed(report.gaps)):
         add_own_failure(screen, report.run_directory)
@@ -306,7 +306,7 @@ def print_check(checked: Rechecked, verbose: bool = False, page: Path | None = N
     """Print the verdict on a stored run, then how many checkers came to each verdict; name those that object."""
     report = checked.report
     add_verdict(screen := Screen(verbose=verbose), report, shown_by="--verbose shows them")
-    add_header(screen, report.run.cluster if report.run else None)
+    add_header(screen, checked.cluster)
     screen.listed("history", [f"{checked.history}, {count(report.events, 'event')}"])
     screen.listed("note", checked.notes, style="yellow")
     by_verdict: dict[str, list[str]] = {}
@@ -341,7 +341,7 @@ def add_verdict(
     shown_by: where the user finds all violations.
     asked: the guarantees that the user's workload is about.
     """
-    if report.verdict == "invalid" and report.application is None:
+    if report.verdict == "invalid":
         screen.fit()
     _add_headline(screen, report, label)
     _add_findings(screen, report, asked, shown_by)
@@ -387,8 +387,7 @@ def _add_findings(screen: Screen, report: RunReport, asked: Collection[ClaimKind
         screen.listed(name, lines, hang=2)
     if len(violations) > 1 and not screen.verbose:
         screen.listed("in all", [f"{count(len(violations), 'violation')} ({shown_by})"], Shown.BACKGROUND)
-    with screen.at_most(Shown.BACKGROUND):  # beside a violation, these decide nothing
-        _add_evidence(screen, report)
+    _add_evidence(screen, report)
     if verdict != "valid":
         screen.listed("invariants", guarantees.invariant_lines(claims), Shown.VERBOSE)
     if is_brief(screen, verdict, claims):
@@ -421,11 +420,12 @@ def add_unchecked(screen: Screen, verdict: Verdict, claims: Sequence[Claim]) -> 
 def _add_evidence(screen: Screen, report: RunReport) -> None:
     """Add why a run is unknown and what its workload did not test; with --verbose, what was left out."""
     causes, consequences = causes_and_consequences(report)
-    screen.listed("unknown", causes)
+    screen.listed("unknown", causes, Shown.USEFUL)  # beside a violation, they say what else may have been missed
     if consequences and not screen.verbose:
         consequences = [f"and {count(len(consequences), 'consequence')} (--verbose shows all)"]
-    screen.listed("unknown", consequences)
-    add_caveats(screen, report.verdict, "note", notes_of(report))
+    with screen.at_most(Shown.BACKGROUND):
+        screen.listed("unknown", consequences)
+        add_caveats(screen, report.verdict, "note", notes_of(report))
     left_out = ", ".join(f"{what}: {number}" for what, number in report.left_out.items())
     screen.listed("left out", [left_out] if left_out else [], Shown.VERBOSE)
 

@@ -137,9 +137,9 @@ class Screen:
     def show(self) -> None:
         """Print the rows."""
         rows = [row for row in self._rows if self.verbose or row.shown is not Shown.VERBOSE]
-        rows.sort(key=lambda row: row in self._retests)
         if self._room is not None and not self.verbose and _height(rows) > self._room:
             rows = _fitted(rows, self._room)
+        rows.sort(key=lambda row: row in self._retests)
         for text in _rendered(rows, self.page.width):
             self.page.console.print(text)
 
@@ -189,9 +189,13 @@ def _beginning(text: str, most: int, used: int, hang: int) -> str:
     return f"{text} {_CUT}"
 
 
+def height_of(lines: Iterable[str]) -> int:
+    """Return how many lines of the screen these take. A command is never wrapped, but the terminal breaks it."""
+    return sum(max(1, math.ceil(cell_len(line) / SCREEN_COLUMNS)) for line in lines)
+
+
 def _height(rows: Sequence[_Row]) -> int:
-    """A command or a long word is never wrapped, but the terminal breaks it."""
-    return sum(max(1, math.ceil(text.cell_len / SCREEN_COLUMNS)) for text in _rendered(rows, SCREEN_COLUMNS))
+    return height_of(text.plain for text in _rendered(rows, SCREEN_COLUMNS))
 
 
 def _lead(rows: Sequence[_Row]) -> int:

@@ -99,6 +99,11 @@ class ReportedViolation:
         return tuple(flaw["id"] for flaw in self.flaws or ())
 
     @property
+    def is_new(self) -> bool:
+        """Whether its cause was sought, and is neither a known flaw nor a setting of the user's."""
+        return self.flaws is not None and not (self.flaws or self.setting)
+
+    @property
     def lacks_details(self) -> bool:
         """Whether a release stored the violation that did not yet write `details`."""
         return self._stored is not None and "details" not in self._stored

@@ -160,6 +160,7 @@ def _add_checked(screen: Screen, campaign: Campaign, reference: ApplicationResul
     runs += f" in {clock(campaign.ended - campaign.started)}, {config.jobs} at a time"
     screen.listed("runs", [runs])
     summary.add_release(screen, [reference.report.application_facts])
+    summary.add_settings(screen, reference.report)
     add_durations(screen, facts_of(campaign.all_outcomes()))
     if late := sum(run.was_late for run in summaries_of(campaign.all_outcomes())):
         screen.listed("repeated", [f"{count(late, 'run')}, because the machine was too slow to keep time"])

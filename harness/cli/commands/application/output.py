@@ -131,7 +131,7 @@ def _add_scenarios(screen: Screen, cases: Sequence[ScenarioResult], conclusion: 
         _add_case(screen, first, is_named=True)
         for other in by_verdict[verdict][1:]:
             if replay := (shrunk_report(other.reduced, None) or _report(other)).replay:
-                screen.command("others", replay)
+                screen.command("others", replay, Shown.USEFUL)
 
 
 def _add_totals(screen: Screen, cases: Sequence[ScenarioResult], refusals: Collection[str]) -> None:
@@ -147,6 +147,7 @@ def _add_totals(screen: Screen, cases: Sequence[ScenarioResult], refusals: Colle
     add_outcomes(screen, about)
     screen.listed("checked", [summary.totals_words(about)])
     summary.add_release(screen, about)
+    summary.add_settings(screen, runs[0])
     add_durations(screen, about)
 
 

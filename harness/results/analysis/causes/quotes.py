@@ -60,19 +60,21 @@ def frequent_lines(lines: Sequence[LogLine], scope: Scope, names: NodeNames) -> 
     """Return the commonest kinds of ERROR and then of WARN line that began before a violation.
 
     A line counts if it names one of the violation's partitions, topics, groups or ids; without any, if its node is one
-    of the violation's.
+    of the violation's. Each kind is quoted and counted for the node that has logged it most often.
     """
     pattern = _pattern_of([*scope.keys, *sorted(scope.topics), *scope.share_groups]) if scope.keys else None
-    kinds: dict[str, list[LogLine]] = {}
+    kinds: dict[tuple[str, int | None], list[LogLine]] = {}
     for line in lines:
         is_complaint = line.time_us >= 0 and line.text.startswith(("ERROR", "WARN"))
         if is_complaint and (pattern.search(_in_one_line(line)) if pattern else line.node in scope.nodes):
-            kinds.setdefault(_statement(line), []).append(line)
+            kinds.setdefault((_statement(line), line.node), []).append(line)
     begun = [same for same in kinds.values() if same[0].time_us <= scope.time_us]
-    ordered = sorted(begun, key=lambda same: (same[0].text.startswith("WARN"), -len(same)))
+    commonest: dict[str, list[LogLine]] = {}
+    for same in sorted(begun, key=lambda same: (same[0].text.startswith("WARN"), -len(same))):
+        commonest.setdefault(_statement(same[0]), same)
     return [
         FrequentLine(len(same), same[0].time_us, names(same[0].node), _shortened(same[0]))
-        for same in ordered[:_MOST_KINDS]
+        for same in list(commonest.values())[:_MOST_KINDS]
     ]
 
 

@@ -87,12 +87,12 @@ function drawSelected(timeline, view) {
   timeline.context.fillRect(view.x(timeline.events[timeline.selected][TIME]) - 1.5, row.top - 1, 3, BAR + 2);
 }
 
-/** Draw the texts that the rows have written, each on a patch of its own ground. Return the boxes of those drawn.
+/** Draw the texts that the rows have written, each on a patch of its own ground.
     Spans of one row may overlap. A text that would cover another is left out; hovering still shows it. */
 function drawTexts({context, texts}) {
   const lines = new Map();
   for (const {text, left, middle, ground, colour} of texts) {
-    const box = {text, left, right: left + context.measureText(text).width, middle};
+    const box = {left, right: left + context.measureText(text).width};
     if (!lines.has(middle)) lines.set(middle, []);
     if (lines.get(middle).some(other => other.left <= box.right && box.left <= other.right)) continue;
     lines.get(middle).push(box);
@@ -101,7 +101,6 @@ function drawTexts({context, texts}) {
     context.fillStyle = colour;
     context.fillText(text, left, middle + 0.5);
   }
-  return [...lines.values()].flat();
 }
 
 function arrow(context, x, y, toX, toY) {

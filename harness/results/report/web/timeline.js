@@ -290,7 +290,7 @@ class Timeline {
     if (this.violation && this.violation.orders) drawOrder(this, view, this.violation.orders[this.order]);
     drawViolation(this, view);
     drawSelected(this, view);
-    this.labels = drawTexts(view);
+    drawTexts(view);
     context.restore();
     this.drawAxis(view, above);
   }

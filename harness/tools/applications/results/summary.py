@@ -24,6 +24,7 @@ from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.tools.applications.results.durations import add_durations, confirmation_lines
+from fencepost.harness.tools.applications.results.header import header_of
 from fencepost.harness.tools.applications.results.outcome_rows import add_outcomes
 from fencepost.harness.tools.applications.results.records import NO_KEY
 from fencepost.histories.text import flags
@@ -131,6 +132,7 @@ def add_result(screen: Screen, report: RunReport, in_gaps: Collection[str] = ())
         add_outcomes(screen, [about])
     _add_checked(screen, about, has_failed=verdict == "invalid")
     add_release(screen, [about])
+    add_settings(screen, report)
     restarts = f"; {count(about.restarts, 'restart')} of the application" if about.restarts else ""
     screen.listed("faults", [(", ".join(about.faults) or "none were injected") + restarts])
     add_durations(screen, [about])
@@ -155,6 +157,12 @@ def add_release(screen: Screen, runs: Sequence[ApplicationFacts]) -> None:
     elif first.kafka_version:
         fixes = f", with {first.missing_fixes} fixes that it lacks" if first.missing_fixes else ""
         screen.listed("cluster", [f"Kafka {first.kafka_version}, simulated and repaired{fixes}"])
+
+
+def add_settings(screen: Screen, report: RunReport) -> None:
+    """Add the user's settings of the cluster, and those that permit a loss."""
+    for label, lines, _ in header_of(report):
+        screen.listed(label, lines if label in ("config", "risk") else ())
 
 
 def never_checked(runs: Sequence[ApplicationFacts]) -> list[str]:

@@ -77,6 +77,30 @@ def test_log_lines_lose_secrets_and_paths_and_stay_text(failure: Path) -> None:
     assert "The run was shrunk to " in report
 
 
+@pytest.mark.parametrize(
+    ("logged", "shown"),
+    [
+        ("dirs=/kafka/acme/d1,/nfs/d2", "dirs=<path>,<path>"),
+        ("read /home/ann/acme corp/k.jks: denied", "read <path>: denied"),
+        (r"at C:\Users\Ann Lee\kafka, file:///builds/acme/a.jar", "at <path>, file:<path>"),
+        ("in ~/acme", "in <path>"),
+        *((same, same) for same in ("/controller on /10.0.0.1:9092", "1/2 of orders-0/0.log, PLAINTEXT://b:9092")),
+    ],
+)
+def test_a_path_in_any_folder_is_local(failure: Path, logged: str, shown: str) -> None:
+    stored = stored_run(failure)
+    for violation in stored.report.violations:
+        violation.explanation = replace(violation.explanation, log_lines=[Quote(1, 0, "broker 2", logged)])
+    assert f"near step 1: {shown}\n" in bug_report(stored)
+
+
+def test_a_long_spec_is_in_the_report_too(failure: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("fencepost.harness.results.report.bug_report._LONGEST_SPEC", 10)
+    report = bug_report(stored_run(failure))
+    assert "belongs in an attachment" in report
+    assert json.loads(block(report, "json"))["sources"] == {"log.cleaner.backoff.ms": "s.properties line 1"}
+
+
 def test_a_run_without_a_failure_is_refused(fencepost: Command, failure: Path) -> None:
     assert fencepost("run", "--fault", "pause broker 1 at 1s for 10ms", "--duration", "2s", "--clients", 2)[0] == 0
     for given, why in (("store/kraft-1", "broke no rule"), (failure / "history.jsonl", "give a run directory")):

@@ -6,7 +6,6 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator
-from itertools import combinations
 from pathlib import Path
 
 import pytest
@@ -233,15 +232,19 @@ def test_search_finds_the_words_and_times_of_the_page(site: Site, words: str, is
 
 
 def test_labels_of_overlapping_faults_do_not_cover_each_other(site: Site) -> None:
+    """There are six rows. Fault 6 begins just after fault 5 in the last one, and fault 7 long after it."""
     site.open("/runs/kraft-1/report")
-    site.value(
-        "timeline.picture.faults = Array.from({length: 20}, (_, n) => [n * 5e4, 4e6, `fault number ${n}`, 0]);"
-        "timeline.arrange(); places.canvas.scrollIntoView(); timeline.draw()"
+    drawn = site.value(
+        """{
+        const begins = [0, 0, 0, 0, 0, 0, 0.01, 0.6].map(share => share * timeline.end), drawn = [];
+        timeline.picture.faults = begins.map((from, n) => [from, timeline.end, `fault number ${n}`, 0]);
+        timeline.arrange(); places.canvas.scrollIntoView(); timeline.show(0, timeline.end);
+        timeline.context.fillText = text => drawn.push(text);
+        timeline.draw();
+        drawn.filter(text => text.startsWith("fault number"));
+        }"""
     )
-    labels = [label for label in site.value("timeline.labels") if label["text"].startswith("fault number")]
-    assert len(labels) >= 6, "each row has one"
-    for first, second in combinations(labels, 2):
-        assert first["middle"] != second["middle"] or first["right"] < second["left"] or second["right"] < first["left"]
+    assert drawn == [f"fault number {number}" for number in (0, 1, 2, 3, 4, 5, 7)]
 
 
 def test_the_list_filters_by_verdict_and_engine_and_all_runs_returns_to_it(site: Site) -> None:

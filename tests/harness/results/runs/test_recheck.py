@@ -21,6 +21,11 @@ def test_an_untouched_run_is_valid(stored: list[Path]) -> None:
     assert recheck(stored[0]).report.verdict == "valid"
 
 
+def test_a_stored_run_keeps_its_header_and_a_history_alone_has_none(stored: list[Path]) -> None:
+    assert recheck(stored[0]).to_data()["judged"]["engine"] == "model"
+    assert recheck(stored[0] / "history.jsonl").cluster is None
+
+
 def test_an_edited_header_is_not_valid(stored: list[Path], tmp_path: Path) -> None:
     edited = tmp_path / "history.jsonl"
     edited.write_text((stored[0] / edited.name).read_text().replace('"excuses":true', '"excuses":false', 1))

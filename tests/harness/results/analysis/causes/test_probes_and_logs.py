@@ -27,6 +27,7 @@ def test_errors_about_the_object_come_before_warnings_and_the_commonest_first() 
     lines = [
         *logged(2, "ERROR Rare failure {} of orders-0"),
         *logged(5, "ERROR Key {} is invalid\njava.lang.Error: for orders-0\n\tat kafka.Apis"),
+        *(LogLine(500_000, node, "WARN Retrying 7 for the topic orders") for node in (2, 3)),
         *logged(9, "WARN Retrying {} for the topic orders"),
         *logged(50, "ERROR Failure {} of orders-old-0 and payments-0"),
         *logged(50, "INFO Routine {} of orders-0"),
