@@ -4,10 +4,12 @@ The reader has neither the store nor the user's files. So the report has the run
 Whatever comes from the run is escaped or in a code block, so it cannot become markup.
 """
 
+import functools
 import json
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path, PurePath
+from typing import Any
 
 from fencepost.checkers.suite.registry import find_rule
 from fencepost.harness.results.analysis.flaw_lines import flaw_lines
@@ -28,7 +30,7 @@ from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.escaping import printable
 from fencepost.histories.text.plurals import count
 from fencepost.histories.text.secret_names import is_secret_name
-from fencepost.model.configuration.known import modelled_fields
+from fencepost.model.configuration.known import LOG_DIRECTORIES, modelled_fields
 from fencepost.model.configuration.modelled import field_text
 
 #: JIRA takes 32,767 characters in a description, and the rest of the report needs some of them.
@@ -43,6 +45,8 @@ _NOT_LOCAL = re.compile(
     r"/(?:admin|brokers|cluster|config|consumers|controller|controller_epoch|feature|isr_change_notification"
     r"|latest_producer_id_block|log_dir_event_notification|migration|zookeeper|\d+(?:\.\d+){3})(?![\w-])"
 )
+#: In these fields of a spec, the name of a setting does not stand before its value.
+_ABOUT_SETTINGS = ("sources", "withheld", "may_decide")
 _PATH, _SECRET = "<path>", "***"
 _MARKUP = re.compile(r"([\\`*_\[\]<>#|!{}&~])")
 
@@ -121,6 +125,8 @@ def _settings(run: CheckedRun, spec: RunSpec | None) -> Iterator[str]:
         for name, value in {**header.properties, **(spec.further.servers if spec else {})}.items()
         if name not in known or value != field_text(known[name], known[name].default)
     }
+    if (directories := int(of_brokers.get(LOG_DIRECTORIES, 1))) > 1:
+        of_brokers["log.dirs"] = ",".join([_PATH] * directories)
     scopes = {"brokers and controllers": of_brokers, "topics": header.topic_config}
     if spec is not None:
         further = spec.further
@@ -173,23 +179,38 @@ def _add_repetition(writer: _Writer, run: CheckedRun, spec: RunSpec | None) -> N
     options = " --real-kafka" if spec.abilities.has_real_servers else ""
     options += "".join(" --plugin PLUGIN.py" for _ in spec.plugins)
     options += " --kafka-code KAFKA_DIRECTORY" if spec.kafka_code else ""
-    text = _portable_spec(run.directory)
+    text = _portable_spec(run.directory, writer.cleaned)
     writer.paragraph(f"The run is deterministic. With {tool}, save the JSON below as {SPEC}, and run:")
     writer.block([f"fencepost run{options} --schedule {SPEC}"], "sh")
     if len(text) > _LONGEST_SPEC:
         writer.paragraph("This JSON is too long for a description in JIRA, so it belongs in an attachment.")
-    writer.block(text.splitlines(), "json")
+    writer.clean_block(text, "json")
 
 
-def _portable_spec(run_directory: Path) -> str:
-    """Return the spec with a line for each field, and without the folders of the user's files."""
+def _portable_spec(run_directory: Path, cleaned: Callable[[str], str]) -> str:
+    """Return the spec with a line for each field, and without secrets or the folders of the user's files."""
     data = read_json(run_file(run_directory, SPEC))
     if "sources" in data:
         data["sources"] = {
             name: source if source == GENERATED else PurePath(source).name for name, source in data["sources"].items()
         }
+    data = _cleaned_data(data, functools.cache(cleaned))
     lines = (f" {json.dumps(name)}: {json.dumps(value, separators=(',', ':'))}" for name, value in data.items())
     return "{\n" + ",\n".join(lines) + "\n}"
+
+
+def _cleaned_data(data: Any, cleaned: Callable[[str], str], field: str = "") -> Any:
+    """Clean each text by itself, so that the JSON stays a spec that can be run."""
+    if isinstance(data, dict):
+        return {
+            name: _SECRET
+            if isinstance(value, str) and is_secret_name(name) and field not in _ABOUT_SETTINGS
+            else _cleaned_data(value, cleaned, name)
+            for name, value in data.items()
+        }
+    if isinstance(data, list):
+        return [_cleaned_data(item, cleaned) for item in data]
+    return cleaned(data) if isinstance(data, str) else data
 
 
 class _Writer:
@@ -210,14 +231,18 @@ class _Writer:
         self.parts.append("\n".join(f"- {self._prose(line)}" for line in lines))
 
     def block(self, lines: Sequence[str], language: str = "text") -> None:
-        text = "\n".join(map(self._cleaned, lines))
+        self.clean_block("\n".join(map(self.cleaned, lines)), language)
+
+    def clean_block(self, text: str, language: str) -> None:
+        """Add a block that has no secret or local path."""
         fence = "`" * max([3, *(len(ticks) + 1 for ticks in re.findall("`+", text))])
         self.parts.append(f"{fence}{language}\n{text}\n{fence}")
 
     def _prose(self, text: str) -> str:
-        return _MARKUP.sub(r"\\\1", self._cleaned(text))
+        return _MARKUP.sub(r"\\\1", self.cleaned(text))
 
-    def _cleaned(self, text: str) -> str:
+    def cleaned(self, text: str) -> str:
+        """Return the text without its secrets and local paths."""
         for secret in filter(None, secrets_in_command([text], {})):
             text = text.replace(secret, _SECRET)
         return printable(_ABSOLUTE_PATH.sub(self._unless_local, text))

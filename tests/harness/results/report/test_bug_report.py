@@ -14,6 +14,7 @@ from fencepost.harness.results.report.bug_report import bug_report
 from fencepost.harness.results.report.writing import stored_run
 from fencepost.harness.results.runs.run_report import store_run
 from fencepost.harness.results.violations.explanation import FrequentLine, Quote
+from fencepost.harness.spec.further_settings import FurtherSettings, Reason
 from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
 
 pytestmark = pytest.mark.slow
@@ -26,9 +27,9 @@ def failure(tmp_path_factory: pytest.TempPathFactory) -> Path:
         {"log.cleaner.backoff.ms": "777"},
         {"log.cleaner.backoff.ms": "/secret/place/s.properties line 1"},
     )
-    return store_run(
-        run(replace(spec, properties=spec.properties | settings, sources=sources)), tmp_path_factory.mktemp("s")
-    )
+    further = FurtherSettings(withheld={"ssl.keystore.password": Reason.SECURITY})
+    spec = replace(spec, properties=spec.properties | settings, sources=sources, further=further)
+    return store_run(run(spec), tmp_path_factory.mktemp("s"))
 
 
 @pytest.fixture
