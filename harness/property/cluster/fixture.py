@@ -307,7 +307,7 @@ class ClusterRun:
         from fencepost.harness.results.terminal.output import add_header, add_verdict
 
         spec, report, commands = self.result.spec, report_of(self.result), self.commands()
-        screen = Screen(Printer(text := StringIO(), context.width))
+        screen = Screen(Printer(text := StringIO(), context.width), in_test=True)
         add_verdict(screen, report)
         if report.violations:
             screen.fit(SCREEN_LINES - height_of(commands.splitlines()))

@@ -63,9 +63,13 @@ class _Row:
 
 
 class Screen:
-    """Collects the rows of one result, and prints them."""
+    """Collects the rows of one result, and prints them.
 
-    def __init__(self, page: Printer | None = None, verbose: bool = False) -> None:
+    in_test: the rows are the message of a test, which has no --verbose.
+    """
+
+    def __init__(self, page: Printer | None = None, verbose: bool = False, in_test: bool = False) -> None:
+        self._rest = "the report has the rest" if in_test else "--verbose and the report have the rest"
         self.page, self.verbose = page or Printer(), verbose
         self._rows: list[_Row] = []
         self._retests: list[_Row] = []
@@ -138,15 +142,15 @@ class Screen:
         """Print the rows."""
         rows = [row for row in self._rows if self.verbose or row.shown is not Shown.VERBOSE]
         if self._room is not None and not self.verbose and _height(rows) > self._room:
-            rows = _fitted(rows, self._room)
+            rows = _fitted(rows, self._room, self._rest)
         rows.sort(key=lambda row: row in self._retests)
         for text in _rendered(rows, self.page.width):
             self.page.console.print(text)
 
 
-def _fitted(rows: Sequence[_Row], room: int) -> list[_Row]:
+def _fitted(rows: Sequence[_Row], room: int, rest: str) -> list[_Row]:
     """Return the rows that fit, and a last one that says where the rest is."""
-    more, lead = _Row(_Form.PROSE, "more", ["--verbose and the report have the rest"], Shown.ALWAYS), _lead(rows)
+    more, lead = _Row(_Form.PROSE, "more", [rest], Shown.ALWAYS), _lead(rows)
     kept: dict[_Row, _Row] = {}
 
     def chosen() -> list[_Row]:

@@ -18,6 +18,6 @@ def header_of(report: RunReport) -> list[HeaderRow]:
     cluster = report.run.cluster if report.run else None
     if not (report.application_facts.kafka_version and isinstance(cluster, ClusterUnderTest)):
         return []
-    usual = live_defaults(cluster.mode, _USUAL_REPLICAS)
+    usual = live_defaults("kraft" if cluster.mode == "kraft" else "zk", _USUAL_REPLICAS)
     given = tuple(setting for setting in cluster.given if usual.get(setting.name) != setting.value)
     return header_rows(replace(cluster, given=given, settings=(), is_own=bool(given)))

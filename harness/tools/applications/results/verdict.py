@@ -193,7 +193,7 @@ class ApplicationResult:
     def words(self) -> str:
         """Return the verdict, what was checked, and where the run is stored."""
         text = io.StringIO()
-        self.add_rows(screen := Screen(Printer(text)))
+        self.add_rows(screen := Screen(Printer(text), in_test=True))
         summary.add_stored(screen, self.report)
         # pytest sets this variable to "ID (call)" while a test runs.
         if self._run.verdict == "invalid" and (test := os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" ")[0]):

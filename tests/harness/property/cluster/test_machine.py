@@ -13,6 +13,7 @@ from suite.plugged_pytest import run_pytest
 
 from fencepost.harness.property.cluster.fixture import ClusterFailure
 from fencepost.harness.property.context import context
+from fencepost.harness.results.terminal.screen import SCREEN_LINES, height_of
 from fencepost.histories.errors import InputError
 from fencepost.strategies import Fault
 from fencepost.testing import ClusterMachine
@@ -95,6 +96,7 @@ def test_a_violation_shows_the_steps_and_the_replay_command(store: Path) -> None
         machine.teardown()
     name = "test_machine-test_a_violation_shows_the_steps_and_the_replay_command-Bounced-seed0"
     assert f"replay   fencepost replay {store / name}" in str(caught.value)
+    assert height_of(str(caught.value).splitlines()) <= SCREEN_LINES
 
 
 def test_the_same_steps_without_the_bug_are_valid(store: Path) -> None:
