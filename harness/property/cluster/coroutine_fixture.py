@@ -34,13 +34,14 @@ from fencepost.harness.property.examples import defer, note_run, note_tested, wa
 from fencepost.harness.property.libraries import require_known_libraries
 from fencepost.harness.property.strategies.applications import application_faults
 from fencepost.harness.property.untraced import untraced
+from fencepost.harness.results.runs.header_rows import header_rows
+from fencepost.harness.results.runs.result import cluster_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.tools.applications.cluster.topic_access import Record, why_unknown
 from fencepost.harness.tools.applications.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.tools.applications.deployment.description import Deployment
 from fencepost.harness.tools.applications.deployment.planned_faults import planned_faults
 from fencepost.harness.tools.applications.deployment.run_records import LiveClusterRecord, Verification
-from fencepost.harness.tools.applications.results.header import header_of
 from fencepost.harness.tools.applications.results.verdict import ApplicationResult
 from fencepost.harness.tools.applications.running import real_time
 from fencepost.harness.tools.applications.running.plan import ApplicationPlan, RunCase, Time
@@ -258,7 +259,7 @@ def _checked(plan: ApplicationPlan, run: RunCase, time: _TestTime) -> CoroutineR
                 [*(error.removeprefix("AssertionError: ") for error in errors), _words(plan, run, time, result, notes)]
             )
         )
-    note_run(result.verdict, result.run.claims, header_of(result.report))
+    note_run(result.verdict, result.run.claims, header_rows(cluster_of(result.run)))
     warn_of(result.report.application_facts.notes)
     return CoroutineRun(result, endings.get(0, Ending()).value, cluster)
 

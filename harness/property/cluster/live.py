@@ -11,11 +11,12 @@ from typing import Any, Self
 from fencepost.harness.property.cluster.deployments import deployment_of
 from fencepost.harness.property.context import OpenedCluster, context
 from fencepost.harness.property.examples import note_run, warn_of
+from fencepost.harness.results.runs.header_rows import header_rows
+from fencepost.harness.results.runs.result import cluster_of
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.tools.applications.cluster import live_cluster
 from fencepost.harness.tools.applications.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.tools.applications.processes.output_tail import STDOUT
-from fencepost.harness.tools.applications.results.header import header_of
 from fencepost.harness.tools.applications.results.verdict import ApplicationResult
 from fencepost.harness.tools.applications.running.plan import run_directory
 from fencepost.harness.tools.applications.running.real_time import set_up
@@ -46,7 +47,9 @@ class LiveCluster(live_cluster.LiveCluster):
         why = self._why_failed()
         if self.last_result is not None:
             # Count it for the summary that pytest prints at the end of the session.
-            note_run(self.last_result.verdict, self.last_result.run.claims, header_of(self.last_result.report))
+            note_run(
+                self.last_result.verdict, self.last_result.run.claims, header_rows(cluster_of(self.last_result.run))
+            )
         return why
 
     def _why_failed(self) -> str | None:

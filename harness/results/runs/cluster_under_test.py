@@ -179,6 +179,7 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     is_from_files = has_own_files(spec)
     has_users_settings = any(source != GENERATED for source in spec.sources.values())
     is_own = is_from_files or has_users_settings or bool(spec.topic_config)
+    is_own |= spec.has_program and bool(given_settings(spec))
     if spec.draws_cluster:  # a campaign, in which each seed has yet to choose its cluster
         drawn.insert(0, f"{BROKERS_WORDS}, and some timeouts and features")
     elif drawn:
@@ -219,6 +220,8 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
 
 
 def _timeouts(spec: RunSpec) -> str:
+    if spec.has_program:
+        return "timeouts for quick failovers"
     if has_own_files(spec):
         return "a tenth of your timeouts" if has_short_timeouts(spec) else "your timeouts"
     return "short timeouts" if has_short_timeouts(spec) else "Kafka's timeouts"

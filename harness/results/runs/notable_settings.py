@@ -7,6 +7,7 @@ from dataclasses import replace
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.generated_cluster import GENERATED
+from fencepost.harness.spec.live_defaults import live_defaults
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.used_settings import OF_CONSUMERS
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting
@@ -34,8 +35,10 @@ _UNSAFE = {
 def given_settings(spec: RunSpec) -> list[Setting]:
     """Return every setting that the user has given for servers, topics or clients, and that the engine applies."""
     further = spec.further if spec.abilities.has_real_servers else FurtherSettings()  # the model leaves them out
+    ours = live_defaults(spec.mode, min(3, spec.shape.brokers)) if spec.has_program else {}
+    of_servers = {name: value for name, value in spec.properties.items() if ours.get(name) != value}
     scopes = (
-        *(spec.properties, further.servers, spec.producer_properties, further.producers),
+        *(of_servers, further.servers, spec.producer_properties, further.producers),
         *(spec.consumer_config, spec.zookeeper_properties),
     )
     # Where the seed chooses the cluster, the engine adds a few settings without a source.

@@ -141,6 +141,8 @@ class RunResult:
         return cluster_of(self).to_data()
 
     def _cluster(self) -> ClusterUnderTest | ServersUnderTest:
+        if self.spec.has_program and self.header.target is not None:
+            return ServersUnderTest(self.header.release)
         return cluster_under_test(self.spec).after(self.coverage)
 
 

@@ -12,9 +12,9 @@ from fencepost.harness.cli.commands.application.command import exec_command
 from fencepost.harness.cli.commands.application.options import ExecOptions
 from fencepost.harness.cli.commands.application.stored_cluster import with_stored_cluster
 from fencepost.harness.cli.commands.real.kafka import kafka
+from fencepost.harness.spec.live_defaults import live_defaults
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.tools.real_time.run.spec import RealRunSpec
-from fencepost.harness.wire.spec import live_defaults
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.releases import FOR_REAL_CLIENTS
 from fencepost.model.configuration.shape import Shape

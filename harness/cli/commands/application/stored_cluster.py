@@ -9,10 +9,10 @@ from fencepost.harness.options.configuration_files import named
 from fencepost.harness.options.given import NO_BUG
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.spec.generated_cluster import given_properties
+from fencepost.harness.spec.live_defaults import live_defaults
 from fencepost.harness.spec.reading import spec_from_data
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.schedule_file import is_spec
-from fencepost.harness.wire.spec import live_defaults
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import SPEC, read_json
 from fencepost.model.configuration.known import KAFKA_VERSION

@@ -16,6 +16,7 @@ from fencepost.checkers.kafka.application.rules import ORDER
 from fencepost.checkers.suite.settlement import OWN_CHECKERS
 from fencepost.harness.results.analysis.coverage import checked_words
 from fencepost.harness.results.runs.application_facts import ApplicationFacts
+from fencepost.harness.results.runs.header_rows import header_rows
 from fencepost.harness.results.runs.report import RunReport
 from fencepost.harness.results.terminal import output
 from fencepost.harness.results.terminal.screen import Screen, Shown
@@ -24,7 +25,6 @@ from fencepost.harness.results.violations.explanation import Explanation
 from fencepost.harness.results.violations.reported import ReportedViolation
 from fencepost.harness.runtime.text.details import Detail, DetailKind
 from fencepost.harness.tools.applications.results.durations import add_durations, confirmation_lines
-from fencepost.harness.tools.applications.results.header import header_of
 from fencepost.harness.tools.applications.results.outcome_rows import add_outcomes
 from fencepost.harness.tools.applications.results.records import NO_KEY
 from fencepost.histories.text import flags
@@ -161,8 +161,9 @@ def add_release(screen: Screen, runs: Sequence[ApplicationFacts]) -> None:
 
 def add_settings(screen: Screen, report: RunReport) -> None:
     """Add the user's settings of the cluster, and those that permit a loss."""
-    for label, lines, _ in header_of(report):
-        screen.listed(label, lines if label in ("config", "risk") else ())
+    for label, lines, is_background in header_rows(report.run.cluster if report.run else None):
+        if label in ("config", "risk") and not is_background:
+            screen.listed(label, lines)
 
 
 def never_checked(runs: Sequence[ApplicationFacts]) -> list[str]:
