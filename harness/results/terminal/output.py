@@ -316,7 +316,7 @@ def print_check(checked: Rechecked, verbose: bool = False, page: Path | None = N
         f"{len(names)} {verdict}" + (f" ({', '.join(names)})" if verdict in ("invalid", "unknown") else "")
         for verdict, names in sorted(by_verdict.items())
     ]
-    screen.listed("checkers", [", ".join(each)] if each else [], Shown.BACKGROUND)
+    screen.listed("checkers", [", ".join(each)] if each else [])
     if page is not None:
         screen.path("report", page)
     guarantees.add_rule_table(screen, report.claims or ())
