@@ -370,15 +370,20 @@ class UpdateFeature(Administration, f="update-feature", key="feature"):
 
 
 class AddController(Administration, f="add-controller", key="node id"):
-    """Adds a voter to the quorum. KRaft only. `directory` is the id of its log directory."""
+    """Adds a voter to the quorum. KRaft only. `directory` is the id of its log directory.
+
+    On whole Kafka, `describe_first` is false if the client has not asked its broker for the quorum first.
+    """
 
     directory: Any = None
+    describe_first: bool | None = None
 
 
 class RemoveController(Administration, f="remove-controller", key="node id"):
     """Removes a voter from the quorum. Its fields are those of add-controller."""
 
     directory: Any = None
+    describe_first: bool | None = None
 
 
 class Reassign(TopicChange, f="reassign", key="partition"):

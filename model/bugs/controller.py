@@ -346,6 +346,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a partition stays offline if a log directory fails while its broker is fenced",
         workaround="restart that broker",
         stake=Stake.SERVICE,
+        trigger="The batch that unfences a broker elects its replica in a failed directory, which no earlier heartbeat "
+        "has reported. It concerns that partition until a leader starts.",
     ),
     KnownBug(
         "KAFKA-17793",

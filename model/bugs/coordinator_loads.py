@@ -152,4 +152,20 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a former coordinator has an empty cache, and gives a producer a fatal error",
         workaround="restart the producer",
     ),
+    KnownBug(
+        "TXN-LOAD-WITHOUT-LOG",
+        "kraft",
+        "A transaction coordinator that is elected in a failed log directory knows no producer. It finds no log, and "
+        "counts the partition as loaded.",
+        "TransactionStateManager.loadTransactionMetadata; by its source, the unreleased fix of KAFKA-21181 prevents it",
+        (),
+        (),
+        also=("TxnResponseIsTrue", "NoSpuriousFatalError"),
+        releases=Affected(first="3.7", seen=("4.4.0",), caveat="only in virtual time; no command repeats it"),
+        condition=Condition.REPLICATED_TRANSACTIONS,
+        harm="a producer gets a fatal error after a log directory of its next coordinator has failed",
+        workaround="restart the producer",
+        trigger="A broker is elected for a partition of __transaction_state after its log directory has failed. It "
+        "concerns that broker's INVALID_PRODUCER_ID_MAPPING for an id of that partition, until it restarts.",
+    ),
 )

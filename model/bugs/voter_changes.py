@@ -227,9 +227,11 @@ BUGS: tuple[KnownBug, ...] = (
         ("NoFalseRefusal",),
         (RedirectsOnlyDescriptions,),
         kafka_config=_DYNAMIC,
-        releases=Affected(first="3.9", read=("3.9.1", "4.3.1")),
+        releases=Affected(first="3.9", seen=("4.4.0",), caveat="in virtual time only", read=("3.9.1", "4.3.1")),
         condition=Condition.DYNAMIC_QUORUM,
         harm="after a failover, add-controller and remove-controller keep failing",
         workaround="describe the quorum through that broker",
+        trigger="After a failover, a voter change that has not described the quorum first gets NOT_LEADER_OR_FOLLOWER. "
+        "It concerns that refusal.",
     ),
 )

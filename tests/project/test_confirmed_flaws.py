@@ -24,6 +24,9 @@ WITHOUT_COMMAND = {
         ("KAFKA-19356", "KAFKA-21458", "KAFKA-21645", "KAFKA-21834"),
         "Kafka's ticket describes it, and has a fix",
     ),
+    **dict.fromkeys(
+        ("REVOKED-AFTER-LEAVING", "TXN-LOAD-WITHOUT-LOG"), "a generated run has met it; it has no schedule"
+    ),
     "ZOOKEEPER-3911": "the guide to real servers has its schedule, which not every run hits",
     "ZOOKEEPER-4882": "the guide to real servers has its command",
 }

@@ -8,23 +8,22 @@ final read of orders-0 is empty, although the leader's high watermark was past "
 so the claim stays open. If a partition is read at both isolation levels, one read does not make up for the other.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 
 from fencepost.checkers.core.claims import Claim, Count
 from fencepost.checkers.kafka.guarantees.operations import OperationReader
 from fencepost.checkers.kafka.guarantees.traffic import Send
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.text.plurals import count
 
 
-def account_for_records(reader: OperationReader, lost: Mapping[str, str | None], claim: Claim) -> Iterator[str]:
-    """Count the fate of each acknowledged record, and yield a sentence for each partition that does not balance.
+def account_for_records(reader: OperationReader, lost: Mapping[str, str | None], claim: Claim) -> dict[str, list[str]]:
+    """Count the fate of each acknowledged record, and return those of each partition that nothing accounts for.
 
     lost: the records whose loss has been reported, each with the name of the reason if the loss is expected.
     """
     read_back = {(read.key, record) for _, read in reader.finals for _, record in read.records}
     contents = {read.index: {record for _, record in read.records} for _, read in reader.finals}
-    unexplained: dict[str, int] = {}
+    unexplained: dict[str, list[str]] = {}
     for key, send in reader.acknowledged:
         record = send.records[0]
         # (invocation, result) of the last final read at each isolation level that began after the acknowledgement
@@ -33,11 +32,11 @@ def account_for_records(reader: OperationReader, lost: Mapping[str, str | None],
         if record in lost:
             _count_loss(claim, send, lost[record])
         elif any(reader.why_absent(key, send, asked) is None for asked in lacking):
-            unexplained[key] = unexplained.get(key, 0) + 1
+            unexplained.setdefault(key, []).append(record)
         elif (key, record) in read_back:
             _count_fate(claim, send, Count.READ_BACK)
         elif (absence := reader.why_absent(key, send, reads[-1][0] if reads else None)) is None:
-            unexplained[key] = unexplained.get(key, 0) + 1
+            unexplained.setdefault(key, []).append(record)
         else:
             # No read has it, for a known reason: for example a loss by design, retention or a deleted topic.
             if absence.fate == Count.EXPECTED_LOSSES and absence.reason is not None:
@@ -46,8 +45,7 @@ def account_for_records(reader: OperationReader, lost: Mapping[str, str | None],
                 _count_fate(claim, send, absence.fate)
             if absence.reason is not None:
                 claim.waive(absence.reason.name)
-    for key, number in unexplained.items():
-        yield f"the final read of {key} lacks {count(number, 'acknowledged record')}, and nothing explains that"
+    return unexplained
 
 
 def _count_fate(claim: Claim, send: Send, fate: Count) -> None:

@@ -199,11 +199,18 @@ class ClientGuarantees(Guarantees):
         for _ in range(self._operations.lost_reads):
             self.skip(rules.LINEARIZABLE, LOST_WITH_LOG)
         self._note_unchecked(losses)
-        unexplained = list(account_for_records(self._operations, self.lost, self.claim_of(rules.ACKED)))
+        unexplained = account_for_records(self._operations, self.lost, self.claim_of(rules.ACKED))
         if not self.has_gaps:  # An earlier gap says more about the same records.
-            for sentence in unexplained:
-                self.gap(sentence, GapKind.UNSETTLED)
+            for key, records in unexplained.items():
+                self._note_unexplained(key, records)
         return super().finish()
+
+    def _note_unexplained(self, key: str, records: Sequence[str]) -> None:
+        """The gap can lie within damage only if a leader has begun without each record, which another rule judges."""
+        places = (self.state.ledger.written(key, record) for record in records)
+        is_traced = all(any(log.loss_of(entry) for log, entry in written) for written in places)
+        lacks = f"the final read of {key} lacks {count(len(records), 'acknowledged record')}, and nothing explains that"
+        self.gap(lacks, GapKind.UNSETTLED, about=[key] if is_traced else ())
 
     def _check_reads(self, partition: Partition, loss: Missing | None) -> None:
         self.compared(rules.REFUSED, len(partition.reads))

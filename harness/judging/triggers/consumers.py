@@ -38,6 +38,25 @@ def _revocations_at_close(history: History) -> Iterator[Sign]:
             yield Sign(revocation, "KAFKA-21834", revocation.key, until_us=revocation.time_us, events=only(revocation))
 
 
+@finds("REVOKED-AFTER-LEAVING")
+def _revocations_after_leaving(history: History) -> Iterator[Sign]:
+    """The coordinator had asked for these very partitions, and the consumer reports their loss next."""
+    for revocation in (change for change in history.all(ev.ConsumerRebalanced) if change.how == "revoked"):
+        index, group, member = revocation.index, revocation.key, revocation.member or ""
+        requests = history.earlier(index, ev.GroupRequest, key=group)
+        heartbeat = next((sent for sent in requests if (sent.api, sent.member) == ("consumer-heartbeat", member)), None)
+        if heartbeat is None or heartbeat.generation not in (ev.LEAVE_EPOCH, ev.STATIC_LEAVE_EPOCH):
+            continue
+        states = history.earlier(heartbeat.index, ev.ConsumerGroupChanged, key=group)
+        state = next((state for state in states if member in state.members), None)
+        if state is None or not {*map(state.by_id, revocation.partitions)} <= {*state.members[member]["revoking"]}:
+            continue
+        changes = history.later(index, ev.ConsumerRebalanced, key=group)
+        loss = next((change for change in changes if change.consumer == revocation.consumer), None)
+        if loss is not None and loss.how == "lost" and {*revocation.partitions} <= {*loss.partitions}:
+            yield Sign(revocation, "REVOKED-AFTER-LEAVING", group, until_us=revocation.time_us, events=only(revocation))
+
+
 def _has_consumer_protocol(history: History, event: ev.ConsumerEvent) -> bool:
     requests = history.earlier(event.index, ev.GroupRequest, key=event.key)
     return any(one.api == "consumer-heartbeat" and one.member == event.member for one in requests)

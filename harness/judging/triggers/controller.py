@@ -313,6 +313,41 @@ def _dropped_directories(history: History) -> Iterator[Sign]:
                 yield shortened_candidate(registered, "DROPPED-DIRECTORY", loss)
 
 
+@finds("FAILED-DIRECTORY-ELECTED")
+def _elections_in_failed_directories(history: History) -> Iterator[Sign]:
+    for update, before, after in history.changes():
+        commit, leader = update.event, after.leader
+        if leader in (-1, before.leader) or not (failure := history.failed_directory(leader, update.key, commit.index)):
+            continue
+        changes = (change for event, change in history.metadata.registrations if event.index == commit.index)
+        if not any(change.broker == leader and change.before and change.before.fenced for change in changes):
+            continue
+        # An earlier heartbeat has reported the directory, so the controller knew of it.
+        requests = history.later(failure.index, ev.ControllerRequest)
+        heartbeats_us = (
+            request.time_us for request in requests if (request.api, request.from_) == ("heartbeat", leader)
+        )
+        if not any(failure.time_us + HANDLING_US < time_us < commit.time_us - HANDLING_US for time_us in heartbeats_us):
+            end = history.until(update.name, commit.index, partial(_has_other_leader, leader))
+            start = next(history.later(commit.index, ev.LeaderStart, key=update.key), None)
+            until_us = min(time_of(end), time_of(start))
+            yield Sign(commit, "FAILED-DIRECTORY-ELECTED", update.name, DamageKind.PARTITION, until_us)
+
+
+def _has_other_leader(broker: int, state: PartitionMetadata) -> bool:
+    return state.leader not in (-1, broker)
+
+
+@finds("VOTER-CHANGE-MISDIRECTED")
+def _voter_changes_at_former_leaders(history: History) -> Iterator[Sign]:
+    """Describing the quorum makes a broker look for the new leader, so only a change without that is refused."""
+    for change in history.all(ev.AddController, ev.RemoveController):
+        if change.error == errors.NOT_LEADER_OR_FOLLOWER and change.describe_first is False:
+            leaders = {role.node for role in history.earlier(change.index, ev.RaftState) if role.state == "leader"}
+            if len(leaders) > 1:
+                yield Sign(change, "VOTER-CHANGE-MISDIRECTED", change.key, events=only(change))
+
+
 @finds("KAFKA-19522")
 def _fenced_last_leaders(history: History) -> Iterator[Sign]:
     for update, before, after in history.changes():

@@ -5,6 +5,7 @@ A trigger is about one group, or one partition of __consumer_offsets. It lasts o
 
 from collections.abc import Iterator
 from itertools import islice
+from typing import NamedTuple
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.offsets.loaded_groups import loaded_groups
@@ -30,6 +31,8 @@ _JOIN = "consumer-heartbeat", ev.JOIN_EPOCH
 _LOAD_US = 2_000_000
 #: With Kafka's default heartbeat interval, a classic member has joined again after this time.
 _REJOIN_US = 4_000_000
+#: Kafka's defaults of group.consumer.session.timeout.ms and max.poll.interval.ms.
+_SESSION_MS, _REBALANCE_MS = 45_000, 300_000
 
 
 def _consumer_group(history: History, event: Event) -> ev.ConsumerGroupChanged | None:
@@ -51,6 +54,41 @@ def _until_known(history: History, refusal: ev.MemberRefused, flaw: str) -> Sign
 
 def _at_once(event: ev.KeyedObservation, flaw: str, kind: DamageKind = DamageKind.GROUP) -> Sign:
     return Sign(event, flaw, event.key, kind, event.time_us)
+
+
+class _SilentMember(NamedTuple):
+    """A member that a coordinator has loaded, and then removed without having heard of it."""
+
+    member: ev.GroupMember
+    election: Event
+    removal: ev.ConsumerGroupChanged
+
+    def signs(self, flaw: str, timeout_us: int) -> Iterator[Sign]:
+        """Yield a sign if a timer of this length, which the load has started, can have removed the member."""
+        if timeout_us <= self.removal.time_us - self.election.time_us <= timeout_us + _LOAD_US:
+            yield _at_once(self.removal, flaw)._replace(events=only(self.removal))
+
+
+def _removals_after_loads(history: History) -> Iterator[_SilentMember]:
+    """The log of whole Kafka does not say which timer has removed a member. Only the time tells that."""
+    for load in history.all(ev.ConsumerGroupChanged):
+        if load.why != "load" or load.held is not None:
+            continue
+        elections = (
+            update.event
+            for update, _, after in history.changes()
+            if (update.key, after.leader_epoch) == (load.partition, load.coordinator_epoch)
+        )
+        if (election := next(elections, None)) is None:
+            continue
+        later = history.later(load.index, ev.ConsumerGroupChanged, node=load.node, key=load.key)
+        changes = [change for change in later if change.coordinator_epoch == load.coordinator_epoch]
+        for member_id, member in load.members.items():
+            removal = next((change for change in changes if member_id not in change.members), None)
+            requests = history.later(load.index, ev.GroupRequest, node=load.node, key=load.key)
+            heard = next((request for request in requests if request.member == member_id), None)
+            if removal is not None and removal.index < index_of(heard):
+                yield _SilentMember(member, election, removal)
 
 
 @finds("GROUP-ELECTED-TWICE")
@@ -113,6 +151,10 @@ def _timeouts_after_leaving(history: History) -> Iterator[Sign]:
         member = _member(history, removal, removal.member) if removal.why == "rebalance-timeout" else None
         if member is not None and (member["epoch"], member["state"]) == (ev.STATIC_LEAVE_EPOCH, "UNREVOKED_PARTITIONS"):
             yield _at_once(removal, "STATIC-LEAVE-REVOKING")
+    for silent in _removals_after_loads(history):
+        if (silent.member["epoch"], silent.member["state"]) == (ev.STATIC_LEAVE_EPOCH, "UNREVOKED_PARTITIONS"):
+            rebalance_ms = history.header.consumer_properties.get("max.poll.interval.ms", _REBALANCE_MS)
+            yield from silent.signs("STATIC-LEAVE-REVOKING", int(rebalance_ms) * 1_000)
 
 
 @finds("UPGRADE-BEFORE-PROTOCOL")
@@ -222,6 +264,23 @@ def _loads_after_downgrade(history: History, downgrade: ev.ConsumerGroupChanged)
         loaded = loaded_groups(report).get(group)
         if loaded is not None and loaded.generation == epoch:
             yield Sign(report, "DOWNGRADE-FORGETS-REBALANCE", group, DamageKind.GROUP)
+    if downgrade.held is None:
+        yield from _heartbeats_after_downgrade(history, downgrade)
+
+
+def _heartbeats_after_downgrade(history: History, downgrade: ev.ConsumerGroupChanged) -> Iterator[Sign]:
+    """Whole Kafka does not show a loaded state. But a later coordinator accepts a heartbeat only in a stable group."""
+    group = downgrade.key
+    end = next(history.later(downgrade.index, ev.GroupGeneration, ev.ConsumerGroupChanged, key=group), None)
+    for load in history.later(downgrade.index, ev.CoordinatorLoaded, key=downgrade.partition):
+        exchanges = Exchanges()
+        for event in history.all(ev.GroupRequest, ev.GroupResponse, node=load.node, key=group):
+            exchanges.feed(event)
+            if not isinstance(event, ev.GroupResponse) or event.error or not load.index < event.index < index_of(end):
+                continue
+            if (exchanges.answered.api, exchanges.answered.generation) == ("heartbeat", downgrade.group_epoch):
+                yield Sign(event, "DOWNGRADE-FORGETS-REBALANCE", group, DamageKind.GROUP)
+                return
 
 
 @finds("JOIN-WITHOUT-SESSION")
@@ -251,6 +310,10 @@ def _silence_after_loads(history: History) -> Iterator[Sign]:
             first = next((one for one in later if getattr(one, "member", None) == member_id), None)
             if isinstance(first, ev.GroupMemberRemoved) and first.why == "session-timeout":
                 yield Sign(load, "LOAD-CHANGES-SESSION", load.key, DamageKind.GROUP, first.time_us)
+    session_ms = history.header.properties.get("group.consumer.session.timeout.ms", _SESSION_MS)
+    for silent in _removals_after_loads(history):
+        if silent.member["protocol"] == "classic":
+            yield from silent.signs("LOAD-CHANGES-SESSION", int(session_ms) * 1_000)
 
 
 @finds("DOWNGRADE-KEEPS-TIMER")

@@ -136,6 +136,13 @@ class History(EventIndex):
         later = ((event, change) for event, change in self.metadata.registrations if event.index > index)
         return next((event for event, change in later if change.broker == broker and change.is_new_incarnation), None)
 
+    def failed_directory(self, broker: int, key: str, index: int) -> ev.Injected | None:
+        """Return the failure of a replica's log directory before an event, unless its broker has restarted since."""
+        start = self.last(index, ev.NodeStarted, node=broker)
+        faults = (fault for fault in self.all(ev.Injected, node=broker) if fault.f == "log-directory-failure")
+        recent = (fault for fault in faults if (start is None or start.index < fault.index) and fault.index < index)
+        return next((fault for fault in recent if key in (fault.partitions or ())), None)
+
     def home(self, group: str) -> str:
         """Return a group's partition of __consumer_offsets. Each partition is loaded when the topic is created."""
         if count := len({load.key for load in self.all(ev.CoordinatorLoading)}):

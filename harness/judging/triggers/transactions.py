@@ -1,7 +1,7 @@
 """Finds the triggers of the flaws that end a transaction wrongly in one of its partitions."""
 
 from collections.abc import Iterable, Iterator
-from itertools import takewhile
+from itertools import islice, takewhile
 
 from fencepost.checkers.state.transaction_logs import COMPLETED, PREPARED
 from fencepost.checkers.suite.damage import DamageKind
@@ -17,6 +17,7 @@ from fencepost.harness.judging.triggers.history import (
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.partition_names import key_of
+from fencepost.model.protocol import errors
 
 
 def _markers(history: History, decision: ev.TxnStateWritten, key: str) -> Iterator[ev.LogAppend]:
@@ -78,6 +79,26 @@ def _commits_after_aborts(history: History) -> Iterator[Sign]:
         state = history.last(response.index, ev.TxnStateWritten, key=response.key)
         if response.error == "INVALID_TXN_STATE" and state is not None and state.state == "CompleteAbort":
             yield Sign(response, "KAFKA-20785", response.key, events=only(response))
+
+
+@finds("TXN-LOAD-WITHOUT-LOG")
+def _answers_without_logs(history: History) -> Iterator[Sign]:
+    for response in history.all(ev.TxnResponse):
+        node, key = response.node, response.key
+        if response.error != errors.INVALID_PRODUCER_ID_MAPPING:
+            continue
+        state = history.last(response.index, ev.TxnStateWritten, key=key)
+        if state is None or (failure := history.failed_directory(node, state.partition, response.index)) is None:
+            continue
+        elections = (
+            update.event
+            for update, before, after in history.changes()
+            if update.key == state.partition and after.leader == node and before.leader_epoch < after.leader_epoch
+        )
+        if any(failure.index < election.index < response.index for election in elections):
+            ends = (end for end in history.later(response.index, ev.Txn, key=key) if end.error == response.error)
+            for event in (response, *islice(ends, 1)):
+                yield Sign(response, "TXN-LOAD-WITHOUT-LOG", key, events=only(event))
 
 
 @finds("ZK-SKIPPED-MARKER")

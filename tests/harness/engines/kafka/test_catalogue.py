@@ -85,24 +85,21 @@ SHOWN_EARLIER = {
 BROKEN_BY_OWN_SEED = {
     "ONLY-VOTER-AWAY": "EventuallyUnfenced",
     "DOWNGRADE-FORGETS-OWNERS": "NoDoubleClientAssignment",
+    "DOWNGRADE-FORGETS-REBALANCE": "GroupEventuallyConverges",
+    "FAILED-DIRECTORY-ELECTED": "LeaderBoundedTime",
     "KAFKA-18137": "TxnAtomicity",
     "KAFKA-19163": "CommittedOffsetReadable",
     "KAFKA-19522": "NoFencedBrokerInIsr",
     "KAFKA-20785": "NoSpuriousFatalError",
+    "LOAD-CHANGES-SESSION": "NoEarlyTimeout",
     "REASSIGNMENT-AFTER-ELECTION": "ReassignmentEnds",
     "REASSIGNMENT-CHANGED": "ReassignmentTakesEffect",
     "REGEX-MATCHES-NOTHING": "GroupEventuallyConverges",
     "STATIC-KEEPS-REGEX": "GroupEventuallyConverges",
-    "UPGRADE-KEEPS-ASSIGNMENT": "GroupEventuallyConverges",
-    "ZK-REASSIGNMENT-CHANGED": "IsrEventuallyConverges",
-}
-#: The same, but the result does not name the flaw.
-UNNAMED = {
-    "DOWNGRADE-FORGETS-REBALANCE": "GroupEventuallyConverges",
-    "FAILED-DIRECTORY-ELECTED": "LeaderBoundedTime",
-    "LOAD-CHANGES-SESSION": "NoEarlyTimeout",
     "STATIC-LEAVE-REVOKING": "NoEarlyTimeout",
+    "UPGRADE-KEEPS-ASSIGNMENT": "GroupEventuallyConverges",
     "VOTER-CHANGE-MISDIRECTED": "NoFalseRefusal",
+    "ZK-REASSIGNMENT-CHANGED": "IsrEventuallyConverges",
 }
 #: Kafka's steps take other times than the model's, or another node wins an election.
 OTHER_TIMING = {
@@ -247,7 +244,7 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 def test_each_flaw_of_the_newest_release_shows_or_has_a_reason() -> None:
     running = list(filter(can_run, OF_NEWEST))
-    explained = [*BROKEN_BY_OWN_SEED.keys() & set(running), *UNNAMED, *OTHER_TIMING, *OTHER_CLIENTS, *OTHER_RUNTIME]
+    explained = [*BROKEN_BY_OWN_SEED.keys() & set(running), *OTHER_TIMING, *OTHER_CLIENTS, *OTHER_RUNTIME]
     assert sorted([*SHOWN, *explained]) == sorted(running)
     assert len(running) >= 45
 
@@ -279,8 +276,6 @@ def test_whole_kafka_follows_the_schedule_of_a_flaw(fencepost: Command, name: st
         own = [violation for violation in report["violations"] if violation["rule"] == rule]
         named = {flaw["id"] for violation in own for flaw in violation["flaws"]}
         assert ("REMOVED-LEADER-STAYS" if name == "ONLY-VOTER-AWAY" else name) in named
-    elif name in UNNAMED:
-        assert UNNAMED[name] in {violation["rule"] for violation in report["violations"]}
     else:
         assert {"invalid": "harm", "unknown": "agreed"}[report["verdict"]] in report["figures"]
 

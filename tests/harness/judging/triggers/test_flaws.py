@@ -159,6 +159,36 @@ def _revoked_at_close(has_trigger: bool) -> Failure:
     return cluster, at(revoked, "LostIsNotRevoked", "g")
 
 
+@written("REVOKED-AFTER-LEAVING")
+def _revoked_after_leaving(has_trigger: bool) -> Failure:
+    cluster, consumer = Cluster(), {"consumer": "c", "member": "m", "partitions": ["t-0"]}
+    members = {"m": {"protocol": "consumer", "revoking": ["t-0" if has_trigger else "t-1"]}}
+    cluster.observe("consumer-group-changed", 1, {"why": "write", "members": members, "topics": {}}, "g", group_epoch=2)
+    cluster.observe("group-request", 1, {"api": "consumer-heartbeat", "member": "m", "generation": -1}, "g")
+    revoked = cluster.observe("consumer-rebalanced", 1001, {**consumer, "how": "revoked"}, "g")
+    cluster.observe("consumer-rebalanced", 1001, {**consumer, "how": "lost"}, "g")
+    return cluster, at(revoked, "LostIsNotRevoked", "g")
+
+
+@written("TXN-LOAD-WITHOUT-LOG")
+def _elected_without_log(has_trigger: bool) -> Failure:
+    cluster, state = Cluster(), {"state": "Ongoing", "why": "add", "partitions": [], "partition": "t-0"}
+    cluster.observe("txn-state-written", 1, state, "app", producer_id=7)
+    cluster.fault("log-directory-failure", {"nodes": [2], "partitions": ["t-0" if has_trigger else "t-1"]}, node=2)
+    cluster.change(leader=2)
+    response = cluster.observe("txn-response", 2, {"request": 1}, "app", error="INVALID_PRODUCER_ID_MAPPING")
+    return cluster, at(response, "TxnResponseIsTrue", "app")
+
+
+@written("VOTER-CHANGE-MISDIRECTED")
+def _voter_change_after_failover(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    for leader in (101, 102 if has_trigger else 101):
+        cluster.observe("raft-state", leader, {"state": "leader", "leader": leader, "voted": None}, leader_epoch=1)
+    refusal = cluster.client("info", "remove-controller", "104", {"describe_first": False}, 0, "NOT_LEADER_OR_FOLLOWER")
+    return cluster, at(refusal, "NoFalseRefusal", "104")
+
+
 @written("KAFKA-21645")
 def _upgrade_in_rebalance(has_trigger: bool) -> Failure:
     cluster, assignment = Cluster(), {"assignment": {"a": ["t-0"]}}
@@ -1073,3 +1103,24 @@ def test_a_marker_that_the_next_leader_lacks_has_ended_no_transaction(successors
     cluster.of_replica("leader-start", 2, 1, end_offset=successors_end)
     read = cluster.client("ok", "final-read", "t-0", {"records": []})
     assert is_accepted(cluster, at(read, "NoHangingTransaction", "t-0"), flaws=["KAFKA-20734"]) == is_known
+
+
+@pytest.mark.parametrize(("waited_us", "is_known"), [(900_000, False), (1_100_000, True), (3_100_000, False)])
+@pytest.mark.parametrize(
+    ("flaw", "member"),
+    [
+        ("LOAD-CHANGES-SESSION", {"protocol": "classic", "epoch": 2, "state": "STABLE"}),
+        ("STATIC-LEAVE-REVOKING", {"protocol": "consumer", "epoch": -2, "state": "UNREVOKED_PARTITIONS"}),
+    ],
+)
+def test_a_removal_in_the_log_is_known_only_at_the_time_of_the_flaws_timer(
+    flaw: str, member: dict[str, Any], waited_us: int, is_known: bool
+) -> None:
+    cluster, timeouts = Cluster(), dict.fromkeys(("group.consumer.session.timeout.ms", "max.poll.interval.ms"), "1000")
+    cluster.header.update(Header(properties=timeouts, consumer_properties=timeouts))
+    election, group = cluster.change(leader=2), {"partition": "t-0", "held": None, "member": None}
+    loaded, emptied = {**group, "why": "load", "members": {"m": member}}, {**group, "why": "write", "members": {}}
+    cluster.observe("consumer-group-changed", 2, loaded, "g", coordinator_epoch=1)
+    at_us = election.time_us + waited_us
+    removal = cluster.observe("consumer-group-changed", 2, emptied, "g", at_us=at_us, coordinator_epoch=1)
+    assert is_accepted(cluster, at(removal, "NoEarlyTimeout", "g", 2), flaws=[flaw]) == is_known
