@@ -100,6 +100,7 @@ class Checked(NamedTuple):
 
     subjects: its partitions, groups, transactional ids and topics.
     began_us: the time of the earliest of its `events`.
+    writers: the transactional ids whose transactions it is about.
     """
 
     subjects: Collection[str | None]
@@ -108,6 +109,7 @@ class Checked(NamedTuple):
     nodes: Collection[int | None] = ()
     events: Sequence[int] = ()
     offsets: Offsets | None = None
+    writers: Collection[str | None] = ()
 
 
 class Damage(NamedTuple):
@@ -120,6 +122,7 @@ class Damage(NamedTuple):
     until_us: when it has healed.
     node, events: if given, it covers only what names this node, and cites an event with one of these indexes.
     offsets, epoch: of a log, it covers only the records at these offsets, of this leader epoch or an earlier one.
+    writer: if given, the transactions of other transactional ids may only be held up.
     """
 
     cause: str
@@ -132,6 +135,7 @@ class Damage(NamedTuple):
     events: range | None = None
     offsets: range | None = None
     epoch: int = NEVER
+    writer: str | None = None
 
     def covers(self, rule: str, finding: Checked) -> bool:
         """Return whether a violation of this rule rests on the subject, and lies within the extent."""
@@ -141,6 +145,8 @@ class Damage(NamedTuple):
                 return False
             if finding.offsets is not None and self.kind not in (*_OF_LOGS, DamageKind.TOPIC):
                 return False
+        if self.writer and finding.writers and self.writer not in finding.writers and not _needs_service(rule):
+            return False
         return self.reaches(finding)
 
     def reaches(self, checked: Checked) -> bool:

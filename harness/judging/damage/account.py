@@ -9,7 +9,7 @@ from fencepost.harness.judging.triggers import signs_of
 from fencepost.harness.judging.triggers.history import History, Sign, name_of
 from fencepost.harness.results.violations.reported import Subject, every_violation
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import Event
+from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.header import Header
 from fencepost.model.bugs.catalogue import is_known_for
 
@@ -44,7 +44,13 @@ def _checked_by(violation: Violation, events: Sequence[Event]) -> Checked:
         (violation.node, *violation.details.nodes),
         violation.events,
         violation.offsets,
+        {event.key for event in cited if _shows_writer(event)},
     )
+
+
+def _shows_writer(event: Event) -> bool:
+    """A transaction's completion does not count, because a violation may cite it for what that has read."""
+    return isinstance(event, ev.TxnStateWritten) or (isinstance(event, ev.Txn) and event.type == INVOKE)
 
 
 def _entries_of_loss(history: History, loss: Violation | LossByDesign, cause: str) -> Iterator[Damage]:

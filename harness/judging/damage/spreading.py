@@ -44,7 +44,8 @@ def entries_of(history: History, sign: Sign) -> Iterator[Damage]:
             dependants = (*history.stored_in(subject), *history.users_of(subject)) if sign.node is None else ()
             yield from (entry._replace(subject=name) for name in (subject, *dependants))
         case DamageKind.COORDINATOR | DamageKind.TRANSACTION:
-            yield from (entry._replace(subject=name) for name in (subject, *history.stored_in(subject)))
+            yield entry._replace(writer=sign.writer)
+            yield from (entry._replace(subject=name) for name in history.stored_in(subject))
         case _:
             yield entry
 

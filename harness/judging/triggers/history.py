@@ -30,6 +30,7 @@ class Sign(NamedTuple):
     node, rules, events, offsets: if given, the violation must name this node, have one of these rules, cite an event
         with one of these indexes, and be about records at these offsets.
     is_proof: False if the history shows only the occasion of the flaw.
+    writer: the transactional id of a damaged transaction.
     """
 
     event: Event
@@ -42,6 +43,7 @@ class Sign(NamedTuple):
     events: range | None = None
     offsets: range | None = None
     is_proof: bool = True
+    writer: str | None = None
 
 
 class SeenMetadataRecord(NamedTuple):

@@ -47,16 +47,17 @@ def _skipped_markers(history: History) -> Iterator[tuple[ev.TxnStateWritten, ev.
                 yield decision, completion, key
 
 
-def _torn(start: Event, flaw: str, subjects: Iterable[str], events: range) -> Iterator[Sign]:
-    """Yield the signs of a transaction that these events end wrongly. subjects: its id and its partitions."""
-    return (Sign(start, flaw, subject, DamageKind.TRANSACTION, events=events) for subject in subjects)
+def _torn(start: Event, flaw: str, writer: str, keys: Iterable[str], events: range) -> Iterator[Sign]:
+    """Yield the signs of a transactional id's transaction that these events end wrongly in these partitions."""
+    for subject in (*keys, writer):
+        yield Sign(start, flaw, subject, DamageKind.TRANSACTION, events=events, writer=writer)
 
 
 def _until_next_marker(history: History, flaw: str, decision: ev.TxnStateWritten, key: str) -> Iterator[Sign]:
     """The records stay open until the producer's next marker. What that decides shows only in the final read."""
     marker = _lasting_marker(history, decision, key)
     events = range(decision.index, index_of(marker) + 1)
-    return _torn(decision, flaw, (key, decision.key), events)
+    return _torn(decision, flaw, decision.key, [key], events)
 
 
 @finds("KAFKA-20734")
@@ -119,7 +120,7 @@ def _markers_of_unfinished_loads(history: History) -> Iterator[Sign]:
         state, epoch = history.last(append.index, ev.TxnStateWritten, key=owner.key), append.marker[1]
         if state and state.state not in PREPARED and _has_not_loaded(history, owner.partition, epoch):
             for flaw in ("TXN-PARTIAL-LOAD", "KAFKA-18137"):
-                yield from _torn(append, flaw, (append.key, owner.key), only(append))
+                yield from _torn(append, flaw, owner.key, [append.key], only(append))
 
 
 def _has_not_loaded(history: History, key: str, epoch: int) -> bool:
@@ -145,7 +146,7 @@ def _markers_of_unreplicated_decisions(history: History) -> Iterator[Sign]:
             if not (append and append.marker and append.index < committed):
                 continue
             if append.marker[1] > decision.coordinator_epoch or restarted < append.index:
-                yield from _torn(append, "TXN-UNREPLICATED-DECISION", (key, decision.key), only(append))
+                yield from _torn(append, "TXN-UNREPLICATED-DECISION", decision.key, [key], only(append))
 
 
 def _answers_from_unreplicated_states(history: History) -> Iterator[Sign]:
@@ -188,7 +189,7 @@ def _late_markers(history: History) -> Iterator[Sign]:
             if completion is None or completion.transaction_version > 1:
                 continue
             if (COMPLETED[completion.state], completion.producer_epoch) == (append.marker[0], append.producer[1]):
-                yield from _torn(append, "KAFKA-17754", (append.key, completion.key), only(append))
+                yield from _torn(append, "KAFKA-17754", completion.key, [append.key], only(append))
 
 
 def _has_own_request(history: History, late: Event, decision: ev.TxnStateWritten) -> bool:
@@ -204,4 +205,4 @@ def _torn_in_two(history: History, decision: ev.TxnStateWritten) -> Iterator[Sig
     keys = sorted({*decision.partitions, *(rest.partitions if rest else ())})
     ends = [index_of(next(_markers(history, rest or decision, key), None)) for key in (rest or decision).partitions]
     events = range(decision.index, max(ends, default=decision.index) + 1)
-    return _torn(decision, "KAFKA-17754", (decision.key, *keys), events)
+    return _torn(decision, "KAFKA-17754", decision.key, keys, events)

@@ -1124,3 +1124,15 @@ def test_a_removal_in_the_log_is_known_only_at_the_time_of_the_flaws_timer(
     at_us = election.time_us + waited_us
     removal = cluster.observe("consumer-group-changed", 2, emptied, "g", at_us=at_us, coordinator_epoch=1)
     assert is_accepted(cluster, at(removal, "NoEarlyTimeout", "g", 2), flaws=[flaw]) == is_known
+
+
+@pytest.mark.parametrize(("writer", "is_known"), [("app", True), ("other", False)])
+def test_a_skipped_marker_explains_no_torn_transaction_of_another_producer(writer: str, is_known: bool) -> None:
+    cluster, state = Cluster(), {"why": "end", "partitions": ["t-0"], "partition": "__transaction_state-0"}
+    began = cluster.client("invoke", "txn", writer, {})
+    cluster.change(leader=-1)
+    for step in ("PrepareCommit", "CompleteCommit"):
+        cluster.observe("txn-state-written", 3, {**state, "state": step}, "app", producer_id=7)
+    read = cluster.client("ok", "final-read", "t-0", {"records": []})
+    torn = replace(at(read, "TxnAtomicity", "t-0"), events=(began.index, read.index))
+    assert is_accepted(cluster, torn, flaws=["KAFKA-20734"]) == is_known
