@@ -283,3 +283,22 @@ def test_the_balance_counts_the_kept_records_with_weak_acks() -> None:
     history.completes("final-read", KEY, OK, {"records": [[0, "a"], [1, "b"]], "log_start_offset": 0}, 2)
     [counts] = [claim.counts for one in history.results() for claim in one.claims if claim.counts[Count.READ_BACK]]
     assert (counts[Count.READ_BACK], counts[Count.WEAK_KEPT]) == (2, 1)
+
+
+@pytest.mark.parametrize("is_dropped_by_leader", [True, False])
+def test_a_missing_record_can_lie_within_damage_only_if_a_leader_began_without_it(is_dropped_by_leader: bool) -> None:
+    history = Logs(target="kafka")
+    history.produces("a")
+    transaction = {"producer": "p", "sends": [[KEY, "b", 1]], "polls": [], "offsets": {}, "inputs": {}, "end": "commit"}
+    history.add(INVOKE, "txn", process=1, key="app", value=transaction)
+    history.commits("b")
+    history.completes("txn", "app", OK, {**transaction, "end_us": 0}, 1)
+    if is_dropped_by_leader:
+        history.truncates(2, 1, 0)
+        history.leads(2, 1, (1, 2, 3), 1)
+    history.add(INVOKE, "final-read", process=2, key=KEY, value={})
+    history.completes("final-read", KEY, OK, {"records": [[0, "a"]], "log_start_offset": 0}, 2)
+    result = next(result for result in history.results() if result.checker == "client-guarantees")
+    [gap] = [gap for claim in result.claims for gap in claim.gaps]
+    assert "nothing explains that" in gap.message
+    assert (gap in result.gap_subjects) == is_dropped_by_leader
