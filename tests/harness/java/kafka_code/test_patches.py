@@ -212,9 +212,8 @@ def test_the_patchs_violation_is_explained_and_not_that_of_a_known_flaw(fencepos
     deletion = {"at_us": 3_600_000, "client": 0, "f": "delete-topic", "key": "other"}
     spec["workload"] += [creation | {"at_us": 3_300_000}, deletion, creation | {"at_us": 4_000_000}]
     Path("flaw.json").write_text(json.dumps(spec))
-    code, out = fencepost(
-        "campaign", *PATCH, "--schedule=flaw.json", "--seed=1", "--runs=1", "--jobs=1", "--no-shrink", "--accept=known"
-    )
+    options = "--schedule=flaw.json", "--seed=1", "--runs=1", "--jobs=1", "--no-shrink", "--accept=known", "--verbose"
+    code, out = fencepost("campaign", *PATCH, *options)
     told = out.partition("What happened")[2]
     assert (code, "create-topic of other" in told, "first different decision" in told) == (1, True, True), out
     assert "REASSIGNMENT-CHANGED" in out

@@ -173,7 +173,7 @@ def test_the_proposed_fix_of_elected_twice_is_valid(fencepost):
 
 def test_a_patch_adds_this_part_and_is_blamed_although_a_known_flaw_breaks_the_same_rule(fencepost):
     build(("GroupMetadataManager", 1617, "if .*", ""), **OF_GROUPS)  # as before KAFKA-19233
-    code, out = fencepost("campaign", schedule_of("KAFKA-19233"), *ACCEPTING, *PATCH)
+    code, out = fencepost("campaign", schedule_of("KAFKA-19233"), *ACCEPTING, *PATCH, "--verbose")
     assert code == 1, out
     assert re.search(r"first different decision.* ConsumerGroupHeartbeat of group billing.*FENCED_MEMBER_EPOCH", out)
     spec = RunSpec(1).with_kafka_code("classes", "4.3.0")
