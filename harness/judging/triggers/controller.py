@@ -341,7 +341,9 @@ def _has_other_leader(broker: int, state: PartitionMetadata) -> bool:
 @finds("VOTER-CHANGE-MISDIRECTED")
 def _voter_changes_at_former_leaders(history: History) -> Iterator[Sign]:
     """Describing the quorum makes a broker look for the new leader, so only a change without that is refused."""
-    for change in history.all(ev.AddController, ev.RemoveController):
+    changes: list[ev.AddController | ev.RemoveController] = [*history.all(ev.AddController)]
+    changes += history.all(ev.RemoveController)
+    for change in changes:
         if change.error == errors.NOT_LEADER_OR_FOLLOWER and change.describe_first is False:
             leaders = {role.node for role in history.earlier(change.index, ev.RaftState) if role.state == "leader"}
             if len(leaders) > 1:
