@@ -8,6 +8,9 @@ sent. In the consumer protocol, a member gives up a partition only in a request 
 
 *GroupResponseIsTrue.* On whole Kafka, a classic member's generation counts as old only if its coordinator had shown a
 newer one before it read the request.
+
+*GroupResponseIsTrue.* On whole Kafka, a heartbeat or a commit in the consumer protocol may get UNKNOWN_MEMBER_ID only
+if the log lacks its member then, or soon afterwards. In a disturbance, a removal may never reach the log.
 """
 
 from collections.abc import Mapping, Sequence
@@ -15,6 +18,7 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.exchanges import ExchangeChecker
 from fencepost.checkers.kafka.groups.consumer_requests import change_problem
@@ -23,6 +27,7 @@ from fencepost.checkers.kafka.groups.rules import FOLLOWS, TRUE_RESPONSE
 from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.spans import Span, overlapping
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -53,6 +58,8 @@ class LoggedGroups(ExchangeChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
+        #: The requests that were refused as those of an unknown member, although the log had that member.
+        self._unknown_members: list[tuple[ev.GroupRequest, ev.GroupResponse]] = []
         #: By coordinator and group.
         self._groups: dict[tuple[int, str], _Group] = {}
         #: Likewise, the states of consumer groups that were dropped, each with the index of that event.
@@ -130,6 +137,28 @@ class LoggedGroups(ExchangeChecker):
     # --- responses ------------------------------------------------------------------------------------------------
 
     @handles()
+    def _note_unknown_member(self, response: ev.GroupResponse) -> None:
+        request: ev.GroupRequest = self.state.exchanges.answered
+        if response.error == "UNKNOWN_MEMBER_ID" and request.api in ("consumer-heartbeat", "commit"):
+            states = _since(self._group(response).snapshots, request)
+            if states and states[0] < request and all(_has_sender(state, request) for state in states):
+                self._unknown_members.append((request, response))
+
+    def finish(self) -> Result:
+        timeline = self.state.timeline
+        for request, response in self._unknown_members:
+            # A coordinator answers from its memory, which is ahead of its log.
+            span = Span(request.time_us, response.time_us + self.state.limits.spread_us)
+            later = timeline.later(response.index, _Snapshot, key=response.key)
+            is_kept = all(_has_sender(state, request) for state in later if state.time_us <= span.until_us)
+            is_shown = any(end.time_us >= span.until_us for end in timeline.all(ev.QuietEnd))
+            if is_kept and is_shown and not overlapping(span, self.state.disturbances.of_servers([OFFSETS_TOPIC])):
+                self.compared(TRUE_RESPONSE)
+                did = f"refused the {request.api} of member {request.member} as unknown, although its log has it"
+                self.report_coordinator(TRUE_RESPONSE, did, response, request)
+        return super().finish()
+
+    @handles()
     def _check_response(self, response: ev.GroupResponse) -> None:
         request: ev.GroupRequest = self.state.exchanges.answered
         if response.error is not None or request.api not in ("sync", "heartbeat", "consumer-heartbeat"):
@@ -161,6 +190,11 @@ def _since(snapshots: Sequence[_Snapshot], request: ev.GroupRequest) -> Sequence
     """Return the state that the group had when the request was read, and all later ones."""
     first = next((at for at in reversed(range(len(snapshots))) if snapshots[at].index < request.index), 0)
     return snapshots[first:]
+
+
+def _has_sender(state: _Snapshot, request: ev.GroupRequest) -> bool:
+    member = None if state.is_dropped else state.members.get(request.member)
+    return member is not None and request.instance in (None, member["instance"])
 
 
 def _heartbeat_problem(

@@ -55,6 +55,8 @@ class LoggedSessions(ExchangeChecker):
         self._snapshots: dict[tuple[int, str], list[_Snapshot]] = {}
         #: By coordinator, group and member, the last request that has renewed the session.
         self._renewals: dict[tuple[int, str, str], ev.GroupRequest] = {}
+        #: By group and member, the join without a member id that has given a static member its id.
+        self._first_joins: dict[tuple[str, str], ev.GroupRequest] = {}
         #: The removals that no request has asked for: the state, the member, its earliest start and its timeout.
         self._expiries: list[tuple[_Snapshot, str, Event, int]] = []
 
@@ -76,6 +78,8 @@ class LoggedSessions(ExchangeChecker):
         is_leave = request.api == "consumer-heartbeat" and request.generation < 0
         if response.error is None and request.api in _RENEWALS and not is_leave:
             self._renewals[request.node, request.key, response.member or request.member] = request
+            if request.api == "join" and response.member and not request.member:
+                self._first_joins[request.key, response.member] = request
 
     @handles()
     def _on_change(self, snapshot: ev.ConsumerGroupChanged) -> None:
@@ -124,15 +128,20 @@ class LoggedSessions(ExchangeChecker):
         if member["protocol"] == "classic":
             requests = timeline.all(ev.GroupRequest, key=group)
             joins = [request for request in requests if request.api == "join" and request.member == name]
+            if (first := self._first_joins.get((group, name))) is not None:
+                joins = sorted([first, *joins])
             # No rebalance timeout begins before the member's first join.
             if joins and snapshot.time_us - joins[0].time_us < (joins[0].rebalance_timeout_us or 0):
                 yield from (join.session_timeout_us or 0 for join in joins)
         elif member["epoch"] < 0 or member["state"] != "UNREVOKED_PARTITIONS":
             yield self.state.limits.setting_us(f"group.{_SESSION}", _SESSION_MS)
-            values = (
-                change.value_ for change in timeline.all(ev.AlterGroupConfig, key=group) if change.name == _SESSION
-            )
-            yield from (int(value) * 1_000 for value in values if value and value.isdecimal())
+            yield from self._own_sessions_us(group)
+
+    def _own_sessions_us(self, group: str) -> Iterator[int]:
+        """Yield each session timeout that the group was ever given. A running timer keeps its length after a change."""
+        changes = self.state.timeline.all(ev.AlterGroupConfig, key=group)
+        values = (change.value_ for change in changes if change.name == _SESSION)
+        return (int(value) * 1_000 for value in values if value and value.isdecimal())
 
     def _earliest_start(self, snapshot: _Snapshot, name: str) -> Event | None:
         """Return an event before which the timer that has removed a member cannot have started."""
@@ -181,6 +190,7 @@ class LoggedSessions(ExchangeChecker):
             setting_us("session.timeout.ms", _SESSION_MS),
             setting_us("group.consumer.session.timeout.ms", _SESSION_MS),
             *self.state.settings.group_times_us(group, _SESSION, "group_consumer_session_timeout_us"),
+            *self._own_sessions_us(group),
             *(request.session_timeout_us or 0 for request in requests),
         )
 

@@ -3,7 +3,7 @@
 The docstring of each function is its row in the reference.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from types import UnionType
 from typing import NamedTuple
 
@@ -43,8 +43,20 @@ _OF_PRODUCERS = (
 _OF_LOCKS = ("INVALID_RECORD_STATE", "SHARE_SESSION_NOT_FOUND", "INVALID_SHARE_SESSION_EPOCH", "FENCED_STATE_EPOCH")
 #: A Java client ends with these where a simulated one retries, or reports no error.
 _OF_JAVA = (
-    *("CRASHED", "NOT_AWAITED", "RECORD_TOO_LARGE"),
+    *("CRASHED", "NOT_AWAITED", "RECORD_TOO_LARGE", "INVALID_TIMESTAMP"),
     *("UNSTABLE_OFFSET_COMMIT", "CONCURRENT_TRANSACTIONS", "NOT_CONTROLLER"),
+)
+#: Whole Kafka may give each of these errors if the run has a setting whose name ends like that.
+_OF_SETTINGS = {
+    "POLICY_VIOLATION": "policy.class.name",
+    "THROTTLING_QUOTA_EXCEEDED": "controller_mutation_rate",
+    "OFFSET_METADATA_TOO_LARGE": "offset.metadata.max.bytes",
+    "UNSUPPORTED_FOR_MESSAGE_FORMAT": "message.format.version",
+}
+#: No client of Kafka throws these on purpose.
+_OF_BUGS = (
+    *("NullPointerException", "ClassCastException", "ArithmeticException", "NoSuchElementException"),
+    *("IndexOutOfBoundsException", "ArrayIndexOutOfBoundsException", "BufferUnderflowException"),
 )
 Member = ev.Subscribe | ev.Unsubscribe | ev.Poll | ev.SharePoll | ev.Txn
 _VoterChange = ev.AddController | ev.RemoveController
@@ -101,10 +113,21 @@ def is_of_java(request: FailedRequest) -> bool:
     That is a setting or a release which the model lacks, or the client itself. An exception has no error code.
     """
     error = request.error
+    if not request.header.is_tapped or error in _OF_BUGS:
+        return False
+    if error in _OF_SETTINGS and any(name.endswith(_OF_SETTINGS[error]) for name in _setting_names(request)):
+        return True
     is_listed = error in FACT_OF or refusal_for(request) is not None
-    return (
-        request.header.is_tapped and not is_listed and (error in _OF_JAVA or is_refusal(error) or not error.isupper())
-    )
+    return not is_listed and (error in _OF_JAVA or is_refusal(error) or not error.isupper())
+
+
+def _setting_names(request: FailedRequest) -> Iterator[str]:
+    """Yield the settings that the servers' files, or the requests so far, have named."""
+    timeline = request.state.timeline
+    yield from request.header.properties
+    yield from (name for file in timeline.all(ev.NodeConfigured) for name in file.properties)
+    yield from (name for creation in timeline.all(ev.CreateTopic) for name in creation.configs or ())
+    yield from (change.name for change in timeline.all(ev.SettingChange))
 
 
 def refusal_for(request: FailedRequest) -> Refusal | None:

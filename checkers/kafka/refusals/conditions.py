@@ -11,8 +11,8 @@ from fencepost.checkers.kafka.recovery.rivals import has_rival, last_refusal
 from fencepost.checkers.kafka.refusals.failed_request import FailedRequest
 from fencepost.histories import vocabulary as ev
 
-#: Kafka's defaults. A classic group has no limit in the model.
-_MAX_SIZES = {"group.share.max.size": 200, "group.consumer.max.size": 2**31 - 1}
+#: Kafka's defaults.
+_MAX_SIZES = {"group.share.max.size": 200, "group.consumer.max.size": 2**31 - 1, "group.max.size": 2**31 - 1}
 
 
 def has_stale_member(request: FailedRequest) -> bool:
@@ -40,7 +40,23 @@ def may_be_full(request: FailedRequest) -> bool:
         name, sizes = "group.share.max.size", [len(one.topics) for one in _states(request, ev.ShareGroupChanged)]
     else:
         name, sizes = "group.consumer.max.size", [len(one.members) for one in _states(request, ev.ConsumerGroupChanged)]
-    return max(sizes, default=0) >= int(request.header.properties.get(name, _MAX_SIZES[name]))
+    return max(sizes, default=0) >= _max_size(request, name) or _may_be_full_unseen(request)
+
+
+def _may_be_full_unseen(request: FailedRequest) -> bool:
+    """Whole Kafka does not show each member of a classic or a share group, so everyone who has asked counts."""
+    timeline, group = request.state.timeline, request.group
+    if not request.header.is_tapped:
+        return False
+    if isinstance(request.invocation, ev.SharePoll):
+        consumers = {(poll.process, poll.consumer) for poll in timeline.all(ev.SharePoll, key=group)}
+        return len(consumers) > _max_size(request, "group.share.max.size")
+    members = {(asked.member, asked.instance) for asked in timeline.all(ev.GroupRequest, key=group)}
+    return len(members) > _max_size(request, "group.max.size")
+
+
+def _max_size(request: FailedRequest, name: str) -> int:
+    return int(request.header.properties.get(name, _MAX_SIZES[name]))
 
 
 def _states[
@@ -59,7 +75,11 @@ def may_have_rival(request: FailedRequest) -> bool:
     is_share_group = isinstance(
         timeline.last(request.completion.index, *kinds, key=request.group), ev.ShareGroupChanged
     )
-    return is_share_group or has_rival(timeline, request.group, request.completion)
+    # Such a group of the consumer protocol admits no classic member.
+    is_closed = request.header.properties.get("group.consumer.migration.policy", "").lower() == "disabled"
+    if is_closed and request.header.is_tapped and request.error == "INCONSISTENT_GROUP_PROTOCOL":
+        return True
+    return is_share_group or request.may_be_unseen_share_group or has_rival(timeline, request.group, request.completion)
 
 
 def _refused(request: FailedRequest) -> Sequence[ev.GroupRequest]:

@@ -25,6 +25,12 @@ _OF_BROKERS = (
     *("INVALID_REPLICATION_FACTOR", "INVALID_REPLICA_ASSIGNMENT", "BROKER_ID_NOT_REGISTERED"),
     *("OFFSET_OUT_OF_RANGE", "POLICY_VIOLATION"),
 )
+#: A topic's setting, and those whose values it limits.
+_CONSTRAINTS = {
+    "local.retention.ms": ("retention.ms",),
+    "local.retention.bytes": ("retention.bytes",),
+    "remote.storage.enable": ("remote.storage.enable", "cleanup.policy"),
+}
 
 
 def may_be_outdated(request: FailedRequest) -> bool:
@@ -85,7 +91,7 @@ def may_be_invalid(request: FailedRequest) -> bool:
             is_overstated = asked.assignments is not None and (asked.partitions, asked.replication_factor) != (-1, -1)
             return is_overstated or not all(_is_plain(*setting) for setting in (asked.configs or {}).items())
         case ev.AlterConfig():
-            return not _is_plain(asked.name, asked.value_)
+            return not _is_plain(asked.name, asked.value_) or _may_contradict(request, asked)
         case ev.AclChange():
             kind, _, name = asked.key.partition(":")
             return kind == "cluster" or not name
@@ -104,6 +110,15 @@ def may_be_invalid(request: FailedRequest) -> bool:
 def _is_plain(name: str, value: object) -> bool:
     """Whether a topic's setting is valid whatever its other settings are."""
     return value is None or (name in ("min.insync.replicas", "segment.ms", "flush.messages") and _is_positive(value))
+
+
+def _may_contradict(request: FailedRequest, change: ev.AlterConfig) -> bool:
+    """Whether a change, even to the default, can contradict another setting of its topic (LogConfig.validate)."""
+    timeline, own = request.state.timeline, {*request.header.topic_config}
+    own.update(name for creation in timeline.all(ev.CreateTopic, key=change.key) for name in creation.configs or ())
+    earlier = timeline.earlier(change.index, ev.AlterConfig, key=change.key)
+    own.update(other.name for other in earlier if other.value_ is not None)
+    return any(change.name in dependents and name in own for name, dependents in _CONSTRAINTS.items())
 
 
 def _is_positive(value: object) -> bool:
@@ -319,6 +334,8 @@ def _has_ended(request: FailedRequest, lock: ev.ShareAcquired, offset: int) -> b
 
 def may_have_members(request: FailedRequest) -> bool:
     """The group has members, or one is joining."""
+    if request.may_be_unseen_share_group:
+        return True
     timeline = request.state.timeline
     changes = ev.GroupGeneration, ev.ConsumerGroupChanged, ev.ShareGroupChanged
     for event in timeline.earlier(request.completion.index, ev.GroupRequest, *changes, key=request.key):

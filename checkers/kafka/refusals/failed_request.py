@@ -72,6 +72,11 @@ class FailedRequest:
             return self.invocation.group
         return self.key if self.invocation.KEY.endswith("group") else None
 
+    @property
+    def may_be_unseen_share_group(self) -> bool:
+        """Whether a share consumer has polled the request's group on whole Kafka, which does not show such members."""
+        return self.header.is_tapped and bool(self.group and self.state.timeline.all(ev.SharePoll, key=self.group))
+
     @cached_property
     def partitions(self) -> list[str]:
         """The partitions that the request names. The first one stands for a whole topic."""

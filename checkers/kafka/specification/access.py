@@ -76,8 +76,19 @@ class Access(ObjectChecker):
             words = f"the ACL {' '.join(acl[1:])} of {asked.key} was {'created' if is_new else 'deleted'}"
             for subject in (subject for subject in self.reads if subject.applies(asked.key)):
                 self.add_write(subject, "create" if is_new else "delete", acl, change, words)
-        if self._is_open:  # NoFalseRefusal also checks each denial by itself.
-            self.reads = {subject: reads for subject, reads in self.reads.items() if self.writes[subject]}
+        if self._is_open:
+            self.reads = {
+                subject: reads
+                for subject, reads in self.reads.items()
+                if self.writes[subject] or any(map(self._is_unchecked_denial, reads))
+            }
+
+    def _is_unchecked_denial(self, read: Sighting) -> bool:
+        """NoFalseRefusal checks each denial by itself only if the history has the brokers' decisions.
+
+        Java's consumer can fail a commit because another topic of its subscription is denied.
+        """
+        return read.f == "deny" and not self.header.offers(ev.Authorised.F) and read.began.f != ev.CommitOffsets.F
 
     @property
     def _is_open(self) -> bool:

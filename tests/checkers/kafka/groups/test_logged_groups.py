@@ -6,6 +6,8 @@ import pytest
 from written.logged_group import SHARE, Members, member
 from written.partition_history import KEY
 
+from fencepost.histories.event import FAULT
+
 FOLLOWS, TRUE = "GroupFollowsRequests", "GroupResponseIsTrue"
 STALE = "CommittedOffsetNeverOverwrittenByStaleGeneration"
 
@@ -124,3 +126,21 @@ def test_a_downgrade_shows_a_leave(is_downgraded: bool, broken: list[str]) -> No
         history.stores("downgrade", None, "Dead", m=member(3))
     history.responds(member="m", generation=-1)
     assert history.broken() == broken
+
+
+@pytest.mark.parametrize("api", ["commit", "consumer-heartbeat"])
+@pytest.mark.parametrize("cause", [None, "stranger", "removal", "fault"])
+def test_a_member_is_unknown_only_if_the_log_lacks_it_soon(api: str, cause: str | None) -> None:
+    history = Members()
+    history.stores("load", m=member(1))
+    history.observe("broker-polled", 1, None, {})
+    history.wait(300)
+    if cause == "fault":
+        history.add(FAULT, "pause", node=1, value={"nodes": [1], "duration_us": 1_000_000})
+    history.reads(api, 1, member="other" if cause == "stranger" else "m")
+    history.responds("UNKNOWN_MEMBER_ID")
+    if cause == "removal":
+        history.stores("write", None)
+    history.add(FAULT, "quiet-end", value={"nodes": {}})
+    history.wait(10)
+    assert history.broken() == ([] if cause else ["GroupResponseIsTrue"])

@@ -98,3 +98,31 @@ def test_a_silent_member_is_gone_at_the_end(silent_s: int, last: str | None, exp
         history.add(FAULT, "heal", value={"quiet_us": 0})
     history.add(FAULT, "quiet-end", value={"nodes": {}})
     assert broken(history) == expected
+
+
+@pytest.mark.parametrize(("value", "expected"), [("60000", []), ("45000", ["SilentMemberRemoved"])])
+def test_a_running_session_keeps_the_length_that_the_group_had(value: str, expected: list[str]) -> None:
+    history = Members()
+    history.commit(history.change((1, 2, 3), topic_id=OFFSETS))
+    history.stores("load", m=member(1))
+    for given in (value, None):
+        change = {"name": "consumer.session.timeout.ms", "value": given}
+        history.asks("alter-group-config", "g", change, result=change)
+    history.add(FAULT, "heal", value={"quiet_us": 0})
+    history.observe("broker-polled", 1, None, {})
+    history.wait(51)
+    history.add(FAULT, "quiet-end", value={"nodes": {}})
+    assert broken(history) == expected
+
+
+@pytest.mark.parametrize(("rebalance_s", "expected"), [(5, []), (30, EARLY)])
+def test_a_static_members_first_join_has_no_member_id(rebalance_s: int, expected: list[str]) -> None:
+    timeouts = {"session_timeout_us": 10_000_000, "rebalance_timeout_us": rebalance_s * 1_000_000}
+    history = Members()
+    history.reads("join", -1, member="", instance="a", **timeouts)
+    history.stores("creation", m=member(1) | {"protocol": "classic", "instance": "a"})
+    history.responds(member="m", generation=1)
+    history.reads("join", -1, instance="a", **timeouts)
+    history.wait(4)
+    history.responds("COORDINATOR_LOAD_IN_PROGRESS")
+    assert removed_after(history, 2) == expected

@@ -8,6 +8,7 @@ from written.partition_history import FAIL, INFO, INVOKE, KEY, OK, TOPIC, TOPIC_
 from written.served_history import ServedHistory
 
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
+from fencepost.checkers.kafka.specification.access import Access
 from fencepost.histories.event import FAULT
 from fencepost.histories.vocabulary import OBSERVATIONS
 
@@ -269,8 +270,8 @@ def test_a_late_response_to_a_creation_does_not_describe_the_next_topic_of_that_
     assert broken_rules(history.header, history.events, FalseRefusals) == rules
 
 
-def on_whole_kafka() -> ServedHistory:
-    history = ServedHistory(target="kafka", virtual_time=True, scheduled_operations=0)
+def on_whole_kafka(properties: dict[str, str] | None = None) -> ServedHistory:
+    history = ServedHistory(target="kafka", virtual_time=True, scheduled_operations=0, properties=properties or {})
     history.observe("controller-claimed", 1, {}, controller_epoch=1)
     return history
 
@@ -282,6 +283,7 @@ def on_whole_kafka() -> ServedHistory:
         ("INVALID_REQUIRED_ACKS", ["NoFalseRefusal"]),
         ("MESSAGE_TOO_LARGE", []),
         ("IllegalStateException", []),
+        ("NullPointerException", ["NoFalseRefusal"]),
         (DENIED, []),
     ],
 )
@@ -295,3 +297,56 @@ def test_whole_kafka_may_refuse_only_for_a_cause_that_its_history_cannot_show(er
 def test_only_a_pause_leaves_no_connection_to_give_up(kind: str, second: float, expected: list[str]) -> None:
     history = on_whole_kafka().at(10).suffers(kind, 11, 1)
     assert history.at(second).fails("INVALID_REQUIRED_ACKS").broken(FalseRefusals) == expected
+
+
+CREATION = ("create-topic", "audit", {"partitions": 1, "replication_factor": 1})
+SUBSCRIPTION = ("subscribe", "billing", {"topics": ["orders"]})
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "request_", "error"),
+    [
+        ("create.topic.policy.class.name", "example.Policy", CREATION, "POLICY_VIOLATION"),
+        ("group.max.size", "1", SUBSCRIPTION, "GROUP_MAX_SIZE_REACHED"),
+        ("group.consumer.migration.policy", "disabled", SUBSCRIPTION, "INCONSISTENT_GROUP_PROTOCOL"),
+    ],
+)
+def test_a_setting_of_whole_kafka_explains_its_refusal(name: str, value: str, request_: tuple, error: str) -> None:
+    for properties, expected in (({name: value}, []), ({}, ["NoFalseRefusal"])):
+        history = on_whole_kafka(properties).at(20).exchange("join", "a", protocols=["range"])
+        history.exchange("join", "b", error, protocols=["range"])
+        assert history.asks(*request_, error).broken(FalseRefusals) == expected
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"), [("controller_mutation_rate", []), ("request_percentage", ["NoFalseRefusal"])]
+)
+def test_only_its_quota_throttles_a_creation(name: str, expected: list[str]) -> None:
+    history = on_whole_kafka().at(20).asks("alter-client", "user:", {"name": name, "value": "1"})
+    assert history.asks(*CREATION, "THROTTLING_QUOTA_EXCEEDED").broken(FalseRefusals) == expected
+
+
+@pytest.mark.parametrize(("polled", "expected"), [("workers", []), ("others", ["NoFalseRefusal"])])
+def test_whole_kafka_does_not_show_the_members_of_a_share_group(polled: str, expected: list[str]) -> None:
+    history = on_whole_kafka().at(20).asks("share-poll", polled, {"consumer": "a", "topics": ["orders"]})
+    assert history.asks("delete-group", "workers", {}, "NON_EMPTY_GROUP").broken(FalseRefusals) == expected
+
+
+@pytest.mark.parametrize(("name", "expected"), [("local.retention.ms", []), ("segment.ms", ["NoFalseRefusal"])])
+def test_a_default_can_contradict_another_setting(name: str, expected: list[str]) -> None:
+    history = on_whole_kafka().at(20).asks("alter-config", "orders", {"name": name, "value": "999999999"})
+    history.asks("alter-config", "orders", {"name": "retention.ms", "value": None}, "INVALID_CONFIG")
+    assert history.broken(FalseRefusals) == expected
+
+
+@pytest.mark.parametrize(("is_open", "expected"), [("true", ["NoFalseRefusal"]), ("false", [])])
+def test_whole_kafka_may_not_deny_an_open_topic_without_acls(is_open: str, expected: list[str]) -> None:
+    authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    history = ServedHistory(
+        target="kafka",
+        virtual_time=True,
+        observations=[name for name in OBSERVATIONS if name != "authorised"],
+        principals=["User:client0", "User:client1"],
+        properties={"authorizer.class.name": authorizer, "allow.everyone.if.no.acl.found": is_open},
+    )
+    assert history.at(20).fails(DENIED).broken(Access) == expected
