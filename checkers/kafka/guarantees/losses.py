@@ -34,7 +34,7 @@ NOT_READ = "acknowledged records were not read back in the end"
 REMOVED = "acknowledged records are missing below the log start offset (lost, or removed by retention or DeleteRecords)"
 COMPACTED = "acknowledged records are missing where the log is compacted"
 BEYOND_END = "acknowledged records are missing beyond the end of the final read"
-_NOT_BY_ACKS = "acks=1 permits a loss only if a new leader or a disk fault takes a record before it is replicated"
+_NOT_BY_ACKS = "with acks=1, only a new leader or a disk fault may take a record, and only before it is replicated"
 
 #: A setting that permits a loss -> how it does so, and what helps.
 _SETTINGS = {
@@ -166,7 +166,8 @@ def explain_losses(partition: Partition, lost: Sequence[Missing], reader: Reader
         removal = last_removal(reader.state.timeline, partition.key, send.records[place], group[0].offset)
         if removal is not None and removal.index < damage.event.index:
             damage = damage._replace(details=replace(damage.details, harm=removal.index))
-        yield damage._replace(offsets=_offsets_of(partition, group, reader))
+        # No flaw is named for a program's run, and its history need not have what the ledger reads.
+        yield damage if reader.header.application else damage._replace(offsets=_offsets_of(partition, group, reader))
 
 
 def _offsets_of(partition: Partition, lost: Sequence[Missing], reader: Reader) -> Offsets | None:

@@ -53,7 +53,7 @@ class ConvertOptions(Options):
 @click.command(
     cls=GroupedCommand,
     first=("to", "output", "from", "until", "node", "key"),
-    short_help="Write a run as readable text, a regression test, a bug report, EDN or a trace.",
+    short_help="Write a run as text, a test, a bug report, EDN or a trace.",
 )
 @click.argument("history", metavar="[RUN_DIR|HISTORY|-]", type=FileOrName(completion.run_directories), required=False)
 @Option("--to", Choice((TEXT, PYTEST, BUG_REPORT, *WRITTEN, *VIEWERS)), "The format to write.", required=True)

@@ -356,7 +356,7 @@ def test_a_campaign_shrinks_the_failure_it_hunted(fencepost, tmp_path):
 
 @pytest.mark.parametrize(("mode", "before", "after"), [("kraft", 6, 2), ("zk", 6, 2), ("migration", 9, 3)])
 def test_servers_of_every_quorum_are_counted_and_dropped(monkeypatch, mode, before, after):
-    monkeypatch.setattr(shrinking.shrinker, "attempt", lambda candidate: FailedRun(candidate.spec, 0, False, {}))
+    monkeypatch.setattr(f"{begin.__module__}.attempt", lambda candidate: FailedRun(candidate.spec, 0, False, {}))
     shrinker = begin(RunSpec(0, mode, faults=[], workload=[]), RULE, 600, lambda _: None, CandidateRunner())
     drop_nodes(shrinker)
     assert (shrinker.before.nodes, shrinker.size.nodes) == (before, after)
@@ -422,6 +422,6 @@ def test_shrinking_first_keeps_only_the_faults_that_are_related_to_the_violation
 def test_no_candidate_is_prepared_after_the_budget_of_shrinking(monkeypatch):
     with CandidateRunner() as runner:
         shrinker = begin(FAILING, RULE, 0, lambda _: None, runner)
-        monkeypatch.setattr(shrinking.shrinker, "_changed", lambda *_: pytest.fail("it prepared a candidate"))
+        monkeypatch.setattr(shrinker, "_changed", lambda *_: pytest.fail("it prepared a candidate"))
         simplify_faults(shrinker)
     assert shrinker.runs == 1
