@@ -2,6 +2,7 @@
 
 from docs.generate.flaws import current, whole_table
 from docs.generate.markdown import page
+from fencepost.model.bugs.affected import COMPARED_ON
 from fencepost.model.bugs.catalogue import all_entries
 from fencepost.model.bugs.registry import Stake
 
@@ -23,6 +24,9 @@ ones marked "not simulated".
 If its first release or its fix is unknown, a flaw is assumed for the releases that its evidence does not name.
 The readings of source code are model-labelled, and most workarounds follow from the cause and were not tried.
 [Flaws found in Kafka](../findings/flaws-found-in-kafka.md) has the steps on real servers."""
+_MERGED = f"""\
+A fix that is *merged* is in those branches of Kafka as of {COMPARED_ON}, and in none of their releases. We have read
+each such fix, and run none. A flaw whose id is no ticket has its ticket in that column, if we know one."""
 
 
 def render() -> str:
@@ -35,5 +39,5 @@ def render() -> str:
         ]
         others += [f"### {heading}", "\n".join(lines)]
     order = f"The worst come first. In this order, users can lose: {'; '.join(Stake)}. That order is model-labelled."
-    flaws_part = "## Flaws of current releases", _FLAWS, order, whole_table()
+    flaws_part = "## Flaws of current releases", _FLAWS, _MERGED, order, whole_table()
     return page("Known bugs", _INTRODUCTION, *flaws_part, "## Other bugs", *others)

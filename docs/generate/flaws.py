@@ -6,22 +6,32 @@ from pathlib import Path
 
 from docs.generate.markdown import table
 from fencepost.model.bugs.catalogue import all_entries
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.bugs.released import flaws_of
 from fencepost.model.configuration.releases import TABLE
 
 PAGE = Path(__file__).parents[1] / "findings" / "flaws-found-in-kafka.md"
 README = Path(__file__).parents[2] / "README.md"
 _TABLE = re.compile(r"(?<=<!-- `make docs` writes this table. -->\n\n)(?:\|.*\n)+")
+_CONFIRMED = re.compile(r"(?<=own fixes confirm )\d+")
 _COMMANDS = "Commands for the other flaws"
 _MODES = {"any": "", "kraft": "KRaft", "zk": "ZooKeeper mode", "migration": "a migration"}
-_COLUMNS = ("Flaw", "Harm", "Needs", "Releases", "Evidence", "Workaround")
+_COLUMNS = ("Flaw", "Harm", "Needs", "Releases", "Ticket", "Evidence", "Workaround")
 
 
 def render() -> str:
-    """Return the README with the table's first rows and columns."""
-    rows = [_row(bug, "docs/findings/")[:4] for bug in current()[:5]]
-    return _TABLE.sub(lambda _: table(_COLUMNS[:4], rows) + "\n", README.read_text(encoding="utf-8"))
+    """Return the README with the worst flaws, the worst that Kafka's fixes confirm, and the number of those."""
+    fixed = confirmed_by_fixes()
+    shown = dict.fromkeys([*current()[:4], *fixed[:3]])
+    rows = [_row(bug, "docs/findings/")[:5] for bug in shown]
+    readme = _CONFIRMED.sub(str(len(fixed)), README.read_text(encoding="utf-8"))
+    return _TABLE.sub(lambda _: table(_COLUMNS[:5], rows) + "\n", readme)
+
+
+def confirmed_by_fixes() -> list[KnownBug]:
+    """Return the flaws that we found without knowing of a report, and for which Kafka has merged a whole fix."""
+    merged = (bug for bug in current() if bug.releases.merged and not bug.releases.remains)
+    return [bug for bug in merged if bug.origin is not Origin.REPORT]
 
 
 def whole_table() -> str:
@@ -51,16 +61,12 @@ def commands(page: str) -> dict[str, str]:
 
 
 def descriptions(bug: KnownBug) -> list[str]:
-    """Return the links to the page's sections that name the flaw, to its row of commands, and to its bug reports."""
+    """Return the links to the page's sections that name the flaw, to its row of commands, and to its bug report."""
     name = rf"(?<![\w-]){bug.bug_id}(?![\w-])"
     page = PAGE.read_text(encoding="utf-8")
     headings = re.findall(rf"^#+ (.*{name}.*)", page, re.MULTILINE)
     headings += [_COMMANDS for flaws in commands(page) if re.search(name, flaws)]
-    reports = [
-        report.name
-        for report in sorted(PAGE.parent.glob("*.md"))
-        if re.search(rf"Fencepost's ids? (?:is|are) [^.]*{name}", report.read_text(encoding="utf-8"))
-    ]
+    reports = [bug.report] if bug.report else []
     return [f"#{heading.lower().replace(' ', '-')}" for heading in headings] + reports
 
 
@@ -77,8 +83,9 @@ def _row(bug: KnownBug, folder: str) -> Sequence[str]:
     return (
         name,
         bug.harm_words,
-        ", ".join(filter(None, (_MODES[bug.mode], bug.condition))),
+        ", ".join(filter(None, (_MODES[bug.mode], bug.preconditions))),
         releases,
+        bug.releases.ticket,
         evidence,
         bug.workaround,
     )

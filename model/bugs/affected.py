@@ -62,9 +62,27 @@ class Condition(StrEnum):
     SHARE_GROUPS = "share groups"
     TIERED_STORAGE = "tiered storage"
 
+    def is_default_in(self, kafka: str) -> bool:
+        """Return whether a new cluster of a release meets it with default settings, if everything is replicated."""
+        if self is Condition.ELIGIBLE_LEADERS:
+            return _padded(kafka) >= _padded("4.1")
+        return self in _OF_ANY_REPLICATED_CLUSTER
+
+
+_OF_ANY_REPLICATED_CLUSTER = (
+    Condition.NONE,
+    Condition.REPLICAS,
+    Condition.UNSYNCED_REPLICAS,
+    Condition.REPLICATED_OFFSETS,
+    Condition.CONTROLLERS,
+    Condition.ENSEMBLE,
+)
+
 
 #: The last patch release of each branch whose changes the catalogue has.
 KNOWN_RELEASES = ("3.9.2", "4.0.2", "4.1.2", "4.2.2", "4.3.2", "4.4.0")
+#: The day of the newest commit of Kafka with which the catalogue was compared.
+COMPARED_ON = "2027-01-02"
 
 
 def unknown_release_note(release: str) -> str | None:
@@ -101,7 +119,11 @@ class Affected:
     seen: those in which real servers have shown it, in ascending order.
     caveat: a clause with what limits that evidence, such as a step that was done by hand.
     read: those whose source has it, or for which it was reported, in ascending order.
-    is_reported: its developers know it, although no fix is released.
+    earlier: former intervals of releases, if the bug was fixed and came back in `first`.
+    ticket: Kafka's ticket or pull request, if the bug has another id.
+    merged: the branches of Kafka with a fix that is not released, as of `COMPARED_ON`. The fix was read, and not run.
+    remains: a clause with the part of the bug that this fix leaves.
+    is_reported: the catalogue has it from a report to its developers, and no fix is released.
     is_always_on: the repaired model has it too, as that release.
     note: a sentence with what the other fields cannot say.
     """
@@ -112,6 +134,10 @@ class Affected:
     seen: tuple[str, ...] = ()
     caveat: str = ""
     read: tuple[str, ...] = ()
+    earlier: tuple[Affected, ...] = ()
+    ticket: str = ""
+    merged: tuple[str, ...] = ()
+    remains: str = ""
     is_reported: bool = False
     is_always_on: bool = False
     product: Product = Product.KAFKA
@@ -138,6 +164,8 @@ class Affected:
 
     def is_shipped_with(self, kafka: str) -> bool:
         """Return whether the servers or the Java clients of a release of Kafka have the bug."""
+        if any(interval.is_shipped_with(kafka) for interval in self.earlier):
+            return True
         release = self._own(kafka)
         if not self.was_released or release < _padded(self.first):
             return False
@@ -165,7 +193,8 @@ class Affected:
 
     def next_fix(self, kafka: str) -> str | None:
         """Return the nearest later release with the fix, such as "4.3.1" or "ZooKeeper 3.8.5", or None."""
-        return next((self._named(fix) for fix in self.fixed if _padded(fix) > self._own(kafka)), None)
+        fixes = (fix for interval in (*self.earlier, self) for fix in interval.fixed)
+        return next((self._named(fix) for fix in fixes if _padded(fix) > self._own(kafka)), None)
 
     def _named(self, releases: str) -> str:
         return releases if self.product is Product.KAFKA else f"{self.product} {releases}"
@@ -174,9 +203,16 @@ class Affected:
         """Return the releases in a few words, such as "from 4.0, fixed in 4.2.0"."""
         if not self.was_released:
             return "no known release"
-        end = f"fixed in {', '.join(self.fixed)}" if self.fixed else "no known fix"
-        end = f"fixed only in {', '.join(self.backported)}" if self.backported else end
-        return self._named(f"from {self.first}, {end}" if self.first else end)
+        ends = [f"fixed in {', '.join(self.fixed)}"] if self.fixed else []
+        ends += [f"fixed only in {', '.join(self.backported)}"] if self.backported else []
+        ends += [self.merged_words()] if self.merged else []
+        end = "; ".join(ends) or "no known fix"
+        own = f"from {self.first}, {end}" if self.first else end
+        return self._named("; again ".join([*(interval.range_words() for interval in self.earlier), own]))
+
+    def merged_words(self) -> str:
+        """Return where an unreleased fix is, such as "fix merged on 4.4, trunk"."""
+        return f"{'partial fix' if self.remains else 'fix'} merged on {', '.join(self.merged)}"
 
     def evidence_words(self) -> str:
         """Return the evidence with its releases, such as "real servers (3.9.1)"."""
@@ -194,6 +230,11 @@ class Affected:
             assumed = "" if self.fixed else "; assumed for the other releases"
             assumed += "; the first release is unknown" if self.fixed and not self.first else ""
             sentences.append(f"Evidence: {self.evidence_words()}{assumed}.")
+        if self.merged:
+            confirmed = "Confirmed in part" if self.remains else "Confirmed"
+            fix = f"Kafka's fix ({self.ticket})" if self.ticket else "Kafka's fix"
+            sentences.append(f"{confirmed} by {fix}, which was read and not run.")
+            sentences += [f"With it, {self.remains}."] if self.remains else []
         return " ".join([*sentences, self.note]).strip()
 
 

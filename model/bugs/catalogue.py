@@ -41,6 +41,7 @@ AREAS = (
     "consumer_groups",
     "behaviours",
     "listed_fixes",
+    "listed_flaws",
 )
 
 

@@ -17,7 +17,7 @@ from fencepost.model.broker.groups.consumer_records import (
 from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.client.consumer import Consumer, PollFetches
 from fencepost.model.client.groups.heartbeat_member import HeartbeatMember
 from fencepost.model.client.groups.leader_assignment import LeaderAssignment, OwnedPartitions
@@ -405,7 +405,12 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         also=("LostIsNotRevoked",),
         releases=Affected(
-            first="4.0", seen=("4.4.0",), caveat=_WITHOUT_COMMAND, is_reported=True, product=Product.CLIENT
+            first="4.0",
+            seen=("4.4.0",),
+            caveat=_WITHOUT_COMMAND,
+            is_reported=True,
+            product=Product.CLIENT,
+            merged=("4.3", "4.4", "trunk"),
         ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="an application acts for partitions that it no longer owns",
@@ -427,6 +432,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.DELIVERY,
         trigger="A consumer leaves its group while it is asked to revoke partitions. It concerns the revocation of "
         "those partitions that directly precedes their loss.",
+        found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
         "KAFKA-21645",
@@ -437,7 +443,9 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=("NoDoubleClientAssignment",),
-        releases=Affected(first="4.0", seen=("4.4.0",), caveat=_WITHOUT_COMMAND, is_reported=True),
+        releases=Affected(
+            first="4.0", seen=("4.4.0",), caveat=_WITHOUT_COMMAND, is_reported=True, merged=("4.3", "4.4", "trunk")
+        ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="two consumers process the same records",
         stake=Stake.DELIVERY,
@@ -453,7 +461,13 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=("GroupEventuallyConverges",),
-        releases=Affected(first="4.0", seen=("4.4.0",), caveat=_WITHOUT_COMMAND, is_reported=True),
+        releases=Affected(
+            first="4.0",
+            seen=("4.4.0",),
+            caveat=_WITHOUT_COMMAND,
+            is_reported=True,
+            merged=("4.0", "4.1", "4.2", "4.3", "4.4", "trunk"),
+        ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a new partition is not consumed until a member joins again",
         stake=Stake.SERVICE,
@@ -486,7 +500,9 @@ BUGS: tuple[KnownBug, ...] = (
         (_FENCING,),
         (OwnInstanceIdUnreleased,),
         consumer_properties=_NEW,
-        releases=Affected(first="4.0", read=("4.0.0", "4.3.1"), is_reported=True),
+        releases=Affected(
+            first="4.0", read=("4.0.0", "4.3.1"), is_reported=True, ticket="pull request 23542", merged=("4.4", "trunk")
+        ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a static member that joins again gets a fatal error",
         trigger="A static member joins again, and gets UNRELEASED_INSTANCE_ID. It concerns the group until that "
@@ -540,6 +556,8 @@ BUGS: tuple[KnownBug, ...] = (
             caveat="hand-made requests",
             note="4.4.0 keeps an incomplete assignment at such an upgrade. This trigger was run only on the classes: "
             "those of 4.1.1 to 4.4.0 have the flaw, and those of 4.0.0 compute a new target.",
+            ticket="KAFKA-21581",
+            merged=("4.3", "4.4", "trunk"),
         ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a partition has no consumer after a static member upgrades its group",
@@ -551,7 +569,7 @@ BUGS: tuple[KnownBug, ...] = (
         "kraft",
         "A KIP-848 member gets UNKNOWN_SERVER_ERROR during a classic group's first rebalance. The upgrade reads the "
         "name of a protocol that is not chosen yet.",
-        "ConsumerGroup.fromClassicGroup in 4.3.0; no JIRA found",
+        "ConsumerGroup.fromClassicGroup in 4.3.0",
         ("NoFalseRefusal",),
         (UpgradeNeedsProtocol,),
         also=("NoServerFault",),
@@ -562,30 +580,36 @@ BUGS: tuple[KnownBug, ...] = (
             read=("4.3.0",),
             note="The classes of 4.4.0 also throw in a later rebalance, if a new member lacks the former assignor. "
             "The model does not.",
+            ticket="KAFKA-21467",
+            merged=("4.3", "4.4", "trunk"),
         ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a consumer that starts within seconds of a group's first classic members gets a fatal error",
         workaround="start KIP-848 members only after the classic ones have their partitions",
         trigger="A member of the consumer protocol gets UNKNOWN_SERVER_ERROR while its classic group rebalances. It "
         "concerns the group until that rebalance ends.",
+        found_by=Origin.READING,
     ),
     KnownBug(
         "REGEX-MATCHES-NOTHING",
         "kraft",
         "A member changes its regular expression to one that matches no topic, and stays the target of its partitions. "
         "No other member gets them until something else starts a rebalance.",
-        "GroupMetadataManager.handleRegularExpressionsResult in 4.3.0; no pull request found",
+        "GroupMetadataManager.handleRegularExpressionsResult in 4.3.0",
         ("LegalTargetAssignment",),
         (EmptyMatchKeepsTarget,),
         also=("ValidStableGroupState", _CONVERGES),
         consumer_properties=_NEW,
-        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
+        releases=Affected(
+            first="4.0", seen=("4.4.0",), read=("4.3.0",), ticket="KAFKA-21409", merged=("4.3", "4.4", "trunk")
+        ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="partitions have no consumer after a member's pattern has changed to one without topics",
         workaround="unsubscribe before the change, or create a matching topic first",
         stake=Stake.SERVICE,
         trigger="A member's pattern is resolved to no topic, and the group keeps its epoch. It concerns the group "
         "until its next assignment.",
+        report="regex-subscriptions.md",
     ),
     KnownBug(
         "STATIC-KEEPS-REGEX",
@@ -604,6 +628,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A static member without a pattern replaces one that had one. It concerns the group until that member "
         "sends one, or is removed.",
+        report="regex-subscriptions.md",
     ),
     KnownBug(
         "JOIN-WITHOUT-SESSION",
@@ -628,23 +653,33 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A classic member is added to a consumer group, and its join fails. It concerns the group until that "
         "member's removal or a load.",
+        found_by=Origin.CAMPAIGN,
+        report="join-without-session.md",
     ),
     KnownBug(
         "LOAD-CHANGES-SESSION",
         "kraft",
         "After a failover, a classic member of a KIP-848 group has the group's session timeout until its next "
         "request. A silent member is removed too early or too late.",
-        "GroupMetadataManager.onLoaded in 4.3.0; Jira was not searched",
+        "GroupMetadataManager.onLoaded in 4.3.0",
         ("NoEarlyTimeout",),
         (LoadsGroupsSessionTimeout,),
         also=("SilentMemberRemoved",),
         consumer_properties=_NEW,
-        releases=Affected(first="4.0", seen=("4.4.0",), caveat="in virtual time only", read=("4.0.0", "4.3.0")),
+        releases=Affected(
+            first="4.0",
+            seen=("4.4.0",),
+            caveat="in virtual time only",
+            read=("4.0.0", "4.3.0"),
+            ticket="KAFKA-21303",
+            merged=("trunk",),
+        ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="a classic member is expelled before its session ends, after a failover",
         workaround="give classic members the session timeout of the group",
         trigger="A classic member of a consumer group is loaded, and sends nothing until its session expires. It "
         "concerns the group for as long.",
+        found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
         "DOWNGRADE-KEEPS-TIMER",
@@ -660,6 +695,7 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a classic member is expelled if its group changes its protocol twice within max.poll.interval.ms",
         trigger="A classic member's rebalance timer expires in a group that was downgraded while it ran. It concerns "
         "that expiry.",
+        found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
         "DOWNGRADE-FORGETS-OWNERS",
@@ -768,16 +804,24 @@ BUGS: tuple[KnownBug, ...] = (
         "A refused JoinGroup hides a group's offsets. A former classic member joins an empty KIP-848 group with its "
         "old id. The coordinator removes the group from memory and writes nothing, so a fetch gets -1 until the next "
         "join or load.",
-        "GroupMetadataManager.classicGroupJoinToClassicGroup; JIRA was not searched",
+        "GroupMetadataManager.classicGroupJoinToClassicGroup",
         (),
         (),
         also=("CommittedOffsetReadable",),
-        releases=Affected(first="4.4", seen=("4.4.0",), note="Earlier releases may have it too."),
+        releases=Affected(
+            first="4.0",
+            seen=("4.2.0", "4.4.0"),
+            read=("4.0.0", "4.3.1"),
+            ticket="KAFKA-21646",
+            merged=("4.3", "4.4", "trunk"),
+            note="The releases before 4.2.0 were only read.",
+        ),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="after a refused join, an empty group seems to have no offsets until the next join",
         stake=Stake.DELIVERY,
         trigger="A JoinGroup for an empty KIP-848 group gets UNKNOWN_MEMBER_ID. It concerns that coordinator's "
         "responses without an offset, until the group next changes or is loaded.",
+        found_by=Origin.READING,
     ),
     KnownBug(
         "KAFKA-20601",

@@ -3,7 +3,7 @@
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.heartbeat_manager import HeartbeatState
 from fencepost.model.controller.late_requests import LateRequests
@@ -154,6 +154,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger="A controller removes a re-created topic just after it has read a forwarded request that a later one "
         "had overtaken. It concerns that topic.",
+        found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
         "LATE-ALTER-PARTITION",
@@ -172,6 +173,8 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A replica joins the ISR just after the controller has read an AlterPartition that a later one had "
         "overtaken. It concerns that replica until it has caught up or cannot be elected, and the records that "
         "it lacks if it leads before.",
+        found_by=Origin.CAMPAIGN,
+        report="late-alter-partition.md",
     ),
     KnownBug(
         "LATE-HEARTBEAT",
@@ -348,6 +351,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="The batch that unfences a broker elects its replica in a failed directory, which no earlier heartbeat "
         "has reported. It concerns that partition until a leader starts.",
+        feature="several log.dirs",
     ),
     KnownBug(
         "KAFKA-17793",

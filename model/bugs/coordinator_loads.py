@@ -8,7 +8,7 @@ from fencepost.model.broker.share.state_log import StateShard
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.broker.transactions.state import TransactionShard
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.bugs.transactions import AnswersFromMemory
 from fencepost.model.configuration.known import TRANSACTION_VERSION
 
@@ -79,6 +79,8 @@ BUGS: tuple[KnownBug, ...] = (
         workaround=_SLOWLY,
         stake=Stake.DELIVERY,
         trigger="A coordinator is elected again before its load has ended. It concerns the groups of that partition.",
+        found_by=Origin.READING,
+        report="elected-twice.md",
     ),
     KnownBug(
         "SHARE-ELECTED-TWICE",
@@ -113,6 +115,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.ATOMICITY,
         trigger="A coordinator that has not loaded its log sends a marker for a transaction that is not being ended. "
         "It concerns what that marker ends.",
+        report="partial-load.md",
     ),
     KnownBug(
         "KAFKA-18137",
@@ -151,6 +154,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.REPLICATED_TRANSACTIONS,
         harm="a former coordinator has an empty cache, and gives a producer a fatal error",
         workaround="restart the producer",
+        report="partial-load.md",
     ),
     KnownBug(
         "TXN-LOAD-WITHOUT-LOG",
@@ -167,5 +171,6 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="restart the producer",
         trigger="A broker is elected for a partition of __transaction_state after its log directory has failed. It "
         "concerns that broker's INVALID_PRODUCER_ID_MAPPING for an id of that partition, until it restarts.",
+        found_by=Origin.CAMPAIGN,
     ),
 )

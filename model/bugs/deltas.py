@@ -5,7 +5,7 @@ from typing import Any
 from fencepost.histories.group_partitions import java_hash
 from fencepost.model.broker.applied_settings import AppliedSettings
 from fencepost.model.bugs.affected import Affected
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.controller.quorum_controller import QuorumController
 from fencepost.model.metadata.delta import MetadataChanges, MetadataDelta
 from fencepost.model.metadata.image import MetadataImage
@@ -118,20 +118,32 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger="A broker starts without dynamic settings, from a snapshot that has one. It concerns reads of that "
         "setting, and the records that it deletes, until that process ends or gets another.",
+        feature="a dynamic broker setting that was removed",
+        found_by=Origin.READING,
+        report="revived-setting.md",
     ),
     KnownBug(
         "SCRAM-USERS-LOST",
         "kraft",
         "The removal of one SCRAM user can erase all others. If one delta removes a user first and no earlier one "
         "remains, the users that it adds are lost. A restart replays the log since the snapshot as one delta.",
-        "ScramDelta.apply in 4.3.0; no JIRA found",
+        "ScramDelta.apply in 4.3.0",
         ("MetadataMatchesRecords", "StateMachineDeterminism"),
         (DropsEmptiedMechanism, SnapshotsItsLoadersUsers),
         also=("EventuallyMetadataConverges", "SnapshotEquivalence"),
-        releases=Affected(first="3.5", seen=("4.4.0",), read=("3.5.0", "3.9.1", "4.0.0", "4.1.0", "4.3.0")),
+        releases=Affected(
+            first="3.5",
+            seen=("4.4.0",),
+            read=("3.5.0", "3.9.1", "4.0.0", "4.1.0", "4.3.0"),
+            ticket="KAFKA-20774",
+            merged=("trunk",),
+        ),
         harm="after a restart, no SCRAM user can log in, and a snapshot makes that permanent",
         workaround="remove a user only while another of its mechanism is in every node's snapshot",
         stake=Stake.METADATA,
+        feature="SCRAM users",
+        found_by=Origin.READING,
+        report="scram-users-lost.md",
     ),
     KnownBug(
         "MIG-ABORTED-IN-IMAGE",
@@ -149,6 +161,7 @@ BUGS: tuple[KnownBug, ...] = (
         ),
         harm="after a failover during the copy and a restart, a revoked ACL can apply again",
         stake=Stake.METADATA,
+        found_by=Origin.READING,
     ),
     KnownBug(
         "MOVED-IN-SNAPSHOT",
@@ -169,5 +182,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.DELIVERY,
         trigger="A running broker gets a snapshot in place of the record that removes it from a partition's replicas. "
         "It concerns that replica until the process ends.",
+        found_by=Origin.READING,
+        report="moved-in-snapshot.md",
     ),
 )

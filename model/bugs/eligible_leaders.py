@@ -7,7 +7,7 @@ from typing import Any
 
 from fencepost.model.broker.partition import Partition
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.eligible_index import EligibleIndex, PartitionKey, clearing_record
 from fencepost.model.controller.partition_change import PartitionChangeBuilder
@@ -148,6 +148,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A write of min.insync.replicas empties the eligible leader replicas of a partition without a leader. "
         "It concerns that partition until it has one.",
+        feature="a change of min.insync.replicas",
     ),
     KnownBug(
         "ELR-STALE-INDEX",
@@ -166,6 +167,8 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A registration gets UNKNOWN_SERVER_ERROR after the broker was cleared from the eligible leader "
         "replicas of a topic that is now deleted. It concerns that broker until it registers.",
+        feature="a change of min.insync.replicas",
+        report="elr-stale-index.md",
     ),
     KnownBug(
         "ELR-PARTITION-ZERO",
@@ -177,7 +180,12 @@ BUGS: tuple[KnownBug, ...] = (
         (LimitsMinimumByPartitionZero,),
         kafka_config=_ELR,
         releases=Affected(
-            first="4.0", seen=("4.4.0",), caveat="a segment was emptied by hand in place of a power loss", read=("4.0",)
+            first="4.0",
+            seen=("4.4.0",),
+            caveat="a segment was emptied by hand in place of a power loss",
+            read=("4.0",),
+            ticket="KAFKA-21266",
+            merged=("trunk",),
         ),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="acknowledged records can be lost in a topic whose partitions have different numbers of replicas",
@@ -185,6 +193,8 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger="A replica leaves an ISR that is below its minimum, but not below the replicas of partition 0, and "
         "does not become eligible. The last known leader is then elected. It concerns that partition.",
+        feature="min.insync.replicas above the replicas of partition 0",
+        report="elr-partition-zero.md",
     ),
     KnownBug(
         "LAST-KNOWN-LEADER",
@@ -210,10 +220,11 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         also=("IsrEventuallyConverges", "EventuallyReadable"),
         releases=Affected(
-            first="4.2",
+            first="4.1.1",
             seen=("4.4.0",),
             caveat="only in virtual time",
-            note="Earlier releases were not tried.",
+            read=("4.1.1", "4.2.0"),
+            note="4.1.1 and 4.2.0 were only read. Earlier releases have other code, and were not tried.",
         ),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a partition stays offline if eligible leader replicas are enabled while its last replica is down",
@@ -221,6 +232,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A partition has had no leader since the feature was enabled, and loses its ISR and its eligible "
         "leader replicas. It concerns that partition until it has a leader.",
+        feature="a cluster that was formatted without them",
     ),
     KnownBug(
         "ELR-RAISED-MINIMUM",
@@ -239,6 +251,9 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="Within a second after the leader has fetched a higher min.insync.replicas, a replica becomes eligible "
         "although the ISR still has the old minimum. It concerns the records that the leader takes in that "
         "time, if that replica lacks them.",
+        found_by=Origin.CAMPAIGN,
+        feature="a change of min.insync.replicas",
+        report="elr-raised-minimum.md",
     ),
     KnownBug(
         "ELR-REMOVED-REPLICA",
@@ -252,7 +267,14 @@ BUGS: tuple[KnownBug, ...] = (
         (RemovedReplicaIsEligible,),
         also=("EventuallyReadable", "LeaderCandidateCompleteness", "LeaderCompleteness", "NoAckedRecordLost"),
         kafka_config=_ELR,
-        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
+        releases=Affected(
+            first="4.0",
+            seen=("4.4.0",),
+            read=("4.3.0",),
+            ticket="KAFKA-21266",
+            merged=("trunk",),
+            remains="a removed replica still stays eligible while other replicas are down (KAFKA-21749)",
+        ),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="a partition that is moved while below min.insync.replicas can stay offline after a crash, and loses its "
         "records if it is moved back while offline",
@@ -261,5 +283,8 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A partition without a leader has only removed replicas as eligible ones, or such a replica is "
         "assigned again. It concerns the partition until it has a leader, and for good if that replica leads "
         "before it has caught up.",
+        found_by=Origin.CAMPAIGN,
+        feature="min.insync.replicas above 1",
+        report="elr-removed-replica.md",
     ),
 )

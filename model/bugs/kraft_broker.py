@@ -116,6 +116,7 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A replica that has lost records joins the ISR by a proposal with its broker epoch -1. It concerns "
         "that replica until it has caught up or cannot be elected, and the records that it lacks if it leads "
         "before.",
+        report="fetch-before-registration.md",
     ),
     KnownBug(
         "KAFKA-13127",

@@ -145,9 +145,12 @@ _QUORUM = (
     ),
 )
 _LOGS = (
-    _fix("KAFKA-17076", "3.9.2 4.0.0", "compaction can drop the batch that shows a log's end offset", mode="any"),
     _fix(
-        "KAFKA-17375", "", "after segment.bytes is lowered, a follower refuses older batches", Condition.REPLICAS, "any"
+        "KAFKA-17076",
+        "3.9.2 4.0.0",
+        "compaction can drop the batch that shows a log's end offset",
+        mode="any",
+        note="From 4.4.0 on, COMPACTED-TAIL has a similar effect.",
     ),
     _fix(
         "KAFKA-19407",

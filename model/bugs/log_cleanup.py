@@ -161,5 +161,6 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="0.8", read=("3.9", "4.3")),
         harm="for 30 s after a start, idle logs are not flushed by time",
         workaround="use flush.messages",
+        feature="flush.ms",
     ),
 )

@@ -45,6 +45,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger="A broker removes a stray log and restarts, and the new log of that name then begins at the old one's "
         "start offset. It concerns that partition.",
+        report="inherited-log-start.md",
     ),
     KnownBug(
         "DROPPED-DIRECTORY",
@@ -66,6 +67,7 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A broker shuts down cleanly, registers without its failed directory, and can still be elected for a "
         "partition of it. It concerns that replica until it has caught up or cannot be elected, and the "
         "records that it lacks if it leads before.",
+        report="dropped-directory.md",
     ),
     KnownBug(
         "ERASED-CHECKPOINTS",
@@ -104,6 +106,8 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger="In a topic that is flushed, a power loss takes the time index of a segment that was closed within the "
         "last 35 s, and that broker later deletes this segment. It concerns the records of that segment.",
+        circumstances="a checkpoint of the recovery point between the segment's last write and the power loss",
+        report="unsynced-time-index.md",
     ),
     KnownBug(
         "GAP-AFTER-ROLL",
@@ -135,6 +139,7 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="After a power loss, a broker opens a log that has a segment beyond its end. It concerns that replica "
         "until it drops those offsets, and the records that it lacks if it leads before. In the metadata log, "
         "it concerns the broker that spins while it loads.",
+        report="gap-after-roll.md",
     ),
     KnownBug(
         "UNREGISTERED-LEADER",
@@ -165,6 +170,7 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A process that has not registered leads with a log that a power loss has shortened. In its "
         "predecessor's epoch, it concerns that replica until it drops those offsets, and the records that it "
         "lacks if it leads before. In a new epoch, it concerns the records that it lacks.",
+        report="unregistered-leader.md",
     ),
     KnownBug(
         "MID-BATCH-START",
@@ -181,5 +187,6 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a replica never rejoins the ISR",
         workaround="delete the replica's directory",
         stake=Stake.SERVICE,
+        report="mid-batch-start.md",
     ),
 )

@@ -151,6 +151,7 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A node applies a topic's setting and its deletion at once, as at its start. It concerns its image, "
         "reads and dual writes of that setting, and the records that it deletes, until the topic is deleted "
         "again.",
+        report="deleted-topic-settings.md",
     ),
     KnownBug(
         "KAFKA-15345",
@@ -277,5 +278,6 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A voter that has appended nothing since its start acknowledges records that are not durable. It "
         "concerns that promise and a commit that counts it, and the metadata for good if the voter then loses "
         "those records.",
+        report="raft-unsynced-start.md",
     ),
 )

@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import BrokerRegistration
 from fencepost.model.migration.controller import MigratingController
@@ -182,6 +182,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.4", read=("3.9",)),
         harm="two producers get the same id, so records are dropped as duplicates",
         stake=Stake.RECORDS,
+        found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
         "MIG-QUOTA-REMOVAL",
@@ -198,6 +199,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.METADATA,
         trigger="During dual writes, the quorum removes the last quota of a client. It concerns that client's quotas, "
         "and the fault that the controller logs.",
+        feature="quotas",
     ),
     KnownBug(
         "ROLL-BACK-EPOCH",
@@ -208,7 +210,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("LeaderBoundedTime", "EventuallyLeaderElected"),
         (IncrementsControllerEpoch, SkipsEpochCheck),
         also=("IsrEventuallyConverges",),
-        releases=replace(_IN_VIRTUAL_TIME, is_reported=True),
+        releases=replace(_IN_VIRTUAL_TIME, is_reported=True, ticket="KAFKA-20488", merged=("3.9",)),
         harm="after a rollback, partitions get no leader",
         workaround="raise /controller_epoch above the quorum's epoch first",
         stake=Stake.SERVICE,
@@ -299,6 +301,8 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger="A broker on ZooKeeper takes a leadership from before its registration with the quorum, with a log "
         "that a power loss has shortened. It concerns the records that it lacks.",
+        circumstances="a KRaft controller that is down or fails over meanwhile, or a ZooKeeper session that is "
+        "shorter than broker.session.timeout.ms (only read)",
     ),
     KnownBug(
         "MIG-UNSEEN-RESTART",
@@ -340,7 +344,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("DualWriteBoundedTime", "MigrationEventuallyCompletes"),
         (NeverRefreshesVersion,),
         also=("RollBackEventuallyCompletes", "NoServerFault"),
-        releases=_IN_VIRTUAL_TIME,
+        releases=replace(_IN_VIRTUAL_TIME, ticket="KAFKA-21062", merged=("3.9",)),
         harm="one lost response stops the dual writes",
         symptom="the controller logs that another KRaft controller is making writes to ZooKeeper",
         workaround="restart the active controller",
@@ -377,6 +381,7 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="change no ACL while the last broker restarts for the migration",
         stake=Stake.METADATA,
         trigger=_LATE_WRITE.format("an ACL"),
+        feature="ACLs",
     ),
     KnownBug(
         "MIG-LATE-SETTING",
@@ -409,6 +414,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A fault hits a controller or ZooKeeper at that controller's election, and its driver never begins. It "
         "concerns the whole cluster while that controller is active.",
+        report="migration.md",
     ),
     KnownBug(
         "MIG-SNAPSHOT-BEFORE-COPY",
@@ -482,7 +488,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("DualWriteBoundedTime", "MigrationEventuallyCompletes"),
         (UpdatesAddedPartitions,),
         also=("RollBackEventuallyCompletes",),
-        releases=Affected(first="3.5", seen=("3.9.1", "3.9.2")),
+        releases=Affected(first="3.5", seen=("3.9.1", "3.9.2"), ticket="KAFKA-21142", merged=("3.9",)),
         harm="brokers on ZooKeeper get no metadata, so a crash takes partitions offline, and no restart helps",
         symptom="the last state in the active controller's log is SYNC_KRAFT_TO_ZK, and the offset in /migration "
         "stands still",
@@ -490,6 +496,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A driver begins its synchronisation while ZooKeeper has a topic without one of its partitions, and "
         "never ends it. " + _UNTIL_DUAL_WRITES,
+        report="migration.md",
     ),
     KnownBug(
         "MIG-RECREATED-TOPIC",
@@ -508,6 +515,7 @@ BUGS: tuple[KnownBug, ...] = (
         trigger="A driver tries to synchronise while ZooKeeper has a topic with another id than the quorum. It "
         "concerns that topic, the dual writes and the rollback of what changes with it, and the whole cluster "
         "if the new topic has more partitions and the driver is stuck.",
+        report="migration.md",
     ),
     KnownBug(
         "MIG-LOST-CLAIM",
@@ -518,13 +526,14 @@ BUGS: tuple[KnownBug, ...] = (
         ("MigrationEventuallyCompletes", "DualWriteBoundedTime"),
         (RefusesOwnClaim,),
         also=("RollBackEventuallyCompletes", "NoServerFault"),
-        releases=Affected(first="3.4", seen=("3.9.1", "3.9.2")),
+        releases=Affected(first="3.4", seen=("3.9.1", "3.9.2"), ticket="KAFKA-21693", merged=("3.9",)),
         harm="no leader is elected, and a restarted broker never rejoins an ISR",
         symptom="the last state in the active controller's log is BECOME_CONTROLLER",
         workaround="restart the active controller",
         stake=Stake.SERVICE,
         trigger="ZooKeeper commits a driver's claim, and that driver stays in BECOME_CONTROLLER without another write. "
         + _UNTIL_DUAL_WRITES,
+        report="migration.md",
     ),
     KnownBug(
         "MIG-ABORTED-UNFENCING",
@@ -542,5 +551,6 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A controller unfences a broker during a copy that it never ends. It concerns that broker and its "
         "replicas from the next controller's election until it is unfenced.",
+        report="migration.md",
     ),
 )

@@ -1,7 +1,7 @@
 """Flaws that the Raft client of current Kafka releases has, and the repaired model does not."""
 
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.raft.base import FOLLOWER
 from fencepost.model.raft.core import Role
 from fencepost.model.raft.replica import RaftReplica
@@ -73,7 +73,7 @@ BUGS: tuple[KnownBug, ...] = (
         "After a truncation, a controller skips the voter changes below its former log end. If it misses two, its "
         "majority need not overlap that of the real voters, and two leaders commit. Finding this needs the faults "
         "add-controller and remove-controller.",
-        "KRaftControlRecordStateMachine.truncateNewEntries in 4.3.0; no JIRA found",
+        "KRaftControlRecordStateMachine.truncateNewEntries in 4.3.0",
         ("NoSplitBrain", "LeaderCompleteness", "IndexMatchesSource"),
         (KeepsItsReadPosition,),
         # A broker that has missed its first voter set finds no controller, and exits. So does a node that would have to
@@ -86,6 +86,9 @@ BUGS: tuple[KnownBug, ...] = (
             seen=("4.3.0", "4.4.0"),
             caveat="longer timeouts and no NoOpRecords",
             read=("3.9.1", "4.0.0", "4.1.1", "4.2.0"),
+            ticket="KAFKA-21753",
+            merged=("trunk",),
+            note="That fix changes only the truncation, and not the loading of a snapshot.",
         ),
         condition=Condition.DYNAMIC_QUORUM,
         harm="two controllers commit, and acknowledged metadata is lost",
@@ -93,6 +96,8 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.METADATA,
         trigger="After a truncation, a node appends a voter set below its former log end. It concerns the quorum for "
         "good.",
+        found_by=Origin.READING,
+        report="missed-voters.md",
     ),
     KnownBug(
         ONLY_VOTER_UNSYNCED,
@@ -115,6 +120,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.METADATA,
         trigger="The only voter commits records that are not durable. It concerns that commit, and the metadata for "
         "good if it then loses them.",
+        found_by=Origin.READING,
     ),
     KnownBug(
         "REMOVED-CANDIDATE",
@@ -140,6 +146,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A starting node that is no voter exits because it must be in the set of voters. It concerns that node "
         "until its next start.",
+        found_by=Origin.READING,
     ),
     KnownBug(
         "STALE-LEADER-ADDRESS",
@@ -166,6 +173,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="An observer starts as the follower of a leader whose address has changed. It concerns that node until "
         "it learns of another leader, and its exit if it has not caught up in time.",
+        found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
         "MOVED-LEADER-UNREACHED",
@@ -184,35 +192,46 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A controller that has moved is elected twice in a row without a commit, while another voter has its "
         "old address. It concerns the quorum until the next commit, and a broker that gives up its start.",
+        report="moved-leader-unreached.md",
     ),
     KnownBug(
         "REFUSED-SNAPSHOT",
         "kraft",
         "A broker repeats a refused FetchSnapshot for ever. The controller cannot serialise its refusal, and answers "
         "UNKNOWN_SERVER_ERROR, so the broker learns neither of a new epoch nor that the snapshot is gone.",
-        "RaftUtil.singletonFetchSnapshotResponse in 4.3.0; no pull request found, JIRA was not searched",
+        "RaftUtil.singletonFetchSnapshotResponse in 4.3.0",
         (),
         (),
         releases=Affected(
             first="4.2",
             seen=("4.2.0", "4.3.0", "4.4.0"),
             note="Earlier controllers give the same answer, but their brokers recover after the fetch timeout.",
+            ticket="KAFKA-21908",
+            merged=("trunk",),
         ),
         condition=Condition.STATIC_QUORUM,
         harm="a broker never catches up if the controller restarts or deletes the snapshot during its download",
         workaround="restart the broker",
         stake=Stake.SERVICE,
+        report="refused-snapshot.md",
     ),
     KnownBug(
         "OBSERVER-BUSY-LOOP",
         "kraft",
         "An observer without a leader uses a whole core. Once its fetch timer has expired, it polls with a timeout "
         "of 0. Brokers do so in any longer outage of the controllers.",
-        "KafkaRaftClient in 4.4.0; KAFKA-19605 fixed a similar loop; JIRA was not searched",
+        "KafkaRaftClient in 4.4.0; KAFKA-19605 fixed a similar loop",
         (),
         (),
-        releases=Affected(first="4.4", seen=("4.4.0",), note="Earlier releases may have it too."),
+        releases=Affected(
+            first="4.2",
+            seen=("4.2.0", "4.4.0"),
+            ticket="KAFKA-21657",
+            merged=("4.2", "4.3", "4.4", "trunk"),
+            note="It came with the fix of KAFKA-19354.",
+        ),
         harm="each broker uses a whole core during a longer outage of the controllers",
+        found_by=Origin.READING,
     ),
     KnownBug(
         "STORED-LEADER-UNKNOWN",
@@ -236,6 +255,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="A starting node with a stored leader exits because it expects to be a follower. It concerns that node "
         "until its next start.",
+        found_by=Origin.READING,
     ),
     KnownBug(
         "REMOVED-VOTER-ANSWERS",
@@ -255,5 +275,6 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="stop a controller before you remove it, if the other voters are a majority",
         trigger="A leader exits because of a response from a voter that it has removed. It concerns that node until "
         "its next start.",
+        found_by=Origin.CAMPAIGN,
     ),
 )

@@ -20,6 +20,15 @@ class Stake(StrEnum):
     OTHER = "something smaller, such as time or one request"
 
 
+class Origin(StrEnum):
+    """How a flaw came into the catalogue."""
+
+    CAMPAIGN = "a generated run"
+    READING = "a reading of the source"
+    REPORT = "a report or fix by others"
+    UNRECORDED = "not recorded"
+
+
 @dataclass(frozen=True, slots=True)
 class KnownBug:
     """A bug that Kafka had, the removal of a check that Kafka's design requires, or an older behaviour.
@@ -38,6 +47,10 @@ class KnownBug:
     consumer_properties: (property, value) pairs of current consumers that its patches need.
     releases: those that have it, with the evidence. `on_zookeeper` has those of ZooKeeper mode, if they differ.
     condition: what a cluster must have for it to do harm.
+    feature: a further setting or feature that it needs, which a cluster's files need not show.
+    circumstances: what else must coincide, if its harm does not say so.
+    found_by: how we found it, unless it is known from others.
+    report: the name of its bug report in docs/findings.
     harm, symptom, workaround: a clause each, for operators.
     stake: the kind of its worst harm, which orders the table of flaws.
     is_flaw: False for a behaviour of older releases that does no harm.
@@ -65,6 +78,10 @@ class KnownBug:
     stake: Stake = Stake.OTHER
     is_flaw: bool = True
     trigger: str = ""
+    feature: str = ""
+    circumstances: str = ""
+    found_by: Origin = Origin.UNRECORDED
+    report: str = ""
 
     def occurs_in(self, mode: Mode) -> bool:
         """Return whether some release has it in this mode. A migration has the bugs of both modes."""
@@ -84,6 +101,22 @@ class KnownBug:
     def harm_words(self) -> str:
         """Its harm or, if none is given, its summary."""
         return self.harm or self.summary
+
+    @property
+    def ticket(self) -> str:
+        """Its ticket or pull request; empty if none is known."""
+        return self.releases.ticket or (self.bug_id if self.bug_id.startswith(("KAFKA-", "ZOOKEEPER-")) else "")
+
+    @property
+    def origin(self) -> Origin:
+        """How it came into the catalogue."""
+        is_public = self.releases.is_reported or bool(self.releases.fixed)
+        return Origin.REPORT if is_public and self.found_by is Origin.UNRECORDED else self.found_by
+
+    @property
+    def preconditions(self) -> str:
+        """All that a cluster must have and meet for it to do harm; empty if nothing is known."""
+        return ", ".join(filter(None, (self.condition, self.feature, self.circumstances)))
 
     @property
     def versions(self) -> str:

@@ -47,6 +47,11 @@ class Flaw(NamedTuple):
         return self.affected.is_always_on or bool(self.bug.patches)
 
     @property
+    def hits_defaults(self) -> bool:
+        """Whether it can hit a replicated cluster whose settings are the release's defaults."""
+        return self.bug.condition.is_default_in(self.release) and not self.bug.feature
+
+    @property
     def evidence(self) -> str:
         """How it is known, and whether it is only assumed for this release."""
         is_assumed = self.affected.is_assumed(self.release)
@@ -57,7 +62,9 @@ class Flaw(NamedTuple):
         """The release that has fixed it, or else its workaround."""
         if fix := self.affected.next_fix(self.release):
             return f"fixed in {fix}"
-        return f"workaround: {self.bug.workaround}" if self.bug.workaround else "no known fix or workaround"
+        if self.bug.workaround:
+            return f"workaround: {self.bug.workaround}"
+        return "its fix is not released" if self.affected.merged else "no known fix or workaround"
 
     def words(self) -> str:
         """Return what goes wrong, its evidence and its remedy. It leaves out the harm, which a run need not show."""
@@ -72,7 +79,7 @@ class Flaw(NamedTuple):
             "assumed": self.affected.is_assumed(self.release),
             "fixed_in": self.affected.next_fix(self.release),
             "workaround": self.bug.workaround or None,
-            "needs": str(self.bug.condition) or None,
+            "needs": self.bug.preconditions or None,
             "simulated": self.is_simulated,
             "summary": self.words(),
         }

@@ -372,6 +372,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger="All of a reassignment's target replicas are in the ISR, beside a departing one. It concerns that "
         "replica, and a transaction coordinator's answers that rest on it, until it has left the ISR.",
+        circumstances="all target replicas down at the failover (only read)",
     ),
     KnownBug(
         "KAFKA-14704",

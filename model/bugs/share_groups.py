@@ -142,7 +142,7 @@ BUGS = (
         "ShareCoordinatorShard.initializeState",
         (),
         (InitializesAgain,),
-        releases=Affected(first="4.1", read=("4.1.0", "4.3.1")),
+        releases=Affected(first="4.1", read=("4.1.0", "4.3.1"), ticket="KAFKA-21516", merged=("trunk",)),
         harm="a share group skips records, or gets finished ones again",
         stake=Stake.DELIVERY,
     ),

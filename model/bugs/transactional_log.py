@@ -242,6 +242,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.DELIVERY,
         trigger="A follower's first batch of an epoch lies behind that epoch's start, because its leader has compacted "
         "the records between them. It concerns those offsets, until that replica drops them.",
+        feature="a compacted topic",
     ),
     KnownBug(
         "COMPACTED-TAIL",
@@ -253,12 +254,22 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=("OnlyInSyncReplicasJoin", "LeaderCandidateCompleteness", "StrongIsr", "EventuallyReadable"),
-        releases=Affected(first="3.9", seen=("3.9.1",), caveat="in virtual time only", read=("3.9",)),
+        releases=Affected(
+            first="4.4",
+            earlier=(Affected(first="3.9", fixed=("3.9.2", "4.0.0")),),
+            seen=("3.9.0", "3.9.1", "4.4.0"),
+            caveat="in virtual time only",
+            read=("3.9",),
+            note="KAFKA-17076 fixed it, and KAFKA-20452 brought it back. Its schedule does not show it on "
+            "3.9.2 and 4.2.0; for 4.0, 4.1 and 4.3, only the commits were read.",
+        ),
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a member of the ISR ends below the high watermark; it lacks only compacted records",
         trigger="A leader has compacted all offsets from a follower's end to its own, and proposes that follower. It "
         "concerns that replica until it appends again, and the records that it lacks if it leads before. It "
         "also concerns a final read that times out while the leader's last offset is compacted.",
+        feature="a compacted topic",
+        report="compacted-tail.md",
     ),
     KnownBug(
         "KAFKA-19690",

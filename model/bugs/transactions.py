@@ -400,7 +400,7 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#22096",
         (_SPURIOUS,),
         (ForgetsLastEpoch,),
-        releases=Affected(first="2.5", read=("4.3.1",), is_reported=True),
+        releases=Affected(first="2.5", read=("4.3.1",), is_reported=True, merged=("trunk",)),
         condition=Condition.TRANSACTIONS,
         harm="after a failover, a producer's retry of InitProducerId fences it",
         workaround="restart the producer",
@@ -414,7 +414,12 @@ BUGS: tuple[KnownBug, ...] = (
         (_SPURIOUS,),
         (TakesCommitForRetry,),
         releases=Affected(
-            first="4.0", backported=("4.3.2",), seen=("4.4.0",), caveat="only in virtual time", is_reported=True
+            first="4.0",
+            backported=("4.3.2",),
+            seen=("4.4.0",),
+            caveat="only in virtual time",
+            is_reported=True,
+            merged=("trunk",),
         ),
         condition=Condition.TRANSACTIONS,
         harm="a producer fails fatally when its transaction times out",
@@ -430,7 +435,9 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#22680; KRaftMetadataCache.getPartitionLeaderEndpoint",
         (_ATOMICITY, "NoAbortedRead", _HANGING, "MarkerEndsItsOwnTxn", "DecisionIsFinal"),
         (SkipsLeaderlessPartitions,),
-        releases=Affected(first="4.3", seen=("4.4.0",), read=("4.3.0", "4.3.1"), is_reported=True),
+        releases=Affected(
+            first="4.3", seen=("4.4.0",), read=("4.3.0", "4.3.1"), is_reported=True, merged=("4.3", "4.4", "trunk")
+        ),
         condition=Condition.TRANSACTIONS,
         harm="a transaction that ends while a partition is offline loses its records there, or shows aborted ones",
         workaround="stop transactional producers before a partition goes offline, or stay on 4.2",
@@ -457,11 +464,13 @@ BUGS: tuple[KnownBug, ...] = (
         "any",
         "A new transaction coordinator sends markers for an unreplicated decision. After a second failover, the next "
         "coordinator can decide the other way.",
-        "TransactionStateManager.loadTransactionsForTxnTopicPartition in 4.3.1; no JIRA found",
+        "TransactionStateManager.loadTransactionsForTxnTopicPartition in 4.3.1",
         ("DecisionIsFinal", _ATOMICITY),
         (ServesUnreplicatedState,),
         also=("TxnResponseIsTrue",),
-        releases=Affected(first="0.11", seen=("4.4.0",), read=("3.9", "4.3.1")),
+        releases=Affected(
+            first="0.11", seen=("4.4.0",), read=("3.9", "4.3.1"), ticket="KAFKA-21349", merged=("trunk",)
+        ),
         condition=Condition.REPLICATED_TRANSACTIONS,
         harm="two coordinator failovers commit only a part of a transaction",
         stake=Stake.ATOMICITY,
@@ -472,10 +481,16 @@ BUGS: tuple[KnownBug, ...] = (
         "TXN-DEPOSED-COORDINATOR",
         "any",
         "A deposed transaction coordinator fences a producer that has no successor. It answers from an old epoch.",
-        "TransactionCoordinator in 4.1.0; no JIRA found",
+        "TransactionCoordinator in 4.1.0",
         (_SPURIOUS,),
         (AnswersFromMemory,),
-        releases=Affected(first="0.11", read=("3.9", "4.3.1")),
+        releases=Affected(
+            first="0.11",
+            read=("3.9", "4.3.1"),
+            ticket="KAFKA-21181",
+            merged=("4.0", "4.1", "4.2", "4.3", "trunk"),
+            remains="a coordinator that has not yet heard of its successor still gives other answers from memory",
+        ),
         condition=Condition.REPLICATED_TRANSACTIONS,
         harm="a deposed coordinator gives a producer a fatal error",
         workaround="restart the producer",

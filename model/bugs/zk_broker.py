@@ -7,7 +7,7 @@ that, so the ZOMBIE-CTRL bugs also remove the model's check for late requests.
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.patches import changes_state
 from fencepost.model.metadata.image import PartitionRegistration
@@ -203,6 +203,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a broker that obeys a deposed controller after a power loss loses records",
         stake=Stake.RECORDS,
+        found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
         "ZK-MISSED-DELETION",
@@ -215,6 +216,7 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="0.8", seen=("3.9.1",)),
         harm="a broker that lost its session can list a deleted topic until it restarts",
         workaround="restart the broker",
+        found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
         "ZK-MISSED-REMOVAL",
@@ -244,6 +246,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.SERVICE,
         trigger="After its own restart and a controller failover, a coordinator completes an earlier decision without "
         "a marker. It concerns what that producer has open there until its next marker.",
+        feature="transactions",
     ),
     KnownBug(
         "ZK-STRAY-TOPIC",
@@ -259,6 +262,7 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a log that was moved off a stopped broker blocks a new topic of its name",
         workaround="do not reuse the name",
         stake=Stake.SERVICE,
+        found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
         "KAFKA-1188",

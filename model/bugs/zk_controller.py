@@ -232,7 +232,7 @@ BUGS: tuple[KnownBug, ...] = (
         ("LeaderBoundedTime", "IsrEventuallyConverges"),
         (LeavesPartitionLeaderless,),
         also=("EventuallyReadable", "EventuallyWriteAcked", "LeaderCandidateCompleteness", "LeaderCompleteness"),
-        releases=Affected(first="2.4", seen=("3.9.1",)),
+        releases=Affected(first="2.4", seen=("3.9.1",), ticket="KAFKA-14808"),
         harm="changing a running reassignment can leave a partition without a leader",
         workaround="cancel a reassignment before you change it",
         stake=Stake.SERVICE,

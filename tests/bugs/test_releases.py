@@ -35,6 +35,11 @@ from fencepost.model.controller.partition_change import PartitionChangeBuilder
         ("ZK-STRAY-TOPIC", "migration", "3.9", ""),
         ("ZK-STRAY-TOPIC", "kraft", "", "3.9"),
         ("KAFKA-20332", "kraft", "", "4.0 4.2"),  # of the client
+        ("COMPACTED-TAIL", "kraft", "3.9 3.9.1 4.4", "3.9.2 4.0 4.2 4.3.2"),
+        ("ELR-ENABLED-OFFLINE", "kraft", "4.1.1 4.4", "4.1"),
+        ("OBSERVER-BUSY-LOOP", "kraft", "4.2 4.4", "4.1.2"),
+        ("REFUSED-JOIN-HIDES-OFFSETS", "kraft", "4.0 4.4", "3.9.2"),
+        ("KAFKA-17375", "kraft", "3.9.2 4.4", ""),
         ("ZOMBIE-CTRL", "zk", "", "0.8 3.9"),
     ],
 )
@@ -119,3 +124,22 @@ def test_a_release_has_its_behaviours_in_both_models(release: str, behaviours: l
     for one in (spec, as_released(spec)):
         builder = Execution(one).cluster.nodes[1].composer(PartitionChangeBuilder)
         assert issubclass(builder, WaitsForEveryReplica) == ("KAFKA-19975" in behaviours)
+
+
+def test_a_flaw_that_came_back_is_fixed_only_for_its_earlier_interval() -> None:
+    affected = all_entries()["COMPACTED-TAIL"].releases
+    assert [affected.next_fix(release) for release in ("3.9.1", "4.4.0")] == ["3.9.2", None]
+    assert affected.range_words() == "from 3.9, fixed in 3.9.2, 4.0.0; again from 4.4, no known fix"
+
+
+def test_a_merged_fix_is_named_but_repairs_no_release() -> None:
+    affected = Affected(first="4.0", seen=("4.4.0",), ticket="KAFKA-1", merged=("4.4", "trunk"))
+    assert (affected.includes("4.4.0"), affected.next_fix("4.4.0")) == (True, None)
+    assert "fix merged on 4.4, trunk" in affected.words()
+    assert "Confirmed by Kafka's fix (KAFKA-1)" in affected.words()
+    assert "Confirmed in part" in replace(affected, remains="a case is left").words()
+    assert "Confirmed" not in replace(affected, merged=()).words()
+
+
+def test_each_merged_fix_has_a_ticket() -> None:
+    assert [bug.bug_id for bug in all_entries().values() if bug.releases.merged and not bug.ticket] == []

@@ -7,7 +7,8 @@ import pytest
 from suite.locations import ROOT
 
 from docs.generate.flaws import PAGE, commands, confirmed, descriptions
-from fencepost.model.bugs.catalogue import all_entries
+from fencepost.harness.spec.schedules.flaw_steps import FLAW_STEPS
+from fencepost.model.bugs.catalogue import all_bugs, all_entries
 from fencepost.model.bugs.registry import KnownBug
 
 _PAGE = PAGE.read_text().replace("\\\n", "")
@@ -21,7 +22,7 @@ WITHOUT_COMMAND = {
     "KAFKA-14397": "a flaw of the Java client, outside the table; no schedule was written",
     "KAFKA-20321": "a fixed flaw of the Java client, outside the table; no schedule was written",
     **dict.fromkeys(
-        ("KAFKA-19356", "KAFKA-21458", "KAFKA-21645", "KAFKA-21834"),
+        ("KAFKA-19356", "KAFKA-20673", "KAFKA-21458", "KAFKA-21645", "KAFKA-21775", "KAFKA-21834"),
         "Kafka's ticket describes it, and has a fix",
     ),
     **dict.fromkeys(
@@ -37,6 +38,8 @@ def is_run_on_real_brokers(command: str) -> bool:
     words = shlex.split(command)
     if words[0] == "pytest":
         return "pytest.mark.conformance" in (ROOT / words[1]).read_text()
+    if words[1] == "bugs" or words[-1] == "ID":  # the test of those rows checks their flaws
+        return "ID" in words
     name = next(words[place + 1] for place, word in enumerate(words) if word in ("--schedule", "--flaw"))
     if "--real-kafka" in words:
         return f'"{name}": ' in _OF_CATALOGUE.read_text()
@@ -52,7 +55,9 @@ def test_the_page_lists_confirmed_flaws() -> None:
 @pytest.mark.parametrize("flaw", _FLAWS)
 def test_a_confirmed_flaw_has_a_command(flaw: str) -> None:
     shown = re.findall(
-        r"^ *((?:pytest|fencepost real kafka|fencepost run --real-kafka) .*)", _FLAWS[flaw], re.MULTILINE
+        r"^ *((?:pytest|fencepost real kafka|fencepost run --real-kafka|fencepost bugs replay) .*)",
+        _FLAWS[flaw],
+        re.MULTILINE,
     )
     assert shown
     assert all(map(is_run_on_real_brokers, shown))
@@ -65,10 +70,12 @@ def test_a_flaw_that_real_servers_have_shown_has_a_command_or_a_reason() -> None
 
 
 def test_a_command_that_selects_a_flaw_by_its_id_finds_it_in_its_tests() -> None:
-    rows = {flaws: command.split()[1] for flaws, command in commands(_PAGE).items() if command.endswith("-k ID")}
+    tests = "".join(path.read_text() for path in _OF_CATALOGUE.parent.glob("test_*.py"))
+    rows = {flaws: command for flaws, command in commands(_PAGE).items() if "ID" in command.split()}
     assert rows
-    for flaws, path in rows.items():
-        assert [flaw for flaw in flaws.split(", ") if f'"{flaw}"' not in (ROOT / path).read_text()] == []
+    for flaws, command in rows.items():
+        runnable = FLAW_STEPS if " bugs replay " in command else all_bugs()
+        assert [flaw for flaw in flaws.split(", ") if flaw not in runnable or f'"{flaw}"' not in tests] == []
 
 
 def test_a_confirmed_flaw_has_one_description() -> None:
@@ -84,7 +91,18 @@ def test_the_table_says_which_flaws_have_no_command(bug: KnownBug) -> None:
         if link.endswith(".md"):
             report = (PAGE.parent / link).read_text()
             has_command = "No command runs" not in report
-            assert not has_command or re.search(r"pytest |fencepost real kafka |fencepost run --real-kafka ", report)
+            assert not has_command or re.search(r"pytest |fencepost real kafka |fencepost .*--real-kafka", report)
         else:
             has_command = any(bug.bug_id in heading for heading in _FLAWS)
         assert has_command != ("no command" in bug.releases.caveat)
+
+
+def test_an_entry_and_its_bug_report_name_each_other() -> None:
+    named = {
+        flaw: report.name
+        for report in PAGE.parent.glob("*.md")
+        for sentence in re.findall(r"Fencepost's ids? (?:is|are) ([^.]*)", report.read_text())
+        for flaw in re.findall(r"[A-Z][A-Z0-9-]+", sentence)
+        if flaw in all_entries()
+    }
+    assert named == {bug.bug_id: bug.report for bug in all_entries().values() if bug.report}

@@ -175,6 +175,14 @@ def test_bugs_lists_the_flaws_of_a_release(fencepost: Command) -> None:
     assert "no failing run is known" in fencepost("bugs", "show", "GROUP-KEPT-CACHE")[1]
 
 
+def test_bugs_begins_with_the_worst_flaws_that_need_no_setting(fencepost: Command) -> None:
+    flaws = {flaw["id"]: flaw for flaw in result_of(fencepost, "bugs", "--kafka-version", "4.4.0")}
+    shown = ["GAP-AFTER-ROLL", "OBSERVER-BUSY-LOOP", "MISSED-VOTERS"]
+    assert [name for name in flaws if name in shown] == shown
+    assert [flaws[name]["by_default"] for name in (*shown, "SCRAM-USERS-LOST")] == [True, True, False, False]
+    assert (flaws["MISSED-VOTERS"]["ticket"], flaws["MISSED-VOTERS"]["fix_merged_on"]) == ("KAFKA-21753", ["trunk"])
+
+
 def test_bugs_calls_its_list_a_selection_and_knows_backports(fencepost: Command) -> None:
     before, after = (fencepost("bugs", "--kafka-version", release)[1] for release in ("4.1.0", "4.1.1"))
     assert after.startswith("A selection of ")

@@ -78,6 +78,7 @@ class BugOptions(VerdictOptions):
     bug_id: str
     kafka_code: str | None = None
     without: bool = False
+    real_kafka: bool = False
 
 
 @bugs.command(short_help="Describe one bug, and how to reproduce it.")
@@ -103,7 +104,8 @@ def show(options: BugOptions) -> int:
 
 @bugs.command(name="replay", short_help="Run the minimal reproduction of one bug.")
 @_bug_id
-@Option("--without", FLAG, "Run the same faults and operations with the bug switched off.")
+@Option("--without", FLAG, "Run the same faults and operations with the bug switched off, or a flaw's control.")
+@Option("--real-kafka", FLAG, "Run the flaw's steps on whole Kafka. That is the default if the model cannot show it.")
 @Option("--kafka-code", Text("VERSION"), "Run the classes of this release in place of the part that has the bug.")
 @declared(shared.STORE, shared.VERBOSE, shared.JSON)
 @reads(BugOptions)
@@ -116,8 +118,15 @@ def replay_bug(options: BugOptions) -> int:
     from fencepost.harness.options.planning import RunOptions
     from fencepost.harness.spec.further_settings import FurtherSettings
     from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
+    from fencepost.harness.spec.schedules.flaw_steps import FLAW_STEPS
 
     bug = _known(options.bug_id)
+    if options.real_kafka or (not bug.rules and bug.bug_id in FLAW_STEPS):
+        from fencepost.harness.cli.commands.bugs.whole_kafka import replay_on_whole_kafka
+
+        if options.kafka_code is not None:
+            raise InputError(f"--kafka-code: the steps of {bug.bug_id} for whole Kafka run a release; leave it out")
+        return replay_on_whole_kafka(bug, options.without, options)
     if not bug.rules:
         raise InputError(
             f"{bug.bug_id}: no failing run is known; `fencepost bugs show {bug.bug_id}` describes the flaw"

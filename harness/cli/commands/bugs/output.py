@@ -18,7 +18,9 @@ from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.search.campaign import CampaignListener
 from fencepost.harness.search.hunt import BugSearchResult, medians
 from fencepost.harness.spec.schedules.bug_reproductions import BugReproduction
+from fencepost.harness.spec.schedules.flaw_steps import FLAW_STEPS
 from fencepost.histories.text.plurals import count
+from fencepost.model.bugs.affected import COMPARED_ON
 from fencepost.model.bugs.registry import KnownBug, guards_of
 
 _COLUMNS = ("bug", "mode", "rule", "runs to find", "CPU s")
@@ -33,6 +35,10 @@ def bug_data(bug: KnownBug, reproduction: BugReproduction | None) -> dict[str, A
         "what_went_wrong": bug.what_went_wrong,
         "versions": bug.versions,
         **{name: listed_data(bug)[name] for name in ("releases", "on_zookeeper", "evidence", "harm", "workaround")},
+        "ticket": bug.ticket or None,
+        "compared_on": COMPARED_ON,
+        "found_by": str(bug.origin) if bug.releases.was_released else None,
+        "needs": bug.preconditions or None,
         "symptom": bug.symptom,
         "trigger": reproduction and reproduction.trigger,
         "recognised_by": bug.trigger or None,
@@ -43,7 +49,9 @@ def bug_data(bug: KnownBug, reproduction: BugReproduction | None) -> dict[str, A
         "rules": list(bug.rules),
         "also": list(bug.also),
         "source": bug.source,
+        "report": f"docs/findings/{bug.report}" if bug.report else None,
         "replay": reproduction and f"fencepost bugs replay {bug.bug_id}",
+        "replay_on_kafka": f"fencepost bugs replay {bug.bug_id} --real-kafka" if bug.bug_id in FLAW_STEPS else None,
     }
 
 
@@ -52,7 +60,7 @@ def print_bug(data: dict[str, Any]) -> None:
     page = Printer()
     page.line((data["bug_id"], "bold"), "" if data["mode"] == "any" else f"  (--mode {data['mode']} only)")
     page.line(f"  {data['what_went_wrong']}")
-    for name in ("versions", "symptom", "trigger", "fix"):
+    for name in ("versions", "needs", "symptom", "trigger", "fix"):
         page.listed(f"{name:<9}", [data[name]] if data[name] else [], 2)
     page.listed("named if ", [data["recognised_by"]] if data["recognised_by"] else [], 2)
     page.listed("avoid    ", [data["workaround"]] if data["workaround"] else [], 2)
@@ -62,11 +70,19 @@ def print_bug(data: dict[str, Any]) -> None:
         kinds = ",".join(data["faults"])
         page.listed("faults   ", [f"not in the default campaign; it needs --faults all,{kinds}"], 2)
     also = f"; breaks {joined(data['also'])} too" if data["also"] else ""
-    page.listed("caught by", [joined(data["rules"]) + also if data["rules"] else "no failing run is known"], 2)
+    uncaught = "only whole Kafka shows it" if data["replay_on_kafka"] else "no failing run is known"
+    page.listed("caught by", [joined(data["rules"]) + also if data["rules"] else uncaught], 2)
     page.listed("source   ", [data["source"]], 2)
+    page.listed("report   ", [data["report"]] if data["report"] else [], 2)
+    if data["found_by"]:
+        page.listed("found by ", [data["found_by"]], 2)
+        ticket = data["ticket"] or "none is known"
+        page.listed("ticket   ", [f"{ticket}; Kafka's branches were last compared on {data['compared_on']}"], 2)
     if data["replay"]:
         page.command("reproduce", data["replay"], 2)
         page.command("fixed    ", f"{data['replay']} --without", 2)
+    if data["replay_on_kafka"]:
+        page.command("on Kafka ", data["replay_on_kafka"], 2)
 
 
 def progress_callback(

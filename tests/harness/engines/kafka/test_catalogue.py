@@ -10,12 +10,11 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from io import StringIO
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import pytest
 from oracles.explanations import assert_explained, assert_fits_screen
 from suite.command_line import Command, in_process
-from suite.documents import DOCS
 from suite.prerequisites import providing
 
 from fencepost.harness.engines.kafka import jvms
@@ -29,6 +28,7 @@ from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.text.printer import Printer
 from fencepost.harness.spec.obstacles.virtual_obstacles import virtual_obstacles
 from fencepost.harness.spec.schedules.bug_reproductions import FOLDER, bug_reproduction
+from fencepost.harness.spec.schedules.flaw_steps import FLAW_STEPS, flaw_schedule
 from fencepost.harness.spec.whole_kafka import WholeKafka
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
@@ -159,53 +159,26 @@ def _has_no_controller_for_long(report: Report) -> bool:
     return next(one.time_us for one in claims if one.time_us > 5_000_000) > 35_000_000
 
 
-class Steps(NamedTuple):
-    """How whole Kafka shows a flaw with its schedule in `docs/findings`, or else with that of the model.
-
-    harm: the rule that breaks. If no rule of whole Kafka sees the harm, a function finds it in the run.
-    control: a pattern, and the replacement that makes the schedule a control run.
-    """
-
-    harm: str | Callable[[Report], bool]
-    control: tuple[str, str]
-    options: tuple[str, ...] = ()
-    seed: int = 1
-    control_verdict: str = "valid"
-    command: tuple[str, ...] = ("real", "kafka", "--virtual-time")
-
-
-#: Kafka cleans the metadata log once a minute.
-_CLEANED = ("--broker-property", "metadata.max.retention.ms=1")
-#: The workaround of SHARE-STATE-RETENTION.
-_UNLIMITED_STATE = (
-    '{"at": "4s", "client": 0, "f": "alter-config", "key": "__share_group_state", "name": "retention.bytes", '
-    '"value": "-1"},'
-)
-STEPS = {
-    # ZooKeeper mode
-    "ZK-REASSIGNMENT-END": Steps("NoAckedRecordLost", (r'.*"link".*', "")),
-    "ZK-UNSEEN-RESTART": Steps("NoEpochResumedWithLoss", (r',\n.*"pause".*', "")),
-    "GROUP-PENDING-DELETION": Steps("StableOffsetFetch", ('"3500ms"', '"5s"')),
-    "LATE-SYNC-GROUP": Steps("NoSpuriousFatalError", (r'.*"replicas": \[2, 1\].*', "")),
-    "ZOOKEEPER-2332": Steps("NoUnexplainedExit", (r'.*"slow-fsync".*', ""), seed=2),  # that seed has ext4
-    # Its control too loses records that only the leader had.
-    "COMPACTED-TAIL": Steps("OnlyInSyncReplicasJoin", ('"compact"', '"delete"'), control_verdict="invalid"),
-    # KRaft
-    "ERASED-CHECKPOINTS": Steps("DeletedRecordsStayDeleted", (r', "isolate[^"]*"', "")),
-    "MOVED-IN-SNAPSHOT": Steps("NoSupersededRole", ('"12s"', '"8s"'), _CLEANED),
-    "REFUSED-JOIN-HIDES-OFFSETS": Steps("CommittedOffsetReadable", ('"2500ms"', '"100ms"')),
-    "JOIN-WITHOUT-SESSION": Steps("SilentMemberRemoved", (r'.*"pause".*', "")),
-    "STALE-LEADER-ADDRESS": Steps("NoUnexplainedExit", (r",\n.*FetchSnapshotRequest.*", ""), _CLEANED),
-    "MOVED-LEADER-UNREACHED": Steps(
-        _has_no_controller_for_long,
-        ('"move-controller"', '"kill", "duration": "100ms"'),
-        ("--controllers", "2", "--brokers", "1", "--clients", "1", "--profile", "kafka-timeouts"),
-        command=("run", "--real-kafka"),
-    ),
-    "UPGRADE-BEFORE-PROTOCOL": Steps("NoServerFault", ('"2100ms"', '"3000ms"')),
-    "OBSERVER-BUSY-LOOP": Steps(_has_busy_observer, ('"remains": true', '"duration": "100ms"')),
-    "SHARE-STATE-RETENTION": Steps("ShareRecordDelivered", ('(?={"at": "4500ms")', _UNLIMITED_STATE)),
+#: A flaw with shipped steps -> the rule that they break. If no rule sees the harm, a function finds it in the run.
+HARMS: dict[str, str | Callable[[Report], bool]] = {
+    "ZK-REASSIGNMENT-END": "NoAckedRecordLost",
+    "ZK-UNSEEN-RESTART": "NoEpochResumedWithLoss",
+    "GROUP-PENDING-DELETION": "StableOffsetFetch",
+    "LATE-SYNC-GROUP": "NoSpuriousFatalError",
+    "ZOOKEEPER-2332": "NoUnexplainedExit",
+    "COMPACTED-TAIL": "OnlyInSyncReplicasJoin",
+    "ERASED-CHECKPOINTS": "DeletedRecordsStayDeleted",
+    "MOVED-IN-SNAPSHOT": "NoSupersededRole",
+    "REFUSED-JOIN-HIDES-OFFSETS": "CommittedOffsetReadable",
+    "JOIN-WITHOUT-SESSION": "SilentMemberRemoved",
+    "STALE-LEADER-ADDRESS": "NoUnexplainedExit",
+    "MOVED-LEADER-UNREACHED": _has_no_controller_for_long,
+    "UPGRADE-BEFORE-PROTOCOL": "NoServerFault",
+    "OBSERVER-BUSY-LOOP": _has_busy_observer,
+    "SHARE-STATE-RETENTION": "ShareRecordDelivered",
 }
+#: The flaws with shipped steps that no trigger recognises.
+WITHOUT_TRIGGER = "KAFKA-21629", "REPLICA-CREATED-TWICE", "SYNC-AFTER-DOWNGRADE"
 
 
 def places() -> dict[str, tuple[str, Mode]]:
@@ -303,17 +276,14 @@ def test_the_control_run_of_a_flaw_is_valid(fencepost: Command, name: str, engin
 @pytest.mark.conformance
 @pytest.mark.needs("java")
 @pytest.mark.parametrize("is_control", [False, True], ids=["steps", "control"])
-@pytest.mark.parametrize("name", STEPS)
+@pytest.mark.parametrize("name", HARMS)
 def test_whole_kafka_shows_a_flaw_only_with_all_its_steps(fencepost: Command, name: str, is_control: bool) -> None:
-    harm, control, options, seed, control_verdict, command = STEPS[name]
-    own = DOCS / "findings" / f"{name.lower()}.json"
-    schedule = (own if own.exists() else FOLDER / f"{name}.json").read_text()
-    release = WITH_ZOOKEEPER[0] if json.loads(schedule)["mode"] == "zk" else NEWEST
+    harm, steps = HARMS[name], FLAW_STEPS[name]
+    control_verdict = "invalid" if name == "COMPACTED-TAIL" else "valid"  # it loses records that only the leader had
     with providing("kafka"):
-        kafka_artifacts(release)
-    Path("steps.json").write_text(re.sub(*control, schedule) if is_control else schedule)
-    options += ("--schedule", "steps.json", "--kafka-version", release, "--seed", str(seed))
-    _, out, err = fencepost(*command, "--json", *options)
+        kafka_artifacts(steps.release)
+    Path("steps.json").write_text(flaw_schedule(name, is_control))
+    _, out, err = fencepost("run", "--json", *steps.arguments, "--schedule", "steps.json")
     assert out, err
     report = json.loads(out)
     _assert_explained(report)
@@ -326,3 +296,14 @@ def test_whole_kafka_shows_a_flaw_only_with_all_its_steps(fencepost: Command, na
     else:
         assert report["verdict"] == "invalid"
         assert name in {flaw["id"] for one in report["violations"] if one["rule"] == harm for flaw in one["flaws"]}
+
+
+@pytest.mark.conformance
+@pytest.mark.needs("java")
+@pytest.mark.parametrize("name", WITHOUT_TRIGGER)
+def test_bugs_replay_shows_a_flaw_on_whole_kafka(fencepost: Command, name: str) -> None:
+    with providing("kafka"):
+        kafka_artifacts(NEWEST)
+    assert fencepost("bugs", "replay", name)[0] == 1
+    if FLAW_STEPS[name].control:
+        assert fencepost("bugs", "replay", name, "--without")[0] == 0

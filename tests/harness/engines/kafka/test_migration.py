@@ -1,7 +1,6 @@
 """The migration of whole Kafka 3.9.1. CI runs one rollback, and the conformance tests run each flaw and its control."""
 
 import json
-import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -15,30 +14,29 @@ from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.judging import explanation
 from fencepost.harness.judging.questions import determinism
-from fencepost.harness.spec.schedules.bug_reproductions import FOLDER
+from fencepost.harness.spec.schedules.flaw_steps import flaw_schedule
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.history import read_history
 from fencepost.model.migration.rollback import QuorumRemoval
 
 pytestmark = pytest.mark.needs("java")
-_WITHOUT_CUT = r'.*"cut-roles".*', ""
-#: A flaw -> a rule that it breaks, and the pattern and the replacement that make its schedule a control run.
+#: A flaw -> a rule that it breaks.
 FLAWS = {
-    "MIG-RECREATED-TOPIC": ("RolledBackWhole", *_WITHOUT_CUT),
-    "MIG-ADDED-PARTITION": ("MigrationEventuallyCompletes", *_WITHOUT_CUT),
-    "MIG-LOST-CLAIM": ("MigrationEventuallyCompletes", "claim-committed", "zk-migration"),
-    "MIG-ABORTED-UNFENCING": ("EventuallyUnfenced", r'("kill".*)zk-migration', r"\1dual-write"),
-    "MIG-EXPIRED-SESSION": ("MigrationEventuallyCompletes", *_WITHOUT_CUT),
-    "MIG-KEPT-PARTITION": ("CommittedMetadataRead", *_WITHOUT_CUT),
-    "MIG-STATELESS-PARTITION": ("WrittenUpToOffset", r',\n.*"others": "brokers".*', ""),
-    "MIG-UNRECORDED-COPY": ("MigrationEventuallyCompletes", '"controller.appended".*?}', '"migration.dual-write"}'),
-    "MIG-EARLY-OBEDIENCE": ("LeaderCompleteness", r',\n.*"kill".*', ""),
-    "MIG-UNSEEN-RESTART": ("UncleanReplicaExcluded", r'.*"slow".*', ""),
-    "MIG-LEADER-GONE": ("NoFencedBrokerInIsr", r'.*"slow".*', ""),
-    "MIG-LATE-SETTING": ("WrittenBehind", r'.*"pause".*', ""),
-    "MIG-LEFTOVER-SETTINGS": ("MigrationEventuallyCompletes", r'.*"fault:began".*', ""),
-    "MIG-SKIPPED-RESYNC": ("WrittenUpToOffset", r',\n.*"cut-roles".*', ""),
-    "MIG-SNAPSHOT-BEFORE-COPY": ("ServerEventuallyReturns", r'.*"properties".*', ""),
+    "MIG-RECREATED-TOPIC": "RolledBackWhole",
+    "MIG-ADDED-PARTITION": "MigrationEventuallyCompletes",
+    "MIG-LOST-CLAIM": "MigrationEventuallyCompletes",
+    "MIG-ABORTED-UNFENCING": "EventuallyUnfenced",
+    "MIG-EXPIRED-SESSION": "MigrationEventuallyCompletes",
+    "MIG-KEPT-PARTITION": "CommittedMetadataRead",
+    "MIG-STATELESS-PARTITION": "WrittenUpToOffset",
+    "MIG-UNRECORDED-COPY": "MigrationEventuallyCompletes",
+    "MIG-EARLY-OBEDIENCE": "LeaderCompleteness",
+    "MIG-UNSEEN-RESTART": "UncleanReplicaExcluded",
+    "MIG-LEADER-GONE": "NoFencedBrokerInIsr",
+    "MIG-LATE-SETTING": "WrittenBehind",
+    "MIG-LEFTOVER-SETTINGS": "MigrationEventuallyCompletes",
+    "MIG-SKIPPED-RESYNC": "WrittenUpToOffset",
+    "MIG-SNAPSHOT-BEFORE-COPY": "ServerEventuallyReturns",
 }
 
 
@@ -57,12 +55,6 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
     return in_process(monkeypatch, capsys)
 
 
-def schedule_of(flaw: str) -> str:
-    """Return the schedule for whole Kafka, or else that of the model."""
-    own = DOCS / "findings" / f"{flaw.removeprefix('MIG-').lower()}.json"
-    return (own if own.exists() else FOLDER / f"{flaw}.json").read_text()
-
-
 def run(fencepost: Command, schedule: str) -> dict[str, Any]:
     Path("schedule.json").write_text(schedule)
     _, out, err = fencepost("real", "kafka", "--virtual-time", "--json", "--seed", "1", "--schedule", "schedule.json")
@@ -75,7 +67,7 @@ def flaws_behind(report: dict[str, Any], rule: str) -> set[str]:
 
 
 def test_a_rollback_that_loses_a_topic_is_invalid_in_a_fresh_jvm_too(fencepost: Command) -> None:
-    report = run(fencepost, schedule_of("MIG-RECREATED-TOPIC"))
+    report = run(fencepost, flaw_schedule("MIG-RECREATED-TOPIC"))
     assert report["verdict"] == "invalid"
     assert flaws_behind(report, "RolledBackWhole") == {"MIG-RECREATED-TOPIC"}
 
@@ -84,26 +76,23 @@ def test_a_rollback_that_loses_a_topic_is_invalid_in_a_fresh_jvm_too(fencepost: 
 @pytest.mark.parametrize("flaw", [*FLAWS, "MIG-LOST-ANSWER"])
 def test_the_schedule_of_a_flaw_names_it(fencepost: Command, monkeypatch: pytest.MonkeyPatch, flaw: str) -> None:
     monkeypatch.setattr(determinism, "_needs_fresh_jvm", lambda *_: False)
-    report = run(fencepost, schedule_of(flaw))
+    report = run(fencepost, flaw_schedule(flaw))
     assert report["verdict"] == "invalid"
-    assert flaws_behind(report, FLAWS.get(flaw, ["MigrationEventuallyCompletes"])[0]) == {flaw}
+    assert flaws_behind(report, FLAWS.get(flaw, "MigrationEventuallyCompletes")) == {flaw}
 
 
 @pytest.mark.parametrize(
     "flaw", [pytest.param(one, marks=[pytest.mark.conformance] * (one != "MIG-ADDED-PARTITION")) for one in FLAWS]
 )
 def test_the_control_of_a_flaw_is_valid(fencepost: Command, flaw: str) -> None:
-    assert run(fencepost, re.sub(*FLAWS[flaw][1:], schedule_of(flaw)))["verdict"] == "valid"
+    assert run(fencepost, flaw_schedule(flaw, is_control=True))["verdict"] == "valid"
 
 
 @pytest.mark.conformance
 @pytest.mark.parametrize("is_control", [False, True], ids=["MIG-STRAY-TOPIC", "MIG-STRAY-TOPIC-control"])
 def test_a_broker_that_has_missed_a_deletion_refuses_the_new_topic(fencepost: Command, is_control: bool) -> None:
     """No rule sees it, because the broker's restart in KRaft mode ends it before the recovery does."""
-    schedule = schedule_of("MIG-STRAY-TOPIC")
-    folder = Path(
-        run(fencepost, re.sub(r',\n.*"shutdown".*', "", schedule) if is_control else schedule)["run_directory"]
-    )
+    folder = Path(run(fencepost, flaw_schedule("MIG-STRAY-TOPIC", is_control))["run_directory"])
     *_, write = (one for one in read_history(folder / "history.jsonl").events if isinstance(one, ev.Produce))
     assert (write.type, write.error) == (("ok", None) if is_control else ("info", "NOT_LEADER_OR_FOLLOWER"))
     assert ("does not match the topic ID" in (folder / "logs" / "2.log").read_text()) != is_control
@@ -117,7 +106,7 @@ def test_a_rollback_must_raise_the_controller_epoch(
     """The operator of whole Kafka takes that step. Here it follows Kafka's manual from before KAFKA-20488."""
     monkeypatch.setattr(determinism, "_needs_fresh_jvm", lambda *_: False)
     monkeypatch.setattr(QuorumRemoval, "must_compare_epochs", lambda _: is_control)
-    report = run(fencepost, schedule_of("ROLL-BACK-EPOCH"))
+    report = run(fencepost, (DOCS / "findings" / "roll-back-epoch.json").read_text())
     assert report["verdict"] == ("valid" if is_control else "invalid")
     assert flaws_behind(report, "IsrEventuallyConverges") == (set() if is_control else {"ROLL-BACK-EPOCH"})
     logs = "".join(path.read_text() for path in Path(report["run_directory"], "logs").glob("[12].log"))
@@ -125,7 +114,7 @@ def test_a_rollback_must_raise_the_controller_epoch(
 
 
 def _with_faults(*faults: dict[str, Any]) -> str:
-    return json.dumps(json.loads(schedule_of("MIG-LOST-CLAIM")) | {"faults": faults})
+    return json.dumps(json.loads(flaw_schedule("MIG-LOST-CLAIM")) | {"faults": faults})
 
 
 @pytest.mark.conformance

@@ -24,6 +24,7 @@ from fencepost.harness.judging.questions import determinism
 from fencepost.harness.results.report.writing import run_picture, stored_run
 from fencepost.harness.results.runs.server_logs import stored_lines
 from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.schedules.flaw_steps import flaw_schedule
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.history import read_history
@@ -234,7 +235,7 @@ def test_that_failure_shrinks_and_an_earlier_release_lacks_it(fencepost: Command
 def test_a_power_loss_before_a_rolled_segment_is_synced_loses_records(
     fencepost: Command, point: str, verdict: str
 ) -> None:
-    schedule = (DOCS / "findings" / "gap-after-roll.json").read_text()
+    schedule = flaw_schedule("GAP-AFTER-ROLL")
     Path("schedule.json").write_text(schedule.replace("syncing:log", point))
     report, _ = run(fencepost, *release("4.4.0"), "--seed", "1", "--schedule", "schedule.json")
     is_lost = "NoAckedRecordLost" in [violation["rule"] for violation in report["violations"]]
@@ -246,7 +247,7 @@ def test_a_power_loss_before_a_rolled_segment_is_synced_loses_records(
 def test_retention_deletes_a_segment_whose_time_index_was_not_synced(
     fencepost: Command, flush: str, verdict: str
 ) -> None:
-    schedule = (DOCS / "findings" / "unsynced-time-index.json").read_text()
+    schedule = flaw_schedule("UNSYNCED-TIME-INDEX")
     Path("schedule.json").write_text(schedule.replace('"flush.messages": 1, ', flush))
     report, _ = run(fencepost, *release("4.4.0"), "--seed", "1", "--schedule", "schedule.json")
     named = {flaw["id"] for violation in report["violations"] for flaw in violation["flaws"]}
@@ -269,7 +270,7 @@ def test_a_gap_in_its_metadata_log_keeps_a_broker_from_starting(fencepost: Comma
 def test_a_broker_leads_with_a_shortened_log_before_it_has_registered(
     fencepost: Command, fault: str, verdict: str
 ) -> None:
-    schedule = (DOCS / "findings" / "unregistered-leader.json").read_text()
+    schedule = flaw_schedule("UNREGISTERED-LEADER")
     Path("schedule.json").write_text(schedule.replace('"power-loss ', f'"{fault} '))
     report, _ = run(fencepost, *release("4.4.0"), "--seed", "1", "--schedule", "schedule.json")
     diverges = "StrongIsr" in [violation["rule"] for violation in report["violations"]]
@@ -279,7 +280,7 @@ def test_a_broker_leads_with_a_shortened_log_before_it_has_registered(
 @pytest.mark.conformance
 @pytest.mark.parametrize(("offset", "rules"), [(4, ["IsrEventuallyConverges"]), (1, [])])
 def test_a_log_start_inside_a_batch_stops_a_deposed_leader(fencepost: Command, offset: int, rules: list[str]) -> None:
-    schedule = (DOCS / "findings" / "mid-batch-start.json").read_text()
+    schedule = flaw_schedule("MID-BATCH-START")
     Path("schedule.json").write_text(schedule.replace('"offset": 4', f'"offset": {offset}'))
     report, _ = run(fencepost, *release("4.4.0"), "--seed", "1", "--schedule", "schedule.json")
     assert [violation["rule"] for violation in report["violations"]] == rules
@@ -289,7 +290,7 @@ def test_a_log_start_inside_a_batch_stops_a_deposed_leader(fencepost: Command, o
 @pytest.mark.conformance
 @pytest.mark.parametrize(("at", "flaws"), [("3100ms", ["GROUP-UNREPLICATED-DELETION"]), ("2500ms", [])])
 def test_an_offset_returns_if_its_deletion_is_unreplicated(fencepost: Command, at: str, flaws: list[str]) -> None:
-    schedule = (DOCS / "findings" / "unreplicated-deletion.json").read_text()
+    schedule = flaw_schedule("GROUP-UNREPLICATED-DELETION")
     Path("schedule.json").write_text(schedule.replace("3100ms", at))
     report, _ = run(fencepost, *release("3.9.1"), "--seed", "1", "--schedule", "schedule.json")
     assert sorted({flaw["id"] for violation in report["violations"] for flaw in violation["flaws"]}) == flaws
@@ -299,7 +300,8 @@ def test_an_offset_returns_if_its_deletion_is_unreplicated(fencepost: Command, a
 @pytest.mark.conformance
 @pytest.mark.exhaustive
 def test_a_broker_whose_snapshot_is_refused_never_starts(fencepost: Command) -> None:
-    schedule = str(DOCS / "findings" / "refused-snapshot.json")
+    schedule = "schedule.json"
+    Path(schedule).write_text(flaw_schedule("REFUSED-SNAPSHOT"))
     report, _ = run(fencepost, *release("4.4.0"), "--seed", "1", "--controllers", "1", "--schedule", schedule)
     assert [violation["rule"] for violation in report["violations"]] == ["ServerEventuallyReturns"]
     assert '"this.unalignedRecords" is null' in Path(report["run_directory"], "logs", "101.log").read_text()

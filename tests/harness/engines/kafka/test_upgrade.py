@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 from suite.command_line import in_process
-from suite.documents import DOCS
 from suite.prerequisites import providing
 from written.partition_history import PartitionHistory
 
@@ -19,6 +18,7 @@ from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.spec.abilities import NOT_IN_UPGRADES
 from fencepost.harness.spec.run_spec import SHARE, RunSpec
+from fencepost.harness.spec.schedules.flaw_steps import flaw_schedule
 from fencepost.harness.spec.whole_kafka import Inspection, WholeKafka
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK
@@ -111,7 +111,7 @@ def test_a_partition_that_is_offline_when_eligible_replicas_are_enabled_stays_so
     for release in ("3.9.1", "4.4.0"):
         with providing("kafka"):
             kafka_artifacts(release)
-    schedule = (DOCS / "findings" / "elr-enabled-offline.json").read_text()
+    schedule = flaw_schedule("ELR-ENABLED-OFFLINE")
     Path("schedule.json").write_text(schedule.replace("14200ms for 4s", crash))
     options = "--kafka-version 3.9.1 --upgrade-to 4.4.0 --seed 1 --schedule schedule.json --json"
     _, out, _ = in_process(monkeypatch, capsys)("run", "--real-kafka", *options.split())

@@ -1,0 +1,36 @@
+"""`fencepost bugs replay ID --real-kafka`: run the shipped steps of a flaw on whole Kafka."""
+
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import click
+
+from fencepost.harness.cli.commands.runs.run import run
+from fencepost.harness.options.given import VerdictOptions
+from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.spec.schedules.flaw_steps import FLAW_STEPS, flaw_schedule
+from fencepost.histories.errors import InputError
+from fencepost.model.bugs.registry import KnownBug
+
+
+def replay_on_whole_kafka(bug: KnownBug, is_control: bool, options: VerdictOptions) -> int:
+    """Be `fencepost run --real-kafka` with the flaw's steps, and return the exit code. Raises InputError."""
+    steps = FLAW_STEPS.get(bug.bug_id)
+    if steps is None:
+        other = f"`fencepost run --real-kafka --schedule {bug.bug_id}` tries those of the model"
+        described = f"`fencepost bugs show {bug.bug_id}` describes it"
+        raise InputError(f"{bug.bug_id}: it has no steps for whole Kafka; {other if bug.rules else described}")
+    if is_control and steps.control is None:
+        raise InputError(f"--without: {bug.bug_id} has no control run on whole Kafka; leave it out")
+    if steps.remark:
+        remark(steps.remark)
+    flags = {"--verbose": options.verbose, "--json": options.as_json}
+    output = ["--store", str(options.store), *filter(flags.get, flags)]
+    name = f"{bug.bug_id}-control" if is_control else bug.bug_id
+    with TemporaryDirectory() as folder:
+        # A file that is named exactly like a bug would switch that bug on in the model.
+        schedule = Path(folder, f"{name.lower()}.json")
+        schedule.write_text(flaw_schedule(bug.bug_id, is_control), encoding="utf-8")
+        arguments = [*steps.arguments, "--schedule", str(schedule), *output]
+        with run.make_context("run", arguments, click.get_current_context().find_root()) as context:
+            return int(run.invoke(context))

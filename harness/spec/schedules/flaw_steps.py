@@ -1,0 +1,142 @@
+"""The steps with which whole Kafka shows a flaw, for `fencepost bugs replay ID --real-kafka`.
+
+A flaw's schedule is `flaws/<id>.json`, in lower case. Without such a file, it is the one of the model in `bugs`.
+"""
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+from fencepost.harness.spec.schedules.bug_reproductions import FOLDER
+
+_OWN_FOLDER = Path(__file__).with_name("flaws")
+
+
+@dataclass(frozen=True, slots=True)
+class FlawSteps:
+    """How to run a flaw's schedule on whole Kafka.
+
+    release: one that has the flaw; empty for the default release of the schedule's mode.
+    control: a pattern, and the replacement that takes the triggering step out of the schedule. None if none is known.
+    options: further options of `fencepost run`.
+    remark: a sentence on what to look for, if the run is not simply INVALID and its control VALID.
+    """
+
+    release: str
+    control: tuple[str, str] | None
+    options: tuple[str, ...] = ()
+    seed: int = 1
+    remark: str = ""
+
+    @property
+    def arguments(self) -> tuple[str, ...]:
+        """The options of `fencepost run`, apart from the schedule."""
+        release = ("--kafka-version", self.release) if self.release else ()
+        return ("--real-kafka", *release, "--seed", str(self.seed), *self.options)
+
+
+_KRAFT, _ZOOKEEPER = "4.4.0", "3.9.1"
+_WITHOUT_CUT = r'.*"cut-roles".*', ""
+_WITHOUT_PAUSE = r'.*"pause".*', ""
+_WITHOUT_SLOW_NODE = r'.*"slow".*', ""
+#: Kafka cleans the metadata log once a minute.
+_CLEANED = ("--broker-property", "metadata.max.retention.ms=1")
+#: The workaround of SHARE-STATE-RETENTION.
+_UNLIMITED_STATE = (
+    '{"at": "4s", "client": 0, "f": "alter-config", "key": "__share_group_state", "name": "retention.bytes", '
+    '"value": "-1"},'
+)
+_TWO_DIRECTORIES = (
+    *("--broker-property", "fencepost.log.directories=2"),
+    *("--broker-property", "fencepost.metadata.log.directory=-1"),
+)
+
+FLAW_STEPS = {
+    # KRaft
+    "ELR-ENABLED-OFFLINE": FlawSteps(_ZOOKEEPER, ("14200ms for 4s", "17500ms for 2400ms"), ("--upgrade-to", _KRAFT)),
+    "ERASED-CHECKPOINTS": FlawSteps(_KRAFT, (r', "isolate[^"]*"', "")),
+    "GAP-AFTER-ROLL": FlawSteps(_KRAFT, ("syncing:log", "synced:log")),
+    "JOIN-WITHOUT-SESSION": FlawSteps(_KRAFT, _WITHOUT_PAUSE),
+    "KAFKA-21629": FlawSteps(
+        _KRAFT, None, remark="The disk must fill up within the log recovery, which takes only milliseconds."
+    ),
+    "MID-BATCH-START": FlawSteps(_KRAFT, ('"offset": 4', '"offset": 1')),
+    "MOVED-IN-SNAPSHOT": FlawSteps(_KRAFT, ('"12s"', '"8s"'), _CLEANED),
+    "MOVED-LEADER-UNREACHED": FlawSteps(
+        _KRAFT,
+        ('"move-controller"', '"kill", "duration": "100ms"'),
+        ("--controllers", "2", "--brokers", "1", "--clients", "1", "--profile", "kafka-timeouts"),
+        remark="The flaw shows in the events controller-claimed: no controller is active for over 30 s.",
+    ),
+    "OBSERVER-BUSY-LOOP": FlawSteps(
+        _KRAFT,
+        ('"remains": true', '"duration": "100ms"'),
+        remark="The flaw shows as a Raft thread that has not blocked.",
+    ),
+    "REFUSED-JOIN-HIDES-OFFSETS": FlawSteps(_KRAFT, ('"2500ms"', '"100ms"')),
+    "REFUSED-SNAPSHOT": FlawSteps(_KRAFT, None, ("--controllers", "1")),
+    "REPLICA-CREATED-TWICE": FlawSteps(
+        _KRAFT,
+        (r"\[3, 1, 2\]", "[1, 2, 3]"),
+        ("--controllers", "1", "--brokers", "3", "--clients", "1", *_TWO_DIRECTORIES),
+    ),
+    "SHARE-STATE-RETENTION": FlawSteps(_KRAFT, ('(?={"at": "4500ms")', _UNLIMITED_STATE)),
+    "STALE-LEADER-ADDRESS": FlawSteps(_KRAFT, (r",\n.*FetchSnapshotRequest.*", ""), _CLEANED),
+    "SYNC-AFTER-DOWNGRADE": FlawSteps(
+        _KRAFT,
+        ('"cooperative-sticky"', '"range,cooperative-sticky"'),
+        ("--controllers", "1", "--brokers", "3", "--clients", "3"),
+    ),
+    "UNREGISTERED-LEADER": FlawSteps(_KRAFT, ('"power-loss ', '"kill ')),
+    "UNSYNCED-TIME-INDEX": FlawSteps(_KRAFT, (r'"flush\.messages": 1, ', "")),
+    "UPGRADE-BEFORE-PROTOCOL": FlawSteps(_KRAFT, ('"2100ms"', '"3000ms"')),
+    # ZooKeeper mode
+    "COMPACTED-TAIL": FlawSteps(
+        _ZOOKEEPER,
+        ('"compact"', '"delete"'),
+        remark="The flaw breaks OnlyInSyncReplicasJoin. The control too loses records that only the leader had.",
+    ),
+    "GROUP-PENDING-DELETION": FlawSteps(_ZOOKEEPER, ('"3500ms"', '"5s"')),
+    "GROUP-UNREPLICATED-DELETION": FlawSteps(_ZOOKEEPER, ("3100ms", "2500ms")),
+    "LATE-SYNC-GROUP": FlawSteps(_ZOOKEEPER, (r'.*"replicas": \[2, 1\].*', "")),
+    "ZK-REASSIGNMENT-END": FlawSteps(_ZOOKEEPER, (r'.*"link".*', "")),
+    "ZK-UNSEEN-RESTART": FlawSteps(_ZOOKEEPER, (r',\n.*"pause".*', "")),
+    "ZOOKEEPER-2332": FlawSteps(_ZOOKEEPER, (r'.*"slow-fsync".*', ""), seed=2),  # that seed has ext4
+    # The migration
+    "MIG-ABORTED-UNFENCING": FlawSteps("", (r'("kill".*)zk-migration', r"\1dual-write")),
+    "MIG-ADDED-PARTITION": FlawSteps("", _WITHOUT_CUT),
+    "MIG-EARLY-OBEDIENCE": FlawSteps("", (r',\n.*"kill".*', "")),
+    "MIG-EXPIRED-SESSION": FlawSteps("", _WITHOUT_CUT),
+    "MIG-KEPT-PARTITION": FlawSteps("", _WITHOUT_CUT),
+    "MIG-LATE-SETTING": FlawSteps("", _WITHOUT_PAUSE),
+    "MIG-LEADER-GONE": FlawSteps("", _WITHOUT_SLOW_NODE),
+    "MIG-LEFTOVER-SETTINGS": FlawSteps("", (r'.*"fault:began".*', "")),
+    "MIG-LOST-ANSWER": FlawSteps("", None),
+    "MIG-LOST-CLAIM": FlawSteps("", ("claim-committed", "zk-migration")),
+    "MIG-RECREATED-TOPIC": FlawSteps("", _WITHOUT_CUT),
+    "MIG-SKIPPED-RESYNC": FlawSteps("", (r',\n.*"cut-roles".*', "")),
+    "MIG-SNAPSHOT-BEFORE-COPY": FlawSteps("", (r'.*"properties".*', "")),
+    "MIG-STATELESS-PARTITION": FlawSteps("", (r',\n.*"others": "brokers".*', "")),
+    "MIG-STRAY-TOPIC": FlawSteps(
+        "",
+        (r',\n.*"shutdown".*', ""),
+        remark="No rule sees this flaw. The last write fails, and broker 2 logs that a topic ID does not match.",
+    ),
+    "MIG-UNRECORDED-COPY": FlawSteps("", ('"controller.appended".*?}', '"migration.dual-write"}')),
+    "MIG-UNSEEN-RESTART": FlawSteps("", _WITHOUT_SLOW_NODE),
+}
+
+
+def flaw_schedule(flaw: str, is_control: bool = False) -> str:
+    """Return the JSON text of a flaw's schedule for whole Kafka, or of its control.
+
+    Raises KeyError if the flaw has no steps, and ValueError if it has no control.
+    """
+    own = _OWN_FOLDER / f"{flaw.lower()}.json"
+    control = FLAW_STEPS[flaw].control
+    schedule = (own if own.exists() else FOLDER / f"{flaw}.json").read_text(encoding="utf-8")
+    if not is_control:
+        return schedule
+    if control is None:
+        raise ValueError(f"{flaw} has no control")
+    return re.sub(*control, schedule)
