@@ -96,7 +96,7 @@ def test_each_flaw_shows_with_exactly_the_releases_that_the_catalogue_names(flaw
 
 def test_a_failure_has_its_exception_and_can_be_replayed_and_converted(fencepost):
     with_coordinator(RunSpec(1))
-    code, out = fencepost("bugs", "replay", "UPGRADE-BEFORE-PROTOCOL", "--kafka-code=4.3.0")
+    code, out = fencepost("bugs", "replay", "UPGRADE-BEFORE-PROTOCOL", "--kafka-code=4.3.0", "--verbose")
     assert code == 1
     assert re.search(
         r"failed after ConsumerGroupHeartbeat of group audit.* fromClassicGroup \(ConsumerGroup.java:", out
