@@ -133,7 +133,7 @@ def test_a_failure_becomes_smaller_and_still_breaks_the_rule(shrunk):
     assert shrunk.after.nodes < shrunk.before.nodes
     again = replay(shrunk.result.run_directory)
     assert again.difference is None
-    assert len(again.spec.faults) == shrunk.after.faults
+    assert len(stored_spec(shrunk.result.run_directory).faults) == shrunk.after.faults
 
 
 @pytest.mark.soak
@@ -422,6 +422,6 @@ def test_shrinking_first_keeps_only_the_faults_that_are_related_to_the_violation
 def test_no_candidate_is_prepared_after_the_budget_of_shrinking(monkeypatch):
     with CandidateRunner() as runner:
         shrinker = begin(FAILING, RULE, 0, lambda _: None, runner)
-        monkeypatch.setattr(shrinker, "_changed", lambda *_: pytest.fail("it prepared a candidate"))
+        monkeypatch.setattr(f"{begin.__module__}._changed", lambda *_: pytest.fail("it prepared a candidate"))
         simplify_faults(shrinker)
     assert shrinker.runs == 1

@@ -170,7 +170,7 @@ def test_a_mistake_around_a_decision_is_found(fencepost, edit, exit_code, words)
     deposed = fault("pause", "3500ms", "1200ms", "active-controller")
     write_schedule([torn] if edit[1] == 709 else [*SHUTDOWNS, deposed])
     build(edit)
-    code, out = fencepost(*RUN)
+    code, out = fencepost(*RUN, "--verbose")
     assert (code, words in out) == (exit_code, True), out
 
 

@@ -206,7 +206,9 @@ def test_a_link_to_the_violation_shows_its_event(site: Site) -> None:
     link = site.value("document.querySelector('#details a').hash")
     assert site.value("[scrollY, location.hash.includes('event')]") == [0, False]
     site.open(f"/runs/{ZOMBIE}/report{link}")
-    assert 0 < site.value("places.canvas.getBoundingClientRect().top + timeline.rowOf(timeline.selected).top") < 450
+    top = site.value("places.canvas.getBoundingClientRect().top + timeline.rowOf(timeline.selected).top")
+    assert site.value("scrollY") > 0
+    assert 0 < top < site.value("innerHeight")
 
 
 def test_what_has_the_focus_stays_visible(site: Site) -> None:
