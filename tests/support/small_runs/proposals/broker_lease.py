@@ -14,7 +14,7 @@ class RenewsLease(ReplicaManager):
 
 
 class NeedsLease(Partition):
-    waives = ("NoMoreDowntime", "NoMoreFailedCalls")
+    waives = ("NoLastingFailure", "NoMoreDowntime", "NoMoreFailedCalls")
 
     def has_enough_replicas(self):
         return self.host.now_us < self.host.state.get("lease_end_us", 0) and super().has_enough_replicas()
