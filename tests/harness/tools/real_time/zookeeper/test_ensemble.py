@@ -102,7 +102,7 @@ def test_a_sound_ensemble_keeps_every_rule_and_faults_that_did_not_happen_make_t
     assert report["coverage"]["operations"]["close ok"] >= 1
     assert [(skip["kind"], skip["why"]) for skip in report["skipped"]] == [
         ("torn-tail", "only the simulation can inject this fault"),
-        ("pause", "no node fits the target"),
+        ("pause", "no node fits the target; there was no active controller until the run ended"),
     ]
 
 
