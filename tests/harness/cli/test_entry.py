@@ -327,6 +327,7 @@ def test_bugs_as_json(fencepost):
         "workload",
         "consumer_properties",
         *("releases", "on_zookeeper", "evidence", "condition", "harm", "symptom", "workaround", "stake", "is_flaw"),
+        *("report", "found_by", "circumstances", "feature"),
     } == bugs[0].keys()
     settings = {bug["bug_id"]: bug["consumer_config"] for bug in bugs if bug["consumer_config"]}
     assert settings == {"ZK-OFFSETS": {"offsets.storage": "zookeeper"}, "DUAL-COMMIT": {"dual.commit.enabled": "true"}}
