@@ -188,7 +188,7 @@ class Relation(Enum):
 
     #: It has the wrong value that these flaws predict.
     EXPLAINED = auto()
-    #: It lies within the damage of these flaws, and so is not judged.
+    #: It lies within the damage of these flaws, and so is not checked.
     AFTER = auto()
     #: The history shows only the occasion of these flaws. `--accept` does not cover that.
     MAY_BE = auto()

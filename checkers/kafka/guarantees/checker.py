@@ -206,7 +206,7 @@ class ClientGuarantees(Guarantees):
         return super().finish()
 
     def _note_unexplained(self, key: str, records: Sequence[str]) -> None:
-        """The gap can lie within damage only if a leader has begun without each record, which another rule judges."""
+        """The gap can lie within damage only if a leader has begun without each record, which another rule checks."""
         places = (self.state.ledger.written(key, record) for record in records)
         is_traced = all(any(log.loss_of(entry) for log, entry in written) for written in places)
         lacks = f"the final read of {key} lacks {count(len(records), 'acknowledged record')}, and nothing explains that"

@@ -208,8 +208,8 @@ class Failures(BaseChecker):
         if any(map(_waits_for_rebalance, calls)):
             rebalances, group = explanations.rebalances, group or key_of(asked) or ""
             refused = [_Attempt(call.asked, call.answer, _waits_for_rebalance(call)) for call in calls]
-            excused = merged([*disturbed, *rebalances.of(group)])
-            yield from self._too_long(refused, excused, silences, rebalances.limit_us(group))
+            tolerated = merged([*disturbed, *rebalances.of(group)])
+            yield from self._too_long(refused, tolerated, silences, rebalances.limit_us(group))
 
     def _attempt_of(self, call: Call) -> _Attempt:
         """A transaction may pause, but a healthy cluster commits it at once."""
@@ -217,9 +217,9 @@ class Failures(BaseChecker):
             return _Attempt(call.asked._replace(time_us=call.answer.end_us), call.answer, False, is_prompt=True)
         return _Attempt(call.asked, call.answer, self._has_failed(call), is_prompt(call))
 
-    def _count(self, attempts: Sequence[_Attempt], excused: Sequence[Span]) -> None:
+    def _count(self, attempts: Sequence[_Attempt], tolerated: Sequence[Span]) -> None:
         claim = self.claim_of(LASTING)
-        strict = [attempt for attempt in attempts if overlapping(attempt.span, excused) is None]
+        strict = [attempt for attempt in attempts if overlapping(attempt.span, tolerated) is None]
         self.compared(LASTING)
         claim.count(Count.ATTEMPTS, len(attempts))
         claim.count(Count.STRICT_ATTEMPTS, len(strict))
