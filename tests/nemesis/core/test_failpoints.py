@@ -21,8 +21,8 @@ _MODE_OF = {
     "zk_client": "zk",
     "migration": "migration",
 }
-#: Kafka properties whose names look like failpoints.
-_NO_POINTS = ("broker.id", "broker.rack", "transaction.version", "zookeeper.connect", "share.version")
+#: Kafka properties and a flaw's report, whose names look like failpoints.
+_NO_POINTS = ("broker.id", "broker.rack", "transaction.version", "zookeeper.connect", "share.version", "migration.md")
 SEEDS = range(60)
 
 
@@ -33,9 +33,11 @@ def passed() -> dict[str, set[str]]:
     for path in sorted(top.rglob("*.py")):
         mode = "kraft" if path.parent.name == "share" else _MODE_OF.get(path.relative_to(top).parts[0])
         for name in _NAME.findall(path.read_text(encoding="utf-8")):
+            if name in _NO_POINTS:
+                continue
             if name.startswith("migration."):  # ZooKeeper reaches one of them, at the claim of a KRaft controller
                 found[name] = {"migration"}
-            elif name not in _NO_POINTS:
+            else:
                 found.setdefault(name, set()).update((mode,) if mode else ("kraft", "zk"))
     return found
 
