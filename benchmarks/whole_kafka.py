@@ -4,7 +4,9 @@
 
 The first verdict and the replay are those of the schedule of KAFKA-20734. One default campaign with one job follows.
 The CPU time covers all processes: their start, the checkers, the reports, and the runs that are repeated in a fresh
-JVM. It needs Linux, JDK 25 and Maven. `benchmarks.kafka_mistakes` counts the planted mistakes that seeds find.
+JVM. The two installations run at the same time, so that both meet the same load of the machine.
+
+It needs Linux, JDK 25 and Maven. `benchmarks.kafka_mistakes` counts the planted mistakes that seeds find.
 """
 
 import argparse
@@ -15,7 +17,9 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Sequence
+from concurrent.futures import ProcessPoolExecutor
 from contextlib import suppress
+from itertools import repeat
 from pathlib import Path
 from typing import NamedTuple
 
@@ -67,6 +71,7 @@ def _measured(*words: str) -> Measured:
 
 
 def _costs(fencepost: Sequence[str], store: Path, options: argparse.Namespace) -> Costs:
+    ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # a process that outlives its parent counts too
     engine = ("--real-kafka", "--kafka-version", options.release)
     for name in ("first", "schedule"):  # the first fills the caches, so that no figure pays for that
         run = _measured(*fencepost, "run", *engine, "--schedule", _FLAW, "--store", str(store / name))
@@ -91,14 +96,16 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser.add_argument("--other", metavar="FENCEPOST", help="the command of another installation")
     parser.add_argument("--store", metavar="DIR", help="keeps the failures")
     options = parser.parse_args(arguments)
-    ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # a process that outlives its parent counts too
     installations = {**({"other": (options.other,)} if options.other else {}), "this": _OWN}
+    with (
+        tempfile.TemporaryDirectory(prefix="fencepost-benchmark-") as folder,
+        ProcessPoolExecutor(len(installations), max_tasks_per_child=1) as pool,
+    ):
+        stores = [Path(tempfile.mkdtemp(prefix=name, dir=options.store or folder)) for name in installations]
+        rows = list(pool.map(_costs, installations.values(), stores, repeat(options)))
     print(f"{'':<6}", *(f"{name:>18}" for name in Costs._fields))
-    rows = []
-    with tempfile.TemporaryDirectory(prefix="fencepost-benchmark-") as folder:
-        for name, words in installations.items():
-            rows.append(_costs(words, Path(tempfile.mkdtemp(prefix=name, dir=options.store or folder)), options))
-            print(f"{name:<6}", *(f"{figure:18.1f}" for figure in rows[-1]), flush=True)
+    for name, row in zip(installations, rows, strict=True):
+        print(f"{name:<6}", *(f"{figure:18.1f}" for figure in row))
     if options.other:
         print("ratio ", *(f"{own / other:18.2f}" if other else f"{'':18}" for other, own in zip(*rows, strict=True)))
 
