@@ -236,6 +236,8 @@ class Header(_TypedObject):
     optional_writes: bool = False
     #: No produce asks for a new producer, so a client that has written to a partition knows its leader.
     keeps_producers: bool = False
+    #: On whole Kafka, the size of the largest value that a produce sends, without the record's id.
+    largest_record_bytes: int | None = None
     #: The partitions to which a generated workload keeps writing. A hand-written one has none.
     loaded_partitions: Sequence[str] = ()
 

@@ -207,79 +207,74 @@ class BaseChecker(EventRouter):
         make the finding a loss by design.
         overdue: the time of the missed deadline, if not that of `event`. Stored runs name a slow finding by it.
         offsets: the records that a log lacks or has wrongly. Damage to other offsets does not cover the finding.
-        Returns the reason of a loss by design, or None for a violation.
-        Raises ValueError if the rule is not in `rules`.
+        Returns the reason of a loss by design, or None for a violation. Raises ValueError for a rule not in `rules`.
         """
-        checks = self.checks_of(rule)
+        self.checks_of(rule)
         if rule in self._left_out:
             return NOT_OBSERVED
         shown = (node, key) if decisive else (event.node if node is None else node, event.key if key is None else key)
-        if self.header.slow and cause.reason is None:
-            cause = self._stored_slowness(rule.name, overdue or event.time_us, *shown) or cause
+        cause = self._with_stored_slowness(cause, rule.name, overdue or event.time_us, *shown)
         events = (*sorted({*others, *cause.events} - {event.index}), event.index)
-        is_on_one_branch = is_on_one_branch or self.state.branches.spares(key or event.key, min(events))
-        claim = ClaimKind.REPLICATED_LOGS if self.is_local else self.claim_of(rule).kind
         blamed = (event.node if node is None else node, *details.nodes)
-        assumes += rule.assumes
-        servers = [one for one in (event.node, *blamed) if one is not None and one not in self.header.clients]
+        servers = [host for host in (event.node, *blamed) if host is not None and host not in self.header.clients]
         scene = Scene(servers, min(events), event.time_us, max(events))
         if self.state.policy.exemption(exemptions.suspended_rule(self.state, rule, servers), scene):
             self.withdraw(rule, SUSPENDED)
             return SUSPENDED
-        basis = basis_of(self.state, claim, (key or event.key, *details.keys), blamed) if assumes else Basis()
-        is_waived = rule.name in self.header.waived_rules and can_be_waived(rule, claim)
+        key, assumes = key or event.key, assumes + rule.assumes
+        claim = ClaimKind.REPLICATED_LOGS if self.is_local else self.claim_of(rule).kind
         finding = Finding(
             cause,
             assumes,
             events,
-            basis,
-            is_on_one_branch,
-            is_waived,
+            basis_of(self.state, claim, (key, *details.keys), blamed) if assumes else Basis(),
+            is_on_one_branch or self.state.branches.spares(key, min(events)),
+            rule.name in self.header.waived_rules and can_be_waived(rule, claim),
             rule=rule.name,
-            key=key or event.key,
+            key=key,
             is_about_recovery=claim == ClaimKind.RECOVERY,
         )
         decision = self.state.policy.decide(finding)
-        if decision.reason is None:
-            checks.violated += 1
-        else:
-            checks.tolerated[decision.reason.name] += 1
-        self._count_in_claims(rule, key or event.key, decision.reason)
-        kind = rule.name, decision.reason is None
-        self._kept[kind] = self._kept.get(kind, 0) + 1
-        is_listed = self._kept[kind] <= KEPT_PER_RULE
-        if not is_listed and decision.reason is not None:
-            return decision.reason
-        message = _sentences(decision.before, message, cause.explanation, decision.after)
-        if against is not None and against.index not in events:
-            events = (*sorted((*events[:-1], against.index)), event.index)
-        if decisive is not None:
-            # The final state is evidence. Any other event that only marks the time is about something else.
-            unrelated = () if isinstance(event, QuietEnd) else (event.index,)
-            events = (*(index for index in events if index not in (*unrelated, decisive.index)), decisive.index)
-        place = event.time_us, *shown
-        if decision.reason is None:
-            flaw = cause.explanation if cause.is_flaw else ""
-            (self.violations if is_listed else self._unlisted).append(
-                Violation(
+        is_listed = self._count_finding(rule, key, decision.reason)
+        if is_listed or decision.reason is None:
+            message = _sentences(decision.before, message, cause.explanation, decision.after)
+            place = _shown_events(events, event, against, decisive), event.time_us, *shown
+            if decision.reason is None:
+                flaw = cause.explanation if cause.is_flaw else ""
+                violation = Violation(
                     rule.name,
                     message,
-                    events,
                     *place,
-                    tuple(records),
+                    (*records,),
                     flaw,
                     details=details,
                     setting=cause.setting,
                     offsets=offsets,
                 )
-            )
-        else:
-            self.excused.append(LossByDesign(rule.name, decision.reason.name, message, events, *place, offsets))
+                (self.violations if is_listed else self._unlisted).append(violation)
+            else:
+                self.excused.append(LossByDesign(rule.name, decision.reason.name, message, *place, offsets))
         return decision.reason
 
-    def _stored_slowness(self, *finding: str | int | None) -> Cause | None:
-        """Return the cause of a finding that a stored run lists as only slow. New runs list none."""
-        return next((Cause(SLOW, words) for *name, words in self.header.slow if tuple(name) == finding), None)
+    def _count_finding(self, rule: Rule, key: str | None, reason: Reason | None) -> bool:
+        """Count a finding, and return whether it is among the first of its kind, which the result lists.
+
+        reason: why it is a loss by design; None for a violation.
+        """
+        checks = self.checks_of(rule)
+        if reason is None:
+            checks.violated += 1
+        else:
+            checks.tolerated[reason.name] += 1
+        self._count_in_claims(rule, key, reason)
+        kind = rule.name, reason is None
+        self._kept[kind] = self._kept.get(kind, 0) + 1
+        return self._kept[kind] <= KEPT_PER_RULE
+
+    def _with_stored_slowness(self, cause: Cause, *finding: str | int | None) -> Cause:
+        """Return a finding's cause, which is slowness if a stored run lists it as only slow. New runs list none."""
+        slow = (Cause(SLOW, words) for *name, words in self.header.slow if tuple(name) == finding)
+        return cause if cause.reason is not None else next(slow, cause)
 
     def overdue_at_end(self) -> int | None:
         """Return `overdue` for a finding about the end of the run."""
@@ -403,6 +398,19 @@ class BaseChecker(EventRouter):
         result = Result(self.name, self.violations, self.excused, self.notes, claims, is_applicable)
         result.unlisted, result.gap_subjects = self._unlisted, self._gap_subjects
         return result
+
+
+def _shown_events(
+    events: tuple[int, ...], event: Event, against: Event | None, decisive: Event | None
+) -> tuple[int, ...]:
+    """Return the indexes of the events that a finding shows. The last is the event that the finding points at."""
+    if against is not None and against.index not in events:
+        events = (*sorted((*events[:-1], against.index)), event.index)
+    if decisive is None:
+        return events
+    # The final state is evidence. Any other event that only marks the time is about something else.
+    unrelated = () if isinstance(event, QuietEnd) else (event.index,)
+    return (*(index for index in events if index not in (*unrelated, decisive.index)), decisive.index)
 
 
 def _sentences(*parts: str) -> str:

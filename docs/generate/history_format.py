@@ -60,6 +60,7 @@ _HEADER = """\
   `asked_acks` has their `acks` other than -1. `service_operations` counts the operations that were added.
 - `optional_writes`: a run may be valid although no produce succeeded.
 - `keeps_producers`: no produce asks for a new producer, which would first look up the leader.
+- `largest_record_bytes`: on whole Kafka, the largest value that a produce sends. Without it, any may be too large.
 - `asked`, `beyond`: the kinds with that [flag](schedules.md#faults), if any.
 - `gaps`: on real clusters, what went wrong with the run itself; any entry prevents VALID, as do
   `simulated_violations` and `expects_failure`. With an entry in `doubts`, not even the violations count.

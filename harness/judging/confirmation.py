@@ -1,4 +1,7 @@
-"""Looks for a seed with which whole Kafka shows a simulated failure. Each times threads and packets anew."""
+"""Looks for a seed with which whole Kafka shows a simulated failure, or a patch's effect.
+
+Each seed times threads and packets anew, so a race that one seed misses can show with the next.
+"""
 
 from dataclasses import replace
 from itertools import product
@@ -6,6 +9,9 @@ from itertools import product
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.engines.kafka.following import agreement, is_same_harm
+from fencepost.harness.judging.run import Triage, run_with_triage
+from fencepost.harness.judging.variants import timings_of
+from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.spec.run_spec import RunSpec
@@ -38,3 +44,19 @@ def with_best_seed(spec: RunSpec, watch: ProgressListener) -> tuple[RunSpec, Eng
     tried = f"{count(seed - spec.seed + 1, 'seed')} tried from {spec.seed} on; this is seed {best.seed}"
     tried += "" if best.faults == spec.faults else ", with each fault at its time and node in the simulation"
     return best, best_run, [] if attempt == spec else [tried]
+
+
+def with_differing_seed(first: RunResult, watch: ProgressListener) -> RunResult:
+    """Return the result of the first timing in which a patch that has run makes a difference, or else `first`."""
+    if not _only_lacks_difference(first):
+        return first
+    results = (run_with_triage(spec, Triage(), watch=watch) for spec in timings_of(first.spec)[1:])
+    return next(
+        (result for result in results if result.header.different_decisions or result.verdict == "invalid"), first
+    )
+
+
+def _only_lacks_difference(result: RunResult) -> bool:
+    header = result.header
+    has_run = header.changed_lines is not None and bool(header.changed_lines) and all(header.changed_lines.values())
+    return result.verdict == "unknown" and bool(header.must_differ) and header.different_decisions == 0 and has_run

@@ -53,6 +53,17 @@ _OF_SETTINGS = {
     "OFFSET_METADATA_TOO_LARGE": "offset.metadata.max.bytes",
     "UNSUPPORTED_FOR_MESSAGE_FORMAT": "message.format.version",
 }
+#: A write whose records have keys and are small gets each of these errors only if the run has such a setting.
+_OF_SIZES = ("message.max.bytes", "max.message.bytes", "max.request.size", "buffer.memory", "batch.size")
+_OF_WRITES: dict[str, tuple[str, ...]] = {
+    "MESSAGE_TOO_LARGE": _OF_SIZES,
+    "RECORD_TOO_LARGE": _OF_SIZES,
+    "RECORD_LIST_TOO_LARGE": ("segment.bytes",),
+    "INVALID_TIMESTAMP": ("timestamp.difference.max.ms", "timestamp.before.max.ms", "timestamp.after.max.ms"),
+    "INVALID_RECORD": ("message.format.version",),
+}
+#: Kafka's default limits are at least 1 MiB. The rest is left for the key, the headers and a codec's overhead.
+_SMALL_BYTES = 1_000_000
 #: No client of Kafka throws these on purpose.
 _OF_BUGS = (
     *("NullPointerException", "ClassCastException", "ArithmeticException", "NoSuchElementException"),
@@ -115,16 +126,28 @@ def is_of_java(request: FailedRequest) -> bool:
     error = request.error
     if not request.header.is_tapped or error in _OF_BUGS:
         return False
-    if error in _OF_SETTINGS and any(name.endswith(_OF_SETTINGS[error]) for name in _setting_names(request)):
+    if error in _OF_WRITES and _is_small_write(request):
+        return _has_setting(request, _OF_WRITES[error])
+    if error in _OF_SETTINGS and _has_setting(request, _OF_SETTINGS[error]):
         return True
     is_listed = error in FACT_OF or refusal_for(request) is not None
     return not is_listed and (error in _OF_JAVA or is_refusal(error) or not error.isupper())
 
 
+def _is_small_write(request: FailedRequest) -> bool:
+    largest_bytes = request.header.largest_record_bytes
+    return isinstance(request.invocation, ev.Produce) and largest_bytes is not None and largest_bytes <= _SMALL_BYTES
+
+
+def _has_setting(request: FailedRequest, endings: str | tuple[str, ...]) -> bool:
+    return any(name.endswith(endings) for name in _setting_names(request))
+
+
 def _setting_names(request: FailedRequest) -> Iterator[str]:
-    """Yield the settings that the servers' files, or the requests so far, have named."""
+    """Yield the settings that the files of the servers and producers, or the requests so far, have named."""
     timeline = request.state.timeline
     yield from request.header.properties
+    yield from request.header.producer_properties
     yield from (name for file in timeline.all(ev.NodeConfigured) for name in file.properties)
     yield from (name for creation in timeline.all(ev.CreateTopic) for name in creation.configs or ())
     yield from (change.name for change in timeline.all(ev.SettingChange))

@@ -9,9 +9,10 @@ the client, the brokers that can have answered, the controllers or a majority, a
 That is not so in the middle of a migration. With simulated processing times, only the errors that state a fact are
 checked. Each error that is excused counts as not checked.
 
-*NoFalseRefusal.* On whole Kafka, a refusal that can follow from a setting or the release, such as MESSAGE_TOO_LARGE, is
-not checked. Nor is an exception without an error code, unless it shows a bug, as a NullPointerException does. A denial
-is compared with the ACLs if its request names one resource of that type, and is not a poll.
+*NoFalseRefusal.* On whole Kafka, a refusal that can follow from the release or from a setting of the run is not
+checked. For example, MESSAGE_TOO_LARGE is a violation unless the run sets a limit of size, or sends 1 MB at once.
+An exception without an error code is checked only if it shows a bug, as a NullPointerException does. A denial is
+compared with the ACLs if its request names one resource of that type, and is not a poll.
 
 *NoFalseRefusal.* A sequence may be out of order only if a write of that client has failed, or a leader has lacked one
 of its records. It is a loss by design if a later batch overtook the refused one at a leader without state for the

@@ -203,6 +203,7 @@ def _header_of_clients(setup: VirtualSetup) -> Header:
     written = workload_in_header(operations)
     header.asked_operations, header.optional_writes = written.asked_operations, written.optional_writes
     header.keeps_producers = written.keeps_producers
+    header.largest_record_bytes = max((size for operation in operations for size in operation.sizes or ()), default=0)
     return header
 
 

@@ -74,15 +74,21 @@ def run_once(options: SimulationOptions) -> int:
         with interruptible(), ProgressDisplay() as watch:
             spec, made, notes = with_best_seed(run_options.spec, watch)
         run_options = run_options._replace(spec=spec, search_notes=tuple(notes))
-    return run_and_print(run_options, options, options.kafka_coverage, made)
+    is_timed_freely = options.seed is None and run_options.spec.abilities.has_real_servers
+    return run_and_print(run_options, options, options.kafka_coverage, made, may_change_seed=is_timed_freely)
 
 
 def run_and_print(
-    run_options: RunOptions, options: VerdictOptions, coverage_folder: Path | None = None, made: EngineRun | None = None
+    run_options: RunOptions,
+    options: VerdictOptions,
+    coverage_folder: Path | None = None,
+    made: EngineRun | None = None,
+    may_change_seed: bool = False,
 ) -> int:
     """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run.
 
     made: the spec's run, if a search has made it already.
+    may_change_seed: the user has named no seed, so a patch that makes no difference is tried in other timings.
     """
     from fencepost.harness.cli.commands.common.kafka_coverage import write_coverage
     from fencepost.harness.engines.choice import engine_of
@@ -103,7 +109,11 @@ def run_and_print(
     check_store(options.store)
     remove_junit(options.junit)
     started = time.monotonic()
-    result, is_announced = _explained_run(spec, made, announces=not options.as_json)
+    result, is_announced = _explained_run(spec, made, may_change_seed, announces=not options.as_json)
+    if result.spec.seed != spec.seed:
+        note = f"the patch made no difference with seed {spec.seed}; this is seed {result.spec.seed}"
+        spec = result.spec
+        run_options = run_options._replace(spec=spec, search_notes=(*run_options.search_notes, note))
     report = run_report.report_of(result, not_modelled)
     effects = fault_effects(result.header, result.events, result.spec.duration_us)
     try:
@@ -148,9 +158,12 @@ def run_and_print(
     return EXIT_CRASH if has_crashed and report.verdict != "invalid" else EXIT_CODES[report.verdict]
 
 
-def _explained_run(spec: RunSpec, made: EngineRun | None, announces: bool) -> tuple[RunResult, bool]:
+def _explained_run(
+    spec: RunSpec, made: EngineRun | None, may_change_seed: bool, announces: bool
+) -> tuple[RunResult, bool]:
     """Judge the spec's run, and explain a failure. Return the result, and whether its headline was printed first."""
     from fencepost.harness.judging import run as runs
+    from fencepost.harness.judging.confirmation import with_differing_seed
     from fencepost.harness.judging.explanation import explain
     from fencepost.harness.results.runs.run_report import bare_report
     from fencepost.harness.results.terminal import output
@@ -163,6 +176,8 @@ def _explained_run(spec: RunSpec, made: EngineRun | None, announces: bool) -> tu
                 result = runs.run_with_triage(spec, runs.Triage(), watch=watch)
             else:
                 result = runs.judge(made, watch=watch, triage=runs.Triage())
+            if may_change_seed:
+                result = with_differing_seed(result, watch)
             click.get_current_context().with_resource(ignoring_breakpoints())  # the explanation repeats the run
         # No experiment changes the verdict.
         if is_announced := announces and result.verdict == "invalid":

@@ -270,8 +270,9 @@ def test_a_late_response_to_a_creation_does_not_describe_the_next_topic_of_that_
     assert broken_rules(history.header, history.events, FalseRefusals) == rules
 
 
-def on_whole_kafka(properties: dict[str, str] | None = None) -> ServedHistory:
-    history = ServedHistory(target="kafka", virtual_time=True, scheduled_operations=0, properties=properties or {})
+def on_whole_kafka(properties: dict[str, str] | None = None, **header: object) -> ServedHistory:
+    header |= {"target": "kafka", "virtual_time": True, "scheduled_operations": 0}
+    history = ServedHistory(properties=properties or {}, **header)
     history.observe("controller-claimed", 1, {}, controller_epoch=1)
     return history
 
@@ -289,6 +290,26 @@ def on_whole_kafka(properties: dict[str, str] | None = None) -> ServedHistory:
 )
 def test_whole_kafka_may_refuse_only_for_a_cause_that_its_history_cannot_show(error: str, expected: list[str]) -> None:
     assert on_whole_kafka().at(20).fails(error).broken(FalseRefusals) == expected
+
+
+@pytest.mark.parametrize(
+    ("error", "largest_bytes", "setting", "expected"),
+    [
+        ("MESSAGE_TOO_LARGE", 1_000_000, "log.segment.bytes", ["NoFalseRefusal"]),
+        ("MESSAGE_TOO_LARGE", 1_000_001, "log.segment.bytes", []),
+        ("MESSAGE_TOO_LARGE", 0, "message.max.bytes", []),
+        ("RECORD_LIST_TOO_LARGE", 0, "message.max.bytes", ["NoFalseRefusal"]),
+        ("RECORD_LIST_TOO_LARGE", 0, "log.segment.bytes", []),
+        ("INVALID_RECORD", 0, "message.max.bytes", ["NoFalseRefusal"]),
+        ("INVALID_TIMESTAMP", 0, "message.max.bytes", ["NoFalseRefusal"]),
+        ("INVALID_TIMESTAMP", 0, "log.message.timestamp.before.max.ms", []),
+    ],
+)
+def test_whole_kafka_refuses_a_small_write_only_for_a_setting(
+    error: str, largest_bytes: int, setting: str, expected: list[str]
+) -> None:
+    history = on_whole_kafka({setting: "100"}, largest_record_bytes=largest_bytes)
+    assert history.at(20).fails(error).broken(FalseRefusals) == expected
 
 
 @pytest.mark.parametrize(
