@@ -297,7 +297,7 @@ BUGS: tuple[KnownBug, ...] = (
         "AclAuthorizer.updateResourceAcls in 3.9; no pull request found, JIRA was not searched",
         (),
         (),
-        releases=Affected(first="0.9", seen=("3.9.1",), caveat="only in virtual time"),
+        releases=Affected(first="0.9", seen=("3.9.1",), caveat="only in virtual time; no command repeats it"),
         condition=Condition.ACLS,
         harm="a broker does not enforce an acknowledged ACL that was retried after a crash",
         workaround="change another ACL of that resource, or restart the brokers",

@@ -7,6 +7,7 @@ import pytest
 from suite.command_line import Command, in_process
 
 from fencepost.harness.cli.commands.runs import run
+from fencepost.harness.judging import confirmation
 from fencepost.harness.options.planning import RunOptions
 from fencepost.harness.spec.as_released import exact_release
 from fencepost.harness.spec.run_spec import RunSpec
@@ -26,7 +27,7 @@ def planned(monkeypatch: pytest.MonkeyPatch) -> list[RunSpec]:
     """The specs that the command would have run."""
     specs: list[RunSpec] = []
 
-    def keep(options: RunOptions, *_: object) -> int:
+    def keep(options: RunOptions, *_: object, **__: object) -> int:
         specs.append(options.spec)
         return 1
 
@@ -56,11 +57,20 @@ def test_replay_plans_the_steps_and_their_control_on_whole_kafka(
     assert steps.faults != control.faults
 
 
+def test_whole_kafka_follows_the_models_schedule_of_a_flaw_without_steps(
+    fencepost: Command, planned: list[RunSpec], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(confirmation, "with_best_seed", lambda spec, _: (spec, None, []))
+    assert fencepost("bugs", "replay", "KAFKA-20734", "--real-kafka")[0] == 1
+    (spec,) = planned
+    assert (spec.abilities.has_real_servers, spec.followed is not None) == (True, True)
+
+
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        ("KAFKA-7128 --real-kafka", "fencepost run --real-kafka --schedule KAFKA-7128"),
-        ("GROUP-KEPT-CACHE --real-kafka", "no steps for whole Kafka"),
+        ("KAFKA-20734 --real-kafka --without", "to run the model's control"),
+        ("GROUP-KEPT-CACHE --real-kafka", "no failing run is known"),
         ("REFUSED-SNAPSHOT --without", "no control run"),
         ("GAP-AFTER-ROLL --kafka-code 4.4.0", "leave it out"),
     ],

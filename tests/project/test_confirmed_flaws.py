@@ -17,6 +17,11 @@ _CONFIRMED = _PAGE.partition("\n## Reproduced on real brokers\n")[2].partition("
 _FLAWS = dict(section.split("\n", 1) for section in _CONFIRMED.split("\n### ")[1:]) | commands(_PAGE)
 _REAL_RUNS = ROOT / "tests/harness/tools/real_time/kafka/managed/test_target.py"
 _OF_CATALOGUE = ROOT / "tests/harness/engines/kafka/test_catalogue.py"
+_TESTS_OF_FLAWS = (ROOT / "docs/development/conformance.md").read_text().partition("\n## Tests of flaws\n")[2]
+_SECTIONS = [
+    *("Summary", "Affected versions", "Steps", "Code path", "Reproduction"),
+    *("Workaround", "Possible fix", "Earlier reports"),
+]
 #: The flaws that real servers have shown, and for which the page has no command -> the reason.
 WITHOUT_COMMAND = {
     "KAFKA-14397": "a flaw of the Java client, outside the table; no schedule was written",
@@ -28,34 +33,31 @@ WITHOUT_COMMAND = {
     **dict.fromkeys(
         ("REVOKED-AFTER-LEAVING", "TXN-LOAD-WITHOUT-LOG"), "a generated run has met it; it has no schedule"
     ),
+    "ZK-UNANNOUNCED-ACL": "only a conformance test shows it",
     "ZOOKEEPER-3911": "the guide to real servers has its schedule, which not every run hits",
     "ZOOKEEPER-4882": "the guide to real servers has its command",
 }
 
 
 def is_run_on_real_brokers(command: str) -> bool:
-    """Return whether the command names a conformance test, or a schedule or reproduction that one runs."""
+    """Return whether the command names a schedule or reproduction that a conformance test runs."""
     words = shlex.split(command)
-    if words[0] == "pytest":
-        return "pytest.mark.conformance" in (ROOT / words[1]).read_text()
-    if words[1] == "bugs" or words[-1] == "ID":  # the test of those rows checks their flaws
-        return "ID" in words
+    if words[1] == "bugs":  # the test of the rows with ID checks their flaws
+        return "ID" in words or f'"{words[3]}": ' in _OF_CATALOGUE.read_text()
     name = next(words[place + 1] for place, word in enumerate(words) if word in ("--schedule", "--flaw"))
-    if "--real-kafka" in words:
-        return f'"{name}": ' in _OF_CATALOGUE.read_text()
     return any(
         form in _REAL_RUNS.read_text() for form in (f'"{name}": ', f'"--schedule={name}"', f'"--flaw", "{name}"')
     )
 
 
 def test_the_page_lists_confirmed_flaws() -> None:
-    assert {"LATE-REGISTRATION", "MIG-QUOTA-REMOVAL"} < _FLAWS.keys()
+    assert {"KAFKA-9199", "LATE-CONTROL-REQUEST"} < _FLAWS.keys()
 
 
-@pytest.mark.parametrize("flaw", _FLAWS)
+@pytest.mark.parametrize("flaw", [flaw for flaw, text in _FLAWS.items() if "No command runs" not in text])
 def test_a_confirmed_flaw_has_a_command(flaw: str) -> None:
     shown = re.findall(
-        r"^ *((?:pytest|fencepost real kafka|fencepost run --real-kafka|fencepost bugs replay) .*)",
+        r"^ *((?:fencepost real kafka|fencepost bugs replay) .*)",
         _FLAWS[flaw],
         re.MULTILINE,
     )
@@ -74,8 +76,26 @@ def test_a_command_that_selects_a_flaw_by_its_id_finds_it_in_its_tests() -> None
     rows = {flaws: command for flaws, command in commands(_PAGE).items() if "ID" in command.split()}
     assert rows
     for flaws, command in rows.items():
-        runnable = FLAW_STEPS if " bugs replay " in command else all_bugs()
-        assert [flaw for flaw in flaws.split(", ") if flaw not in runnable or f'"{flaw}"' not in tests] == []
+        if "--real-kafka" in command:
+            assert [flaw for flaw in flaws.split(", ") if f'"{flaw}"' not in tests] == []
+            assert set(flaws.split(", ")) <= {*FLAW_STEPS, *all_bugs()}
+        else:
+            assert [flaw for flaw in flaws.split(", ") if flaw not in all_bugs() or flaw not in _TESTS_OF_FLAWS] == []
+
+
+@pytest.mark.parametrize("test", re.findall(r"\| `(tests/\S+\.py)", _TESTS_OF_FLAWS))
+def test_each_listed_test_of_a_flaw_is_a_conformance_test(test: str) -> None:
+    assert "pytest.mark.conformance" in (ROOT / test).read_text()
+
+
+@pytest.mark.parametrize("page", sorted(page.name for page in PAGE.parent.glob("*.md")))
+def test_a_bug_report_has_the_usual_sections_and_no_path_of_a_test(page: str) -> None:
+    text = (PAGE.parent / page).read_text()
+    assert "tests/" not in text
+    if text.startswith("# Bug report"):
+        headings = re.findall(r"^## (.*)", text, re.MULTILINE)
+        assert headings == [heading for heading in _SECTIONS if heading in headings]
+        assert headings[:3] == _SECTIONS[:3]
 
 
 def test_a_confirmed_flaw_has_one_description() -> None:
@@ -91,7 +111,7 @@ def test_the_table_says_which_flaws_have_no_command(bug: KnownBug) -> None:
         if link.endswith(".md"):
             report = (PAGE.parent / link).read_text()
             has_command = "No command runs" not in report
-            assert not has_command or re.search(r"pytest |fencepost real kafka |fencepost .*--real-kafka", report)
+            assert not has_command or re.search(r"fencepost (real kafka|bugs replay|.*--real-kafka)", report)
         else:
             has_command = any(bug.bug_id in heading for heading in _FLAWS)
         assert has_command != ("no command" in bug.releases.caveat)

@@ -52,7 +52,7 @@ def planned(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
     monkeypatch.setattr(command, "class_path_for", lambda *_: "/libs/kafka_2.13-4.4.0.jar")
     monkeypatch.setattr("fencepost.harness.java.class_paths.release_of", lambda _: "4.4.0")
     monkeypatch.setattr(command, "run_and_report", lambda _target, _options, asked: runs.requests.append(asked) or 0)
-    monkeypatch.setattr(run, "run_and_print", lambda plan, *_: runs.specs.append(plan.spec) or 0)
+    monkeypatch.setattr(run, "run_and_print", lambda plan, *_, **__: runs.specs.append(plan.spec) or 0)
     monkeypatch.setattr(confirmation, "with_best_seed", lambda spec, _: (spec, None, []))
     return runs
 

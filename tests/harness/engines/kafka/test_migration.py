@@ -7,7 +7,6 @@ from typing import Any
 
 import pytest
 from suite.command_line import Command, in_process
-from suite.documents import DOCS
 from suite.prerequisites import providing
 
 from fencepost.harness.engines.kafka import jvms
@@ -106,7 +105,7 @@ def test_a_rollback_must_raise_the_controller_epoch(
     """The operator of whole Kafka takes that step. Here it follows Kafka's manual from before KAFKA-20488."""
     monkeypatch.setattr(determinism, "_needs_fresh_jvm", lambda *_: False)
     monkeypatch.setattr(QuorumRemoval, "must_compare_epochs", lambda _: is_control)
-    report = run(fencepost, (DOCS / "findings" / "roll-back-epoch.json").read_text())
+    report = run(fencepost, Path(__file__).with_name("roll-back-epoch.json").read_text())
     assert report["verdict"] == ("valid" if is_control else "invalid")
     assert flaws_behind(report, "IsrEventuallyConverges") == (set() if is_control else {"ROLL-BACK-EPOCH"})
     logs = "".join(path.read_text() for path in Path(report["run_directory"], "logs").glob("[12].log"))

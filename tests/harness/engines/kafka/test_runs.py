@@ -360,7 +360,9 @@ def test_a_late_marker_ends_the_next_transaction(
 ) -> None:
     settings = (f"transaction.version={version}", "request.timeout.ms=500")
     options = ("--seed", "1", *(f"--broker-property={one}" for one in settings))
-    report, _ = run(fencepost, *release("4.4.0"), "--schedule", str(DOCS / "findings" / "late-marker.json"), *options)
+    report, _ = run(
+        fencepost, *release("4.4.0"), "--schedule", str(Path(__file__).with_name("late-marker.json")), *options
+    )
     assert (report["verdict"], {flaw["id"] for one in report["violations"] for flaw in one["flaws"]}) == (
         verdict,
         flaws,
