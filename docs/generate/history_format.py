@@ -31,7 +31,7 @@ _HEADER = """\
 - `timing`: its timeouts in microseconds.
 - `times_divided_by`: the factor by which the times in `properties` and `timing` were shortened.
 - `consumer_config`: the properties of consumers before Kafka 0.9.
-- `producer_properties`: `acks`, if configured.
+- `producer_properties`: `acks` and the given settings, if configured.
 - `transactions`: true if clients use them.
 - `plugins`: the `file`, `digest` and `changes` of each plugin. `calls_of_changes` counts the calls of their methods,
   and `different_answers` those that differed from Kafka. `history_changed_by` has the other changes that made a

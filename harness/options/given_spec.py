@@ -24,8 +24,9 @@ from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.fault_times import long_enough
 from fencepost.harness.spec.generators.own_workload import with_own_operations
 from fencepost.harness.spec.generators.procedure_faults import kinds_around_steps
-from fencepost.harness.spec.given_settings import following_settings
+from fencepost.harness.spec.given_settings import following_settings, left_to_producers
 from fencepost.harness.spec.reading import spec_from_data
+from fencepost.harness.spec.renumbered_nodes import renumbered_nodes
 from fencepost.harness.spec.run_spec import TESTED_PROGRAM, RunSpec
 from fencepost.harness.spec.schedules.schedule_file import (
     GivenSchedule,
@@ -154,6 +155,9 @@ def _spec(
     if mode != "kraft":
         brokers.set_aside(TIERED_BROKERS)
         configuration.topics.set_aside(TIERED_TOPIC)
+    files = configuration.cluster
+    renumbered = renumbered_nodes(files.given_broker_ids, files.given_controller_ids, shape)
+    faults = schedule.with_run_ids(renumbered).stored if schedule is not None else None
     spec = RunSpec(
         seed=seed,
         mode=mode,
@@ -165,7 +169,7 @@ def _spec(
         consumer_config=configuration.old_consumers.modelled,
         bugs=tuple(dict.fromkeys(bug for bug in options.bugs if bug != NO_BUG)),
         excuses=not options.no_excuses,
-        faults=schedule.stored if schedule is not None else [] if options.faults == NO_FAULTS else None,
+        faults=[] if options.faults == NO_FAULTS else faults,
         zookeeper_properties=configuration.ensemble.modelled,
         draw_from=ALL if options.faults == NO_FAULTS else options.faults,
         producer_properties=producers.modelled,
@@ -173,6 +177,7 @@ def _spec(
         sources={name: given.origins[name] for given in (producers, brokers) for name in given.modelled},
         draws_cluster=schedule is None and not describes_cluster(options),
         workload_kind=options.workload_kind,
+        renumbered_nodes=renumbered,
     )
     if configuration.described is not None:
         _check_static_quorum(spec, configuration.described)
@@ -250,12 +255,12 @@ def _with_simulation(
 ) -> tuple[RunSpec, list[str]]:
     """Return the spec on the cluster that its schedule was written for, with a note where the options ask for another.
 
-    A generated workload moves partitions and leaders itself, so it would undo what the first faults prepare.
+    A generated workload moves partitions and leaders itself, so it would undo what the first faults prepare. So only
+    --workload replaces that of the simulation. A scenario gives way to the user's producers and timeouts.
     """
-    has_clients = bool(spec.producer_properties or spec.consumer_properties or spec.consumer_config)
-    is_generated = bool(spec.workload_kind) or (has_clients and not _has_users_workload(schedule))
-    others = ["workload"] if is_generated else []
-    if (simulation.properties or simulation.zookeeper_properties) and (options.has_own_cluster or options.profile):
+    others = ["workload"] if spec.workload_kind else []
+    has_other_timeouts = schedule.is_example and (options.has_own_cluster or options.profile)
+    if (simulation.properties or simulation.zookeeper_properties) and has_other_timeouts:
         others.append("set of timeouts")
     else:
         sources = dict.fromkeys(simulation.properties, OF_SCHEDULE) | spec.sources
@@ -263,26 +268,25 @@ def _with_simulation(
         spec = replace(spec, zookeeper_properties=simulation.zookeeper_properties | spec.zookeeper_properties)
     if simulation.brokers and not options.brokers and not options.has_own_cluster:
         spec = replace(spec, shape=replace(spec.shape, brokers=simulation.brokers))
-    run = simulation.run | ({"workload": None} if is_generated else {})
+    workload = None if spec.workload_kind else simulation.run.get("workload")
+    run = simulation.run | {"workload": left_to_producers(workload, spec) if schedule.is_example else workload}
     notes = [f"the schedule was written for another {other}, so its faults may miss their moment" for other in others]
     return with_own_workload(spec, run, schedule.source, options.duration), notes
-
-
-def _has_users_workload(schedule: GivenSchedule) -> bool:
-    return not schedule.is_example and "workload" in own_fields(schedule.data)
 
 
 def with_users_settings(spec: RunSpec, schedule: GivenSchedule | None) -> RunSpec:
     """Give a schedule's operations the user's settings. Raises InputError for a contradiction.
 
-    The topics of a `simulation` also get the user's replicas, as in a generated workload.
+    The topics of a scenario's `simulation` also get the user's replicas, as in a generated workload.
     """
     if schedule is None or spec.workload is None or is_spec(schedule.data):
         return spec
-    if _has_users_workload(schedule):
+    simulation = own_simulation(schedule.data, schedule.source)
+    is_written = "workload" in own_fields(schedule.data if simulation is None else simulation.run)
+    if is_written and not schedule.is_example:
         operations = following_settings(list(spec.operations), spec, schedule.source)
         return spec if tuple(operations) == spec.operations else spec.with_operations(operations)
-    if own_simulation(schedule.data, schedule.source) is None:
+    if simulation is None:
         return spec
     replicas = config_of(spec).kafka.default_replication_factor
     return spec.with_operations(

@@ -51,6 +51,7 @@ def with_typed_options(
         plugins=tuple(one for one in stored.plugins if not (one.changes and NO_BUG in options.bugs)),
         excuses=stored.excuses and given.excuses,
         faults=given.faults,
+        renumbered_nodes=given.renumbered_nodes if has_own_brokers else stored.renumbered_nodes,
     )
     spec = _with_settings(spec, stored, given, options).with_release(options.kafka_version)
     if spec.release != stored.release if spec.mode == stored.mode else options.kafka_version:

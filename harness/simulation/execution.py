@@ -67,6 +67,8 @@ from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY, EffectiveConfig
+from fencepost.model.configuration.known import client_fields
+from fencepost.model.configuration.modelled import field_text
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.placement import Placement
 from fencepost.model.migration.mixed_cluster import MixedCluster
@@ -461,7 +463,7 @@ class Execution:
             topic_config=spec.topic_config,
             zookeeper_properties=config.zookeeper_properties if spec.mode in ON_ZOOKEEPER else {},
             consumer_config=config.consumer_properties,
-            producer_properties={"acks": config.producer.acks} if given_producer_properties(spec) else {},
+            producer_properties=_given_to_producers(spec, config),
             excuses=spec.excuses,
             recovery_us=self._recovery_us,
             times_divided_by=SHORTENED_BY if spec.profile == SHORTENED else 1,
@@ -496,3 +498,10 @@ class Execution:
         if spec.user_rules:
             header.user_rules = [rule.to_data() for rule in spec.user_rules]
         return header
+
+
+def _given_to_producers(spec: RunSpec, config: EffectiveConfig) -> dict[str, str]:
+    """Return the values with which the producers start, of the settings that the user has given, and of acks."""
+    given = given_producer_properties(spec)
+    fields = {name: client_fields()[name] for name in ("acks", *given)} if given else {}
+    return {name: field_text(item, getattr(config.producer, item.name)) for name, item in fields.items()}

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import GENERATED
+from fencepost.harness.spec.renumbered_nodes import operation_with_run_ids
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import duration
@@ -71,13 +72,24 @@ def with_producer_fields(written: Any, spec: RunSpec) -> Any:
     ]
 
 
+def left_to_producers(written: Any, spec: RunSpec) -> Any:
+    """Return a scenario's operations without the fields that the user's producers decide, if the user has given any."""
+    if not spec.producer_properties or not isinstance(written, list):
+        return written
+    return [_without_producer_fields(operation) if _is_produce(operation) else operation for operation in written]
+
+
+def _without_producer_fields(write: Mapping[str, Any]) -> _Fields:
+    return {name: value for name, value in write.items() if name not in OF_PRODUCER}
+
+
 def without_producer_fields(spec: RunSpec) -> list[_Fields] | None:
     """Return the spec's workload without what `with_producer_fields` gives back, so that it follows edited settings."""
     if spec.workload is None or not spec.producer_properties:
         return spec.workload
     configured = _configured(spec)
     return [
-        {name: value for name, value in operation.items() if name not in OF_PRODUCER}
+        _without_producer_fields(operation)
         if _is_produce(operation) and {name: operation[name] for name in OF_PRODUCER if name in operation} == configured
         else operation
         for operation in spec.workload
@@ -85,7 +97,7 @@ def without_producer_fields(spec: RunSpec) -> list[_Fields] | None:
 
 
 def following_settings(operations: list[Op], spec: RunSpec, where: str) -> list[Op]:
-    """Return written operations whose new topics have the spec's topic settings too.
+    """Return written operations with the run's ids of nodes, and whose new topics have the spec's topic settings too.
 
     Raises InputError if a produce contradicts a given setting, or if no consumer or topic would have one.
     """
@@ -93,6 +105,7 @@ def following_settings(operations: list[Op], spec: RunSpec, where: str) -> list[
         if conflict := next(conflicts(operations, spec), None):
             setting, own = conflict
             raise InputError(f"{where}: {own} contradicts {setting}; take one of them out")
+    operations = [operation_with_run_ids(operation, spec.renumbered_nodes) for operation in operations]
     return [
         operation | Op(configs={**spec.topic_config, **operation.configs})
         if operation.f == "create-topic" and spec.topic_config

@@ -13,6 +13,7 @@ from fencepost.harness.java.kafka_code.choice import KafkaCode
 from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.plugins.plugin import Plugin
 from fencepost.harness.spec.procedures.reading import stored_procedure
+from fencepost.harness.spec.renumbered_nodes import RenumberedNode
 from fencepost.harness.spec.run_spec import ON_ZOOKEEPER, VERSION, RunSpec
 from fencepost.harness.spec.shape_checks import RACK_FIELDS
 from fencepost.harness.spec.validation import check_spec, in_stored_form
@@ -96,6 +97,9 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
         further=FurtherSettings.from_data(reader.take("further_settings", OBJECT, {}), where),
         expects_failure=reader.take("expects_failure", BOOLEAN, False),
         has_program=reader.take("has_program", BOOLEAN, False),
+        renumbered_nodes=tuple(
+            RenumberedNode.from_data(node, where) for node in reader.take("renumbered_nodes", LIST, [])
+        ),
     )
     failure_in_data(reader.take(FAILURE, OBJECT, None), where)  # it is no input of the run
     reader.finish()

@@ -20,6 +20,7 @@ from fencepost.harness.spec.operations.reading import read_operations
 from fencepost.harness.spec.plugins.faults import with_prefixes
 from fencepost.harness.spec.plugins.parts import RunInfo
 from fencepost.harness.spec.plugins.plugin import Plugin, load_plugins, plugin_options, with_given
+from fencepost.harness.spec.renumbered_nodes import RenumberedNode
 from fencepost.harness.spec.shape_checks import RACK_FIELDS
 from fencepost.harness.spec.stored_list import StoredList
 from fencepost.harness.spec.whole_kafka import Followed, Inspection, WholeKafka
@@ -47,7 +48,7 @@ from fencepost.nemesis.generators.selection import ALL
 from fencepost.nemesis.schedule.reading import parse_fault
 
 #: Version 2 adds `whole_kafka`, `further_settings`, `expects_failure` and `has_program`. A spec without them has 1.
-#: Version 3 adds `failure`, which only the file of a failed run has.
+#: Version 3 adds `renumbered_nodes`, and `failure`, which only the file of a failed run has.
 VERSION = 3
 #: Why a command cannot take a spec that `has_program`.
 TESTED_PROGRAM = (
@@ -107,6 +108,7 @@ class RunSpec:
     further: the user's settings beside those that the model has.
     expects_failure: the schedule has failed on another engine or model, so a run without a violation is UNKNOWN.
     has_program: the clients are a user's program, which the spec does not have.
+    renumbered_nodes: the nodes that have another id in the user's files. `faults` and `workload` have the run's ids.
     """
 
     seed: int
@@ -144,6 +146,7 @@ class RunSpec:
     further: FurtherSettings = field(default_factory=FurtherSettings)
     expects_failure: bool = False
     has_program: bool = False
+    renumbered_nodes: tuple[RenumberedNode, ...] = ()
 
     def __post_init__(self) -> None:
         if self.plugins:
@@ -277,8 +280,10 @@ class RunSpec:
             "has_program": self.has_program,
         }
         own |= {name: value for name, value in added.items() if value}
+        if self.renumbered_nodes:
+            own["renumbered_nodes"] = [node._asdict() for node in self.renumbered_nodes]
         return {
-            "version": 2 if any(added.values()) else 1,
+            "version": VERSION if self.renumbered_nodes else 2 if any(added.values()) else 1,
             "mode": self.mode,
             "seed": self.seed,
             "profile": self.profile,

@@ -16,12 +16,11 @@ from fencepost.histories.workload import Op
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import GROUP_PROTOCOLS
 from fencepost.model.configuration.modelled import CLIENT_ASSIGNORS, KafkaConfig, assignor_names
-from fencepost.model.configuration.shape import MAX_ZOOKEEPERS, Shape
+from fencepost.model.configuration.shape import MAX_CONTROLLERS, MAX_ZOOKEEPERS, Shape
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
 
 RACK_FIELDS = ("racks", "controller_racks", "zookeeper_racks")
-#: Kafka recommends three or five voters. The model is tested with up to seven.
-MAX_CONTROLLERS, MAX_BROKERS, MAX_CLIENTS = 7, 100, 1000
+MAX_BROKERS, MAX_CLIENTS = 100, 1000
 
 
 def check_shape(shape: Shape, where: str) -> None:

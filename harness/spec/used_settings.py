@@ -11,44 +11,57 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.given_settings import consumer_uses
-from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.harness.spec.run_spec import RunSpec, has_short_timeouts
+from fencepost.harness.spec.topic_values import TopicValue, replicas_at_writes, values_at_writes
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.header import Header
 from fencepost.histories.overridden_settings import OverriddenSetting
-from fencepost.histories.partition_names import topic_of
-from fencepost.model.configuration.effective import TIME_UNITS
+from fencepost.model.configuration.effective import SHORTENED_BY, TIME_UNITS
 from fencepost.model.configuration.key_settings import KEY_SETTINGS
-from fencepost.model.configuration.known import GROUP_PROTOCOLS, KAFKA_DEFAULT_ORIGIN, MODELLED_OF_TOPICS, server_fields
+from fencepost.model.configuration.known import (
+    GROUP_PROTOCOLS,
+    KAFKA_DEFAULT_ORIGIN,
+    MODELLED_OF_TOPICS,
+    client_fields,
+    server_fields,
+)
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import check_value
 
 #: The source of the settings in a schedule's `simulation`. Its author has fitted them to its operations.
 OF_SCHEDULE = "the schedule"
-#: The source of the consumers' settings, which a spec does not keep.
-OF_CONSUMERS = "consumer config"
+#: The sources of the consumers' and the topics' settings, which a spec does not keep.
+OF_CONSUMERS, OF_TOPICS = "consumer config", "topic config"
 _NOT_USERS = (GENERATED, KAFKA_DEFAULT_ORIGIN, OF_SCHEDULE)
 _REPLICAS = "default.replication.factor"
 _IDEMPOTENCE, _TRANSACTIONAL_ID = "enable.idempotence", "transactional.id"
+#: The writes themselves show these.
+_OF_WRITES = ("acks", "retries")
+#: Admin clients and final reads have the consumers' values of these.
+_OF_ALL_CLIENTS = (
+    *("request.timeout.ms", "default.api.timeout.ms", "metadata.max.age.ms"),
+    *("retry.backoff.ms", "retry.backoff.max.ms"),
+)
 _MOST_TOPICS = 3
 
 
 def overridden_settings(spec: RunSpec, header: Header, events: Sequence[Event]) -> list[OverriddenSetting]:
     """Return the user's settings in whose place the history shows another value."""
     sources = {name: source for name, source in spec.sources.items() if source not in _NOT_USERS}
-    if not sources:
-        return list(_by_consumers(spec, events))
     servers = {name: text for name, text in spec.properties.items() if name in sources and name in server_fields()}
     producers = {name: text for name, text in spec.producer_properties.items() if name in sources}
     differences = (
         *_at_start(servers, header),
-        *_by_topics(servers, spec.topic_config, header, events),
+        *_by_topics(servers, spec, header, events),
+        *_of_clients(producers, header.producer_properties, spec, "producers"),
         *_by_writes(producers, spec, events),
     )
     given = producers | servers
     return [
         *(OverriddenSetting(name, given[name], sources[name], used, decides) for name, used, decides in differences),
-        *_by_consumers(spec, events),
+        *_of_topic_config(spec, events),
+        *_by_consumers(spec, header, events),
     ]
 
 
@@ -68,46 +81,50 @@ def _at_start(given: Mapping[str, str], header: Header) -> Iterator[tuple[str, s
             yield name, f"{used} on the servers", name in KEY_SETTINGS
 
 
+def _of_clients(
+    given: Mapping[str, str], started: Mapping[str, str], spec: RunSpec, clients: str
+) -> Iterator[tuple[str, str, bool]]:
+    """Yield the times and limits with which clients have not started. Short timeouts divide the times, to whole ms."""
+    for name, text in given.items():
+        used = started.get(name) if name in client_fields() else None
+        if used is None or not text.isdecimal() or name in _OF_WRITES:
+            continue
+        of_field = client_fields()[name].metadata
+        value = check_value(Property(name, text, "given")) / of_field["scale"]
+        is_shortened = has_short_timeouts(spec) and of_field["unit"] in TIME_UNITS
+        if all(abs(float(used) - value / divisor) >= 1 for divisor in ((1, SHORTENED_BY) if is_shortened else (1,))):
+            yield name, f"{used} in its {clients}", True
+
+
 def _by_topics(
-    given: Mapping[str, str], topic_config: Mapping[str, str], header: Header, events: Sequence[Event]
+    given: Mapping[str, str], spec: RunSpec, header: Header, events: Sequence[Event]
 ) -> Iterator[tuple[str, str, bool]]:
     """The user's settings of topics win over those of brokers, as in Kafka. A written operation's may be a mistake."""
-    topics = _written_topics(events)
     for name, text in given.items():
         own = next((own for own, of_brokers in MODELLED_OF_TOPICS.items() if of_brokers == name), None)
-        if own is not None and own in topic_config:
-            if not _is_same(name, text, topic_config[own]):
-                yield name, f"the topics' {own}={topic_config[own]}", False
-        elif header.asked_operations and (own or name == _REPLICAS):
-            values = {topic: _value_in(creation, own) for topic, creation in topics.items()}
-            if others := {topic: value for topic, value in values.items() if value and value != text.lower()}:
-                words = [f"{value} on topic {topic}" for topic, value in others.items()]
-                yield name, joined(words[:_MOST_TOPICS]), name in KEY_SETTINGS and len(others) == len(topics)
+        if own is not None and own in spec.topic_config:
+            if not _is_same(name, text, spec.topic_config[own]):
+                yield name, f"the topics' {own}={spec.topic_config[own]}", False
+        elif own is not None:
+            yield from _differences(name, text, values_at_writes(own, spec, events, bool(header.asked_operations)))
+        elif name == _REPLICAS and header.asked_operations:
+            yield from _differences(name, text, replicas_at_writes(events))
 
 
-def _written_topics(events: Sequence[Event]) -> dict[str, ev.CreateTopic]:
-    """Return the creation of each topic that got a record during the faults, or else afterwards.
-
-    The writes after the heal only show the recovery, and may have a topic of their own.
-    """
-    creations = {event.key: event for event in events if isinstance(event, ev.CreateTopic) and event.type == INVOKE}
-    written: dict[str, None] = {}
-    for event in events:
-        if isinstance(event, ev.Heal) and written:
-            break
-        if isinstance(event, ev.Produce):
-            written[topic_of(event.key)] = None
-        elif isinstance(event, ev.Txn) and event.type == OK:
-            written |= dict.fromkeys(topic_of(send[0]) for send in event.sends)
-    return {topic: creations[topic] for topic in written if topic in creations}
+def _of_topic_config(spec: RunSpec, events: Sequence[Event]) -> Iterator[OverriddenSetting]:
+    """A new topic inherits these settings, and a written alter-config can replace them."""
+    for name, text in spec.topic_config.items():
+        if name in MODELLED_OF_TOPICS:
+            values = values_at_writes(name, spec, events, has_own_topics=False)
+            for _, used, decides in _differences(MODELLED_OF_TOPICS[name], text, values):
+                yield OverriddenSetting(name, text, OF_TOPICS, used, decides)
 
 
-def _value_in(creation: ev.CreateTopic, name: str | None) -> str:
-    """Return a topic's own value of a setting, or with None its replicas. It is empty if the brokers' value applies."""
-    if name is not None:
-        return str((creation.configs or {}).get(name, "")).lower()
-    replicas = len(creation.assignments[0]) if creation.assignments else creation.replication_factor
-    return str(replicas) if replicas > 0 else ""
+def _differences(name: str, given: str, values: Sequence[TopicValue]) -> Iterator[tuple[str, str, bool]]:
+    """Yield the other values of a brokers' setting that writes have met. They decide if none has met the given one."""
+    if others := [value for value in values if value.text and value.text != given.lower()]:
+        words = [f"{value.text} on topic {value.topic}" for value in others]
+        yield name, joined(words[:_MOST_TOPICS]), name in KEY_SETTINGS and len(others) == len(values)
 
 
 def _by_writes(given: Mapping[str, str], spec: RunSpec, events: Sequence[Event]) -> Iterator[tuple[str, str, bool]]:
@@ -127,15 +144,25 @@ def _by_writes(given: Mapping[str, str], spec: RunSpec, events: Sequence[Event])
         yield _TRANSACTIONAL_ID, "no transaction", False
 
 
-def _by_consumers(spec: RunSpec, events: Sequence[Event]) -> Iterator[OverriddenSetting]:
+def _by_consumers(spec: RunSpec, header: Header, events: Sequence[Event]) -> Iterator[OverriddenSetting]:
     """A history shows whether a consumer ran, and the operations show the values that it started with.
 
     A generated workload has further consumers with settings of their own, such as a pipeline's. They are no surprise.
     """
-    for use in consumer_uses(spec.operations if spec.workload else (), spec):
-        if not any(isinstance(event, ev.Poll | ev.Subscribe | ev.CommitOffsets) or _reads(event) for event in events):
-            yield OverriddenSetting(use.name, use.given, OF_CONSUMERS, "no consumer", False)
-        elif use.others and not use.is_used:
+    settings = spec.consumer_properties | spec.consumer_config
+    given = {name: text for name, text in settings.items() if spec.sources.get(name) != GENERATED}
+    if spec.workload is None or spec.has_program or not given:
+        return
+    if not any(isinstance(event, ev.Poll | ev.Subscribe | ev.CommitOffsets) or _reads(event) for event in events):
+        for name, text in given.items():
+            if name not in _OF_ALL_CLIENTS:
+                yield OverriddenSetting(name, text, OF_CONSUMERS, "no consumer", False)
+        return
+    started = header.properties if header.shows_server_state else header.consumer_properties
+    for name, used, decides in _of_clients(given, started, spec, "consumers"):
+        yield OverriddenSetting(name, given[name], OF_CONSUMERS, used, decides)
+    for use in consumer_uses(spec.operations, spec):
+        if use.others and not use.is_used:
             yield OverriddenSetting(use.name, use.given, OF_CONSUMERS, f"{joined(use.others)} in its consumers", True)
         elif use.others and any(operation.asked for operation in spec.operations):
             yield OverriddenSetting(use.name, use.given, OF_CONSUMERS, f"{joined(use.others)} in some consumers", False)

@@ -48,10 +48,8 @@ def listener_refusals(settings: Settings, roles: frozenset[str]) -> Iterator[tup
                 return
             listener = Listener(match[1].upper(), match[2], int(match[3]))
             if listener.name not in protocols:
-                yield (
-                    source,
-                    (f"{listener.name} has no security protocol; {_MAP} must give it one{_hint(roles, controllers)}"),
-                )
+                hint = _hint(settings, listener.name, controllers) if roles else ""
+                yield source, f"{listener.name} has no security protocol; {_MAP} must give it one{hint}"
                 return
             listeners[source].append(listener)
         if len(set(_names(listeners[source]))) < len(listeners[source]):
@@ -70,9 +68,13 @@ def _names(listeners: list[Listener]) -> list[str]:
     return [listener.name for listener in listeners]
 
 
-def _hint(roles: frozenset[str], controllers: list[str]) -> str:
-    """Return a hint for KRaft nodes: controller listeners get a default protocol, but only if the case matches."""
-    return f", or {_CONTROLLERS} ({', '.join(controllers)}) must name it, in capitals" if roles else ""
+def _hint(settings: Settings, name: str, controllers: list[str]) -> str:
+    """Return a hint for KRaft nodes, whose controller listeners get PLAINTEXT only under some conditions."""
+    if settings.is_given(_MAP):
+        return ""
+    if secure := _secure_listeners(settings, controllers):
+        return f", as in {name}:SSL,{secure[0]}:{secure[0]}; Kafka assumes none beside a {secure[0]} listener"
+    return f", or {_CONTROLLERS} ({', '.join(controllers)}) must name it, in capitals"
 
 
 def _role_errors(
@@ -166,7 +168,12 @@ def _protocols(settings: Settings, is_kraft: bool, controllers: list[str]) -> di
     for entry in settings.list(_MAP):
         name, _, protocol = entry.rpartition(":")
         protocols[name.strip().upper()] = protocol.strip()
-    names = [*controllers, *(entry.partition("://")[0].upper() for entry in settings.list("listeners"))]
-    if is_kraft and not settings.is_given(_MAP) and not {"SSL", "SASL_SSL", "SASL_PLAINTEXT"} & set(names):
+    if is_kraft and not settings.is_given(_MAP) and not _secure_listeners(settings, controllers):
         protocols |= dict.fromkeys((name for name in controllers if name != "PLAINTEXT"), "PLAINTEXT")
     return protocols
+
+
+def _secure_listeners(settings: Settings, controllers: list[str]) -> list[str]:
+    """Return the listeners that are named after a protocol with TLS or SASL."""
+    names = [*controllers, *(entry.partition("://")[0].upper() for entry in settings.list("listeners"))]
+    return [name for name in names if name in _PROTOCOLS and name != "PLAINTEXT"]

@@ -6,7 +6,8 @@ from fencepost.histories.header import FIRST_CLIENT_ID
 
 FIRST_CONTROLLER_ID = 101
 FIRST_ZOOKEEPER_ID = 201
-MAX_ZOOKEEPERS = 7
+#: Kafka recommends three or five voters. The model is tested with up to seven.
+MAX_CONTROLLERS = MAX_ZOOKEEPERS = 7
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,6 +13,7 @@ from fencepost.harness.property.examples import warn
 from fencepost.harness.property.strategies.faults import GeneratedTarget
 from fencepost.harness.simulation.plugin_use import check_plugins
 from fencepost.harness.spec.plugins.faults import as_written, expanded
+from fencepost.harness.spec.renumbered_nodes import fault_with_run_ids
 from fencepost.harness.spec.run_spec import RunSpec, plugin_info
 from fencepost.harness.spec.schedules.schedule_file import (
     GivenSchedule,
@@ -57,7 +58,7 @@ def read_faults(faults: Faults, spec: RunSpec, where: str, ready: str) -> GivenS
         return schedule._replace(written={})
     for line in schedule._replace(data=file).notes:
         warn(line)
-    return schedule
+    return schedule.with_run_ids(spec.renumbered_nodes)
 
 
 def read_step_faults(fault: Fault | Mapping[str, Any] | str, earlier: RunSpec, where: str) -> list[Fault]:
@@ -68,7 +69,9 @@ def read_step_faults(fault: Fault | Mapping[str, Any] | str, earlier: RunSpec, w
     first = len(earlier.faults or ())
     given = as_written(_plain(0, fault), earlier.plugins)
     written = expanded([given], earlier.plugins, partial(plugin_info, earlier), where, first)
-    parts = [as_requested(parse_fault(part, f"{where}: fault {first}")) for part in written]
+    place = f"{where}: fault {first}"
+    stored = (fault_with_run_ids(parse_fault(part, place).to_data(), earlier.renumbered_nodes) for part in written)
+    parts = [as_requested(parse_fault(part, place)) for part in (stored if earlier.renumbered_nodes else written)]
     parts = occurrences(parts, partial(Stream, earlier.seed), None, first)
     check_plugins(earlier.plugins, parts)
     refers_back = any(references(part) or part.target.get("role") == "previous" for part in parts)

@@ -77,6 +77,7 @@ class ClusterUnderTest:
     overridden: the others, with the values that the history shows.
     unusual: the generated settings that are far from their usual values, as `name=value`.
     permitted_losses: each setting of the user's cluster that permits a loss, as `name=value` -> what can be lost.
+    renumbered: the nodes that have another id in the user's files, such as "broker 2001 is 1".
     upgrades, migrations: how they have ended -> the number of runs.
     """
 
@@ -104,6 +105,7 @@ class ClusterUnderTest:
     upgrade_to: str | None = None
     upgrades: Mapping[str, int] = field(default_factory=dict)
     migrations: Mapping[str, int] = field(default_factory=dict)
+    renumbered: tuple[str, ...] = ()
 
     def after(self, coverage: Coverage) -> Self:
         """Return the header with what some runs have shown: how upgrades and migrations ended, and unused settings."""
@@ -210,6 +212,7 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
         unusual=tuple(unusual_settings(spec)),
         permitted_losses=permitted_losses(settings),
         upgrade_to=_upgrade_of(spec),
+        renumbered=tuple(node.words() for node in spec.renumbered_nodes),
         racks=spec.shape.rack_members(),
         consumers=tuple(
             f"{name}={value}"

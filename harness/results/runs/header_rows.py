@@ -40,6 +40,7 @@ def header_rows(cluster: ClusterUnderTest | ServersUnderTest | None, verbose: bo
     rows = [
         HeaderRow("engine", [_engine_words(cluster)]),
         HeaderRow("model", [model.words()] if model and describes_model else [], is_background=not has_classes),
+        HeaderRow("ids", [f"your {joined(cluster.renumbered)} in this result"] if cluster.renumbered else []),
         _upgrade_row(cluster),
         HeaderRow("migration", _ending_lines(cluster.migrations) if cluster.mode == "migration" else []),
         *_config_rows(cluster, verbose),

@@ -9,7 +9,7 @@ from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.live_defaults import live_defaults
 from fencepost.harness.spec.run_spec import RunSpec
-from fencepost.harness.spec.used_settings import OF_CONSUMERS
+from fencepost.harness.spec.used_settings import OF_CONSUMERS, OF_TOPICS
 from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting
 from fencepost.model.configuration.known import KAFKA_VERSION
 
@@ -48,7 +48,7 @@ def given_settings(spec: RunSpec) -> list[Setting]:
         Setting(name, value, GENERATED if spec.sources.get(name) == GENERATED else OF_CONSUMERS)
         for name, value in {**spec.consumer_properties, **further.consumers}.items()
     ]
-    given += [Setting(name, value, "topic config") for name, value in {**spec.topic_config, **further.topics}.items()]
+    given += [Setting(name, value, OF_TOPICS) for name, value in {**spec.topic_config, **further.topics}.items()]
     return [setting for setting in given if setting.source != GENERATED and setting.name != KAFKA_VERSION]
 
 

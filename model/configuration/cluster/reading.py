@@ -3,8 +3,9 @@
 Outside a procedure, all nodes of the model share one configuration. `applied` chooses its values.
 """
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import chain
 
 from fencepost.histories.header import FIRST_CLIENT_ID
 from fencepost.histories.modes import Mode
@@ -14,9 +15,11 @@ from fencepost.model.configuration.known import LOG_DIRECTORIES
 from fencepost.model.configuration.migration import Precondition, migration_preconditions
 from fencepost.model.configuration.node import NodeShape, read_server_file
 from fencepost.model.configuration.properties_file import Property, PropertyError
-from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID, MAX_ZOOKEEPERS
+from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID, FIRST_ZOOKEEPER_ID, MAX_CONTROLLERS, MAX_ZOOKEEPERS
 
 _DIRECTORY_PROPERTIES = ("log.dirs", "log.dir", "metadata.log.dir")
+#: Controllers that no file describes get these ids.
+_OF_CONTROLLERS = range(FIRST_CONTROLLER_ID, FIRST_CONTROLLER_ID + MAX_CONTROLLERS)
 _REPLICATION = ("default.replication.factor", "offsets.topic.replication.factor")
 
 
@@ -24,6 +27,8 @@ _REPLICATION = ("default.replication.factor", "offsets.topic.replication.factor"
 class GivenCluster:
     """A cluster as its nodes' files describe it. Anything that the files do not say is None or empty.
 
+    broker_ids, controller_ids: those of the run. The ids in the files are kept where the run can have them.
+    given_broker_ids, given_controller_ids: those in the files, in the same order. None is a file without an id.
     racks, controller_racks: as in `Shape`. Empty unless there is a file for every broker or isolated controller.
     zookeepers: the number of servers in zookeeper.connect.
     preconditions: in ZooKeeper mode, the unmet preconditions of a migration. Blocking ones come first.
@@ -36,6 +41,8 @@ class GivenCluster:
     combined: bool | None = None
     broker_ids: tuple[int, ...] = ()
     controller_ids: tuple[int, ...] = ()
+    given_broker_ids: tuple[int | None, ...] = ()
+    given_controller_ids: tuple[int | None, ...] = ()
     racks: tuple[str | None, ...] = ()
     controller_racks: tuple[str | None, ...] = ()
     zookeepers: int | None = None
@@ -102,10 +109,10 @@ def _note_log_directories(given: GivenProperties, brokers: list[Node]) -> None:
 def _with_node_counts(merged: GivenProperties, shapes: list[NodeShape], mode: Mode) -> GivenCluster:
     """Return the cluster with the numbers and ids of its brokers and controllers."""
     if len(shapes) == 1:
-        return GivenCluster(merged, shapes[0].controllers, None, shapes[0].combined)
+        return _of_single_file(merged, shapes[0])
     if mode == "zk":
         cluster = _with_enough_brokers(GivenCluster(merged, brokers=len(shapes)))
-        return _with_ids(cluster, _ids(shapes), (), FIRST_ZOOKEEPER_ID)
+        return with_run_ids(replace(cluster, given_broker_ids=_ids(shapes)), mode)
     both = [shape for shape in shapes if len(shape.roles) == 2]
     isolated = [shape for shape in shapes if shape.roles == {"controller"}]
     brokers = [shape for shape in shapes if shape.roles != {"controller"}]
@@ -120,7 +127,18 @@ def _with_node_counts(merged: GivenProperties, shapes: list[NodeShape], mode: Mo
         GivenCluster(merged, voters or None, max(len(brokers), voters if both else 0) or None, bool(both))
     )
     controller_ids = next((shape.voters for shape in shapes if len(shape.voters) == voters), _ids(isolated))
-    return _with_ids(cluster, _ids(brokers), () if both else controller_ids, FIRST_CLIENT_ID)
+    cluster = replace(cluster, given_broker_ids=_ids(brokers), given_controller_ids=() if both else controller_ids)
+    return with_run_ids(cluster, mode)
+
+
+def _of_single_file(merged: GivenProperties, node: NodeShape) -> GivenCluster:
+    """Return the cluster for whose nodes one file stands. Their number is open, so the run numbers them."""
+    cluster, own = GivenCluster(merged, node.controllers, None, node.combined), _ids([node])
+    if node.combined:
+        return replace(cluster, given_broker_ids=node.voters or own)
+    if node.roles == {"controller"}:
+        return replace(cluster, given_controller_ids=node.voters or own)
+    return replace(cluster, given_broker_ids=own, given_controller_ids=node.voters)
 
 
 def _with_racks(cluster: GivenCluster, shapes: list[NodeShape]) -> GivenCluster:
@@ -192,27 +210,32 @@ def _with_enough_brokers(cluster: GivenCluster) -> GivenCluster:
     return replace(cluster, brokers=cluster.replicas)
 
 
-def _ids(shapes: list[NodeShape]) -> tuple[int, ...]:
-    """Return the nodes' ids, controllers first."""
-    ranked = sorted(("controller" not in shape.roles, shape.node_id) for shape in shapes if shape.node_id is not None)
-    return tuple(node_id for _, node_id in ranked)
+def _ids(shapes: list[NodeShape]) -> tuple[int | None, ...]:
+    """Return the nodes' ids, controllers first. A negative id leaves the choice to ZooKeeper."""
+    ranked = sorted(shapes, key=lambda shape: ("controller" not in shape.roles, shape.node_id or 0))
+    return tuple(shape.node_id if (shape.node_id or 0) >= 0 else None for shape in ranked)
 
 
-def _with_ids(cluster: GivenCluster, brokers: tuple[int, ...], controllers: tuple[int, ...], end: int) -> GivenCluster:
-    """Return the cluster with the ids from the files, if all are known, distinct and below `end`.
+def with_run_ids(cluster: GivenCluster, mode: Mode) -> GivenCluster:
+    """Return the cluster with an id for each node that it counts: that of its file, or else the lowest free one.
 
-    The model reserves the ids from `end` on for ZooKeeper servers or clients.
+    A run reserves the ids of its clients and ZooKeeper servers.
     """
-    counted = range(FIRST_CONTROLLER_ID, FIRST_CONTROLLER_ID + (0 if cluster.combined else cluster.controllers or 0))
-    if len(controllers) != len(counted):
-        controllers = ()
-    taken = [*brokers, *(controllers or counted)]
-    if len(brokers) != cluster.brokers or len(set(taken)) < len(taken) or not all(0 <= one < end for one in taken):
-        cluster.given.remarks.append(
-            "some node ids are missing from the files or cannot be used in the model, so the run numbers the nodes"
-        )
-        return cluster
-    return replace(cluster, broker_ids=brokers, controller_ids=controllers)
+    end = FIRST_CLIENT_ID if mode == "kraft" else FIRST_ZOOKEEPER_ID
+    given, controllers = cluster.given_broker_ids, list[int]()
+    taken: Container[int] = () if cluster.combined else _OF_CONTROLLERS
+    if mode == "kraft" and cluster.controllers and not cluster.combined:
+        taken = controllers = _kept(cluster.given_controller_ids, cluster.controllers, FIRST_CONTROLLER_ID, end, given)
+    brokers = _kept(given, cluster.brokers or 0, 1, end, taken)
+    return replace(cluster, broker_ids=tuple(brokers), controller_ids=tuple(controllers))
+
+
+def _kept(given: Sequence[int | None], count: int, first: int, end: int, taken: Container[object]) -> list[int]:
+    """Return so many ids below `end`. Free ones from `first` on replace those that are missing or cannot be used."""
+    usable = {node for node in given if node is not None and node < end and node not in taken}
+    free = (node for node in range(first, end) if node not in usable and node not in taken)
+    wanted = chain(given, [None] * (count - len(given)))
+    return [node if node is not None and node in usable else next(free) for node in wanted]
 
 
 def _missing_properties(source: str, given: GivenProperties, shape: NodeShape) -> list[str]:

@@ -251,3 +251,34 @@ def test_a_short_name_with_a_typo_is_no_secret(tmp_path: Path) -> None:
     planned = spec_of(f"--producer-properties={tmp_path / 'producer.properties'}")
     printed = " ".join((*planned.notes, *planned.caveats))
     assert ("did you mean acks?" in printed, "hunter" in printed) == (True, False)
+
+
+@pytest.mark.parametrize("settings", [WEAK, ("--consumer-property=max.poll.records=7",)])
+def test_settings_of_clients_keep_the_workload_of_a_simulation(settings: tuple[str, ...]) -> None:
+    Path("own.json").write_text(
+        json.dumps(
+            {
+                "faults": [],
+                "simulation": {"workload": [CREATE | {"configs": {}}, WRITE | {"acks": 1, "idempotent": False}]},
+            }
+        )
+    )
+    assert [operation.f for operation in spec_of("--schedule=own.json", *settings).spec.operations] == [
+        "create-topic",
+        "produce",
+    ]
+    usual, changed = (spec_of("--schedule=late-proposal", *given).spec.operations for given in ((), settings))
+    assert [operation.f for operation in changed] == [operation.f for operation in usual]
+    assert {write.acks for write in changed if write.f == "produce"} == {1 if settings == WEAK else -1}
+
+
+def test_a_simulation_of_the_user_is_applied_or_refused() -> None:
+    simulation = {
+        "workload": [CREATE | {"replication_factor": 2, "configs": {}}, WRITE | {"acks": "all", "idempotent": False}]
+    }
+    simulation_settings = {"properties": {"replica.lag.time.max.ms": "7000"}}
+    Path("own.json").write_text(json.dumps({"faults": [], "simulation": simulation | simulation_settings}))
+    spec = spec_of("--schedule=own.json", "--profile=kafka-timeouts").spec
+    assert (spec.operations[0].replication_factor, spec.properties["replica.lag.time.max.ms"]) == (2, "7000")
+    with pytest.raises(InputError, match="acks=all contradicts acks=1"):
+        spec_of("--schedule=own.json", *WEAK)

@@ -2,6 +2,7 @@
 
 import json
 import warnings
+from collections.abc import Container
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from random import Random
@@ -31,7 +32,17 @@ MIN_ISR, REPLICAS, UNCLEAN = "min.insync.replicas", "default.replication.factor"
 VALUES = {MIN_ISR: ("1", "2"), REPLICAS: ("2", "3"), UNCLEAN: ("true", "false"), "acks": ("1", "all")}
 WRITE = {"at": "1500ms", "client": 0, "f": "produce", "topic": "t", "partition": 0, "count": 1}
 SAFE = {"acks": "all", "idempotent": False}
-CREATE = {"at": "1s", "client": 0, "f": "create-topic", "key": "t", "partitions": 1, "replication_factor": 3}
+CREATE = {
+    "at": "1s",
+    "client": 0,
+    "f": "create-topic",
+    "key": "t",
+    "partitions": 1,
+    "replication_factor": 3,
+    "configs": {},
+}
+OF_CONSUMERS = {"enable.auto.commit": ("true", "false"), "max.poll.interval.ms": ("40000", "50000")}
+POLL = {"at": "2s", "client": 0, "f": "poll", "group": "g", "topics": ["t"]}
 SMALL = "--controllers=1", "--clients=1", "--duration=3s"
 
 
@@ -64,6 +75,59 @@ def test_a_setting_that_one_topic_keeps_is_only_printed() -> None:
     assert result.verdict == "valid"
     words = f"config: {MIN_ISR}=1 of --broker-property did not apply: the run had 2 on topic t"
     assert words in header_lines(cluster_of(result))
+
+
+CHANGE = {"at": "1300ms", "client": 0, "f": "alter-config", "key": "t", "name": MIN_ISR, "value": "2"}
+OF_ALL_BROKERS = {"f": "alter-broker-config", "key": "default"}
+
+
+@pytest.mark.parametrize(
+    ("option", "change", "decides"),
+    [
+        ("--broker-property", CHANGE, [True]),
+        ("--topic-config", CHANGE, [True]),
+        ("--broker-property", CHANGE | OF_ALL_BROKERS, [True]),
+        ("--topic-config", CHANGE | OF_ALL_BROKERS, []),
+        ("--broker-property", CHANGE | {"at": "2s"}, [False]),
+        ("--broker-property", CHANGE | {"value": "1"}, []),
+        ("--broker-property", CHANGE | {"value": "0"}, []),
+    ],
+)
+@pytest.mark.slow
+def test_a_written_change_overrides_a_setting(option: str, change: dict[str, Any], decides: list[bool]) -> None:
+    own = workload_of(CREATE, change, WRITE | SAFE, WRITE | SAFE | {"at": "2500ms"})
+    result = run(spec_of(*SMALL, *own, f"{option}={MIN_ISR}=1").spec)
+    assert [setting.decides for setting in cluster_of(result).overridden] == decides
+    assert result.verdict == "unknown" or decides != [True]
+
+
+def test_a_written_fault_overrides_a_setting() -> None:
+    Path("own.json").write_text(
+        json.dumps({"workload": [CREATE, WRITE | SAFE], "faults": [f"alter-config t {MIN_ISR}=2 at 1300ms for 1s"]})
+    )
+    result = run(spec_of(*SMALL, "--schedule=own.json", f"--broker-property={MIN_ISR}=1").spec)
+    assert (result.verdict, [setting.used for setting in cluster_of(result).overridden]) == (
+        "unknown",
+        ["2 on topic t"],
+    )
+
+
+@pytest.mark.parametrize(
+    ("profile", "started", "is_used"),
+    [
+        ("campaign", "905.5", True),
+        ("campaign", "905", True),
+        ("campaign", "904", False),
+        ("kafka-timeouts", "905", False),
+    ],
+)
+def test_the_clients_must_have_started_with_the_given_times(profile: str, started: str, is_used: bool) -> None:
+    given = "--producer-property=max.block.ms=9055", "--consumer-property=max.poll.interval.ms=9055"
+    spec = spec_of(*given, f"--profile={profile}").spec.with_operations([Op("poll", group="g", topics=["t"])])
+    header = Header(producer_properties={"max.block.ms": started}, properties={"max.poll.interval.ms": started})
+    overridden = overridden_settings(spec, header, [ev.Poll(0, 0, INVOKE, ev.Poll.F, value={"group": "g"})])
+    expected = [(f"{started} in its {clients}", True) for clients in ("producers", "consumers")]
+    assert [(setting.used, setting.decides) for setting in overridden] == ([] if is_used else expected)
 
 
 @pytest.mark.parametrize(("started", "acks", "names"), [("TRUE", 1, []), ("false", -1, [UNCLEAN, "acks"])])
@@ -159,12 +223,16 @@ class Case:
     option: dict[str, str] = field(default_factory=dict)
     topic: dict[str, str] = field(default_factory=dict)
     operation: dict[str, str] = field(default_factory=dict)
+    change: dict[str, str] = field(default_factory=dict)
+    has_consumer: bool = True
 
     @classmethod
     def drawn(cls, rng: Random) -> Case:
         case = cls()
-        for name, values in VALUES.items():
-            places = [case.file, case.option, case.operation, *([case.topic] if name in (MIN_ISR, UNCLEAN) else [])]
+        case.has_consumer = rng.random() < 0.8
+        for name, values in (VALUES | OF_CONSUMERS | {"max.block.ms": ("20000", "30000")}).items():
+            places = [case.file, case.option, *([] if name.endswith(".ms") else [case.operation])]
+            places += [case.topic, case.change] if name in (MIN_ISR, UNCLEAN) else []
             for place in rng.sample(places, rng.randint(1, 2)):
                 place[name] = rng.choice(values)
         return case
@@ -175,28 +243,42 @@ class Case:
         servers = {"offsets.topic.num.partitions": "1"} | _of_servers(self.file)
         Path("server.properties").write_text("".join(f"{name}={text}\n" for name, text in servers.items()))
         given["server_properties"] = "server.properties"
-        if "acks" in self.file:
-            Path("producer.properties").write_text(f"acks={self.file['acks']}\nenable.idempotence=false\n")
-            given["producer_properties"] = "producer.properties"
-        if "acks" in self.option:
-            given["producer_property"] = {"acks": self.option["acks"], "enable.idempotence": "false"}
+        for client, names in (("producer", ("acks", "max.block.ms")), ("consumer", OF_CONSUMERS)):
+            fixed = {"enable.idempotence": "false"} if client == "producer" else {}
+            lines = [f"{name}={text}\n" for name, text in (_among(self.file, names) | fixed).items()]
+            if lines:
+                Path(f"{client}.properties").write_text("".join(lines))
+                given[f"{client}_properties"] = f"{client}.properties"
+            if of_option := _among(self.option, names):
+                given[f"{client}_property"] = of_option
         inherits = "acks" not in self.operation
         write = (
             WRITE if inherits else WRITE | {"acks": {"1": 1}.get(self.operation["acks"], "all"), "idempotent": False}
         )
         configs = {name: text for name, text in self.operation.items() if name in (MIN_ISR, UNCLEAN)}
         creation = CREATE | {"replication_factor": int(self.operation.get(REPLICAS, -1)), "configs": configs}
-        operations = [creation, write]
-        faults = ["pause broker 1 at 2s for 100ms"]
-        kind = rng.choice(["workload", "schedule"])
-        Path("own.json").write_text(
-            json.dumps({"workload": operations} | ({"faults": faults} if kind == "schedule" else {}))
+        operations = [creation, *(CHANGE | {"name": name, "value": text} for name, text in self.change.items()), write]
+        if self.has_consumer:
+            own = self.operation.get("enable.auto.commit")
+            operations.append(POLL | ({} if own is None else {"auto_commit": own == "true"}))
+        faults = {"faults": ["pause broker 1 at 2s for 100ms"]}
+        kind, content = rng.choice(
+            [
+                ("workload", {"workload": operations}),
+                ("schedule", {"workload": operations} | faults),
+                ("schedule", {"simulation": {"workload": operations}} | faults),
+            ]
         )
+        Path("own.json").write_text(json.dumps(content))
         return given | {kind: "own.json", "controllers": 1, "clients": 1, "duration": "4s", "profile": "campaign"}
 
 
+def _among(settings: dict[str, str], names: Container[str]) -> dict[str, str]:
+    return {name: text for name, text in settings.items() if name in names}
+
+
 def _of_servers(settings: dict[str, str]) -> dict[str, str]:
-    return {name: text for name, text in settings.items() if name != "acks"}
+    return _among(settings, (MIN_ISR, REPLICAS, UNCLEAN))
 
 
 def typed(arguments: dict[str, Any]) -> list[str]:
@@ -215,9 +297,17 @@ def values_in(result: RunResult) -> dict[str, str]:
     creation = next(event for event in of_topic if isinstance(event, ev.CreateTopic))
     acks = next(event.acks for event in of_topic if isinstance(event, ev.Produce))
     replicas = {REPLICAS: str(creation.replication_factor)} if creation.replication_factor > 0 else {}
+    changes = {event.name: str(event.value_) for event in of_topic if isinstance(event, ev.AlterConfig)}
+    times = {**result.header.properties, **result.header.producer_properties}
+    has_consumer = any(isinstance(event, ev.Poll) for event in result.events)
+    own = [poll.auto_commit for poll in result.spec.operations if poll.f == "poll" and poll.auto_commit is not None]
     return {
         **result.header.properties,
+        **{name: f"{times[name]}0" for name in ("max.block.ms", "max.poll.interval.ms")},
+        **({"enable.auto.commit": str(own[0]).lower()} if own else {}),
+        **({} if has_consumer else dict.fromkeys(OF_CONSUMERS, "no consumer")),
         **(creation.configs or {}),
+        **changes,
         **replicas,
         "acks": "all" if acks < 0 else str(acks),
     }
@@ -231,22 +321,24 @@ def planned(arguments: dict[str, Any], is_marker: bool) -> RunSpec:
 @pytest.mark.slow
 def test_each_given_value_is_in_the_history_or_printed_or_the_run_does_not_pass() -> None:
     outcomes = set()
-    for seed in range(24):
+    for seed in range(32):
         case = Case.drawn(rng := Random(seed))
         try:
             spec = planned(case.arguments(rng), is_marker=seed % 2 == 1)
         except InputError as refusal:
-            if "contradicts" not in str(refusal) and "must be at most" not in str(refusal):
+            if not any(words in str(refusal) for words in ("contradicts", "must be at most", "has no consumer")):
                 raise
             outcomes.add("refused")
             continue
         result = run(spec if spec.faults else replace(spec, faults=[]))
         used, printed = values_in(result), "\n".join(header_lines(cluster_of(result)))
-        assert {name: used[name] for name in case.operation} == case.operation, (seed, case)
-        for name, text in (case.file | case.option).items():
+        written = {name: text for name, text in (case.operation | case.change).items() if used[name] != "no consumer"}
+        assert {name: used[name] for name in written} == written, (seed, case)
+        for name, text in (case.file | case.option | case.topic).items():
             if used[name] != text:
                 assert f"{name}={text} of " in printed, (seed, case, printed)
-                assert result.verdict != "valid" or used[name] == case.topic.get(name), (seed, case)
-        assert all(used[name] == text for name, text in case.topic.items()), (seed, case)
+                assert result.verdict != "valid" or used[name] == "no consumer", (seed, case)
+        for name, text in _among(case.file | case.option, case.topic).items():
+            assert text == case.topic[name] or f"{name}={text} of " in printed, (seed, case, printed)
         outcomes.add(result.verdict)
     assert outcomes == {"refused", "valid", "unknown"}

@@ -374,6 +374,11 @@ def test_contradictions_about_the_node(text, words):
             "listeners=CONTROLLER://:9093\ninter.broker.listener.name=OTHER",
             "OTHER has no security protocol",
         ),
+        (
+            "broker,controller",
+            "listeners=SASL_SSL://:9092,CONTROLLER://:9093",
+            "as in CONTROLLER:SSL,SASL_SSL:SASL_SSL; Kafka assumes none beside a SASL_SSL listener",
+        ),
         ("controller", "listeners=CONTROLLER://:9093\nsecurity.inter.broker.protocol=SASL_SSL", None),
         (
             "controller",

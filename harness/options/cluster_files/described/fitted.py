@@ -21,7 +21,7 @@ from fencepost.harness.options.cluster_files.described.description import (
     values_of,
 )
 from fencepost.harness.options.cluster_files.described.facts import FactName, FactSource, NotApplied, merged_facts
-from fencepost.harness.spec.shape_checks import MAX_BROKERS, MAX_CONTROLLERS
+from fencepost.harness.spec.shape_checks import MAX_BROKERS
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.modes import Mode
 from fencepost.model.configuration.checked import AboutEnsemble, AboutRacks, EphemeralStorage, NoEffect, WouldNotStart
@@ -31,7 +31,7 @@ from fencepost.model.configuration.cluster.precedence import (
     OFFSETS_REPLICATION,
     REPLICATION,
 )
-from fencepost.model.configuration.cluster.reading import GivenCluster, read_cluster
+from fencepost.model.configuration.cluster.reading import GivenCluster, read_cluster, with_run_ids
 from fencepost.model.configuration.known import version_of
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID
@@ -71,11 +71,6 @@ def given_cluster(description: Description, mode: Mode, has_broker_count: bool) 
         if fact.name in (FactName.ALL_READ, FactName.GUESSES)
     ]
     description.notes += _refused_writes(cluster.given.modelled, description.release)
-    if mode == "zk" and any(0 <= broker_id - FIRST_CONTROLLER_ID < MAX_CONTROLLERS for broker_id in cluster.broker_ids):
-        description.notes.append(
-            f"the model keeps the ids from {FIRST_CONTROLLER_ID} for controllers, so the run counts the brokers from 1"
-        )
-        cluster = replace(cluster, broker_ids=())
     # The number of ZooKeeper servers is known, so the count from zookeeper.connect and its remarks are obsolete.
     if description.zookeepers is not None:
         _drop_remarks(cluster, AboutEnsemble)
@@ -87,7 +82,7 @@ def given_cluster(description: Description, mode: Mode, has_broker_count: bool) 
             return replace(cluster, brokers=1)
         count = cluster.controllers or 1
         return replace(cluster, controllers=count, brokers=count)
-    return cluster if description.is_whole or has_broker_count else _with_placed_brokers(cluster, description)
+    return cluster if description.is_whole or has_broker_count else _with_placed_brokers(cluster, description, mode)
 
 
 def _drop_remarks(cluster: GivenCluster, kind: type) -> None:
@@ -187,7 +182,7 @@ def _limited_defaults(properties: list[Property], brokers: int, notes: list[str]
     return limited
 
 
-def _with_placed_brokers(cluster: GivenCluster, description: Description) -> GivenCluster:
+def _with_placed_brokers(cluster: GivenCluster, description: Description, mode: Mode) -> GivenCluster:
     """The cluster with at least the brokers on which its topics have, or need, replicas."""
     ids = description.placed_brokers
     needed = min(MAX_BROKERS, max([len(ids), *(topic.replicas or 0 for topic in description.topics)]))
@@ -197,7 +192,10 @@ def _with_placed_brokers(cluster: GivenCluster, description: Description) -> Giv
         description.notes.append(
             f"the topics show {needed} brokers and the files {cluster.brokers}; {needed} are simulated, without racks"
         )
-        return replace(cluster, brokers=needed, broker_ids=(), racks=(), controller_racks=())
+        given = (*cluster.given_broker_ids, *(node for node in ids if node not in cluster.given_broker_ids))[:needed]
+        return with_run_ids(
+            replace(cluster, brokers=needed, given_broker_ids=given, racks=(), controller_racks=()), mode
+        )
     if not needed:
         return cluster
     offsets = int(cluster.given.modelled.get(OFFSETS_REPLICATION, _DEFAULT_OFFSETS_REPLICATION))
@@ -212,4 +210,5 @@ def _with_placed_brokers(cluster: GivenCluster, description: Description) -> Giv
         )
     # Keep the real ids only if all are known, and all are below those that the model gives to controllers.
     has_own_ids = len(ids) == brokers and ids[-1] < FIRST_CONTROLLER_ID
-    return replace(cluster, brokers=brokers, broker_ids=ids if has_own_ids else ())
+    given = tuple(dict.fromkeys((*cluster.given_broker_ids, *ids)))
+    return replace(cluster, brokers=brokers, broker_ids=ids if has_own_ids else (), given_broker_ids=given)
