@@ -2,6 +2,7 @@
 
 from importlib import import_module
 from inspect import isfunction
+from pathlib import Path
 
 from docs.generate.markdown import body, page
 from docs.generate.rule_notes import Note, all_notes
@@ -38,6 +39,7 @@ _MODES = {
 }
 #: A note of up to this many characters is repeated for each of its rules.
 _REPEATED = 330
+_TOLERANCES = Path(__file__).with_name("tolerances.txt")
 
 
 def render() -> str:
@@ -77,12 +79,14 @@ def render() -> str:
         "## Losses by design",
         "A finding is a violation unless these steps, in order, decide otherwise:",
         "\n".join(f"{number}. {step.__doc__}" for number, step in enumerate(STEPS, 1)),
-        "Each reason covers [only what it concerns](../results/verdicts.md#what-follows-from-a-loss-or-a-missing-node),"
+        "Each reason covers [only what it concerns](#what-follows-from-a-loss-or-a-missing-node),"
         " and a check that it prevents is counted as not checked. "
         "The known reasons are these. Kafka accepts those with \\* by design.",
         "\n".join(f"- `{reason.name}`{'*' if reason.is_by_design else ''}: {reason.description}" for reason in REASONS),
         "These reasons only waive a [claim](../results/verdicts.md#what-valid-means) or a part of it:",
         "\n".join(f"- `{reason.name}`: {reason.description}" for reason in WAIVERS),
+        "### What follows from a loss or a missing node",
+        _TOLERANCES.read_text(encoding="utf-8").rstrip(),
     )
 
 
