@@ -139,6 +139,10 @@ class Header(_TypedObject):
     #: Whether each changed line of the patch has run, apart from the excluded ones and those that only log or throw.
     #: None in an extra run, and in earlier releases.
     changed_lines: Mapping[str, bool] | None = None
+    #: On whole Kafka, a time by which each of those lines had run, if it has.
+    line_times_us: Mapping[str, int] = _NOTHING
+    #: When the first damage began, in a failing run with a patch. Only the lines that had run by then count.
+    first_damage_us: int | None = None
     #: For each class with changed code outside the exclusions, whether any of that has run. Without `changed_lines`,
     #: whether it was initialised.
     changed_classes: Mapping[str, bool] = _NOTHING

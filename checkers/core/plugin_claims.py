@@ -88,7 +88,7 @@ def _patch_claims(header: Header) -> list[Claim]:
     if header.changed_lines is None:
         return [decisions, *_claims_to_have_run(ClaimKind.PATCH, header.changed_classes)]
     has_changes = Claim(ClaimKind.CHANGED_CODE, confirmed=int(bool(header.changed_classes)))
-    claims = [decisions, has_changes, *_claims_to_have_run(ClaimKind.CHANGED_CODE, header.changed_lines)]
+    claims = [decisions, has_changes, *_line_claims(header, header.changed_lines)]
     if header.must_differ:
         claims.append(Claim(ClaimKind.DIFFERENCE, confirmed=differences))
     elif header.must_differ is not None:
@@ -99,6 +99,17 @@ def _patch_claims(header: Header) -> list[Claim]:
 
 def _claims_to_have_run(kind: ClaimKind, code: Mapping[str, bool]) -> list[Claim]:
     return [Claim(kind, name, confirmed=int(has_run)) for name, has_run in code.items()]
+
+
+def _line_claims(header: Header, lines: Mapping[str, bool]) -> list[Claim]:
+    """A line does not count if it may have run only after damage, where nothing was checked."""
+    damage_us = header.first_damage_us
+    return [
+        Claim(*claim.id, waivers=Counter([AFTER_FLAW]))
+        if claim.confirmed and damage_us is not None and header.line_times_us.get(claim.subject, damage_us) >= damage_us
+        else claim
+        for claim in _claims_to_have_run(ClaimKind.CHANGED_CODE, lines)
+    ]
 
 
 def _idle_code(claims: Collection[Claim], kind: ClaimKind) -> str:
@@ -112,9 +123,8 @@ def _patch_gaps(claims: Collection[Claim]) -> dict[str, Gap | None]:
     kind = ClaimKind.CHANGED_CODE if has_lines else ClaimKind.PATCH
     is_whole = any(claim.counts[Count.COMPARED_RUNS] for claim in claims)
     way = "in another way" if is_whole else f"with `{WHOLE_KAFKA}` or in another way,"
-    where = (
-        " in a run without damage" if any(claim.waivers[AFTER_FLAW] for claim in claims if claim.kind == kind) else ""
-    )
+    is_late = any(claim.waivers[AFTER_FLAW] and not claim.confirmed for claim in claims if claim.kind == kind)
+    where = " before a run's first damage" if is_late else ""
     idle = Gap(
         GapKind.NOT_CHECKED,
         f"the patch changes {_idle_code(claims, kind)}, which never ran{where}; use more runs or faults that reach "

@@ -92,6 +92,7 @@ class Rule:
     refutes: the invariants that a breach refutes, besides the claim of the checker that finds it. Lost records of
         __consumer_offsets refute the invariant about offsets instead of that about records.
     evidence: what a checker of the simulation needs for it. A history without that is not checked by this rule.
+    demands_service: whether an outage of its object is enough to break it. By default that is so for a deadline.
     """
 
     name: str
@@ -103,3 +104,4 @@ class Rule:
     layer: Layer = Layer.USER_RULES
     refutes: tuple[ClaimKind, ...] = ()
     evidence: Evidence = Evidence.INTERNAL_STATE
+    demands_service: bool | None = None

@@ -63,14 +63,10 @@ def _without_violations(claims: Iterable[Claim]) -> Iterator[Claim]:
 
 
 def _outside_damage(claims: Sequence[Claim]) -> Iterator[Claim]:
-    """Yield the claims of an accepted run, in which each violation is a check that was not judged.
-
-    A patch's lines do not count in a run with damage, because they may have run only where nothing was judged.
-    """
-    has_damage = any(Count.OPERATIONS in claim.counts for claim in claims)
+    """Yield the claims of an accepted run, in which each violation is a check that was not judged."""
     for claim in claims:
-        if has_damage and claim.kind == ClaimKind.CHANGED_CODE and claim.subject:
-            yield Claim(*claim.id, waivers=Counter([AFTER_FLAW]))
+        if claim.kind == ClaimKind.CHANGED_CODE and claim.subject:  # It stays open unless some run confirms it.
+            yield replace(claim, gaps=[])
         elif claim.gaps:
             yield from _without_violations([claim])
         else:

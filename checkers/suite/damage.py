@@ -90,9 +90,11 @@ def _claims_checked_by(rule_name: str) -> frozenset[ClaimKind]:
     )
 
 
-def _needs_service(rule: str) -> bool:
-    """Return whether a rule only demands that something is served or repaired. No outage lets a server throw."""
-    return rule == "NoFalseRefusal" or (is_deadline(rule) and rule != "NoServerFault")
+@cache
+def _needs_service(rule_name: str) -> bool:
+    """Return whether a rule only demands that something is served or repaired."""
+    stated = (rule.demands_service for checker in CHECKERS for rule in checker.rules if rule.name == rule_name)
+    return next((demands for demands in stated if demands is not None), is_deadline(rule_name))
 
 
 class Checked(NamedTuple):

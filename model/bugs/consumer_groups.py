@@ -415,7 +415,29 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="an application acts for partitions that it no longer owns",
         stake=Stake.DELIVERY,
-        trigger="A consumer of the consumer protocol is closed. It concerns the revocation that this close reports.",
+        trigger="A consumer of the consumer protocol is closed. It concerns its last callback, if that revokes all its "
+        "partitions, and no poll returns after it.",
+    ),
+    KnownBug(
+        "SYNC-AFTER-DOWNGRADE",
+        "kraft",
+        "A group's downgrade between a JoinGroup and its SyncGroup changes the assignor within one generation. The "
+        "SyncGroup gets INCONSISTENT_GROUP_PROTOCOL, which is fatal.",
+        "ClassicGroup.fromConsumerGroup and GroupMetadataManager.validateSyncGroup in 4.4.0; JIRA was not searched",
+        (),
+        (),
+        also=("NoSpuriousFatalError",),
+        releases=Affected(
+            first="4.4", seen=("4.4.0",), caveat="only in virtual time", note="Earlier releases were not tried."
+        ),
+        condition=Condition.CONSUMER_PROTOCOL,
+        circumstances="classic members with different lists of assignors",
+        found_by=Origin.CAMPAIGN,
+        harm="a classic consumer's poll throws when the last KIP-848 member leaves its group",
+        workaround="give all classic members the same partition.assignment.strategy",
+        report="sync-after-downgrade.md",
+        trigger="A member joins before a downgrade, and prefers another assignor than some other member. It concerns "
+        "the failure that follows the INCONSISTENT_GROUP_PROTOCOL for its SyncGroup of that generation.",
     ),
     KnownBug(
         "REVOKED-AFTER-LEAVING",

@@ -5,34 +5,11 @@ not accept their violations.
 """
 
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug, Origin, Stake
+from fencepost.model.bugs.registry import KnownBug, Stake
 
-_IN_VIRTUAL_TIME = "only in virtual time"
 _WITHOUT_COMMAND = "only in virtual time; no command repeats it"
 
 BUGS: tuple[KnownBug, ...] = (
-    KnownBug(
-        "KAFKA-21629",
-        "kraft",
-        "A write that fails during log recovery empties a valid segment, and deletes the later ones. The loader takes "
-        "the I/O error for a corrupt log. A controller loses its metadata log in the same way.",
-        "PR apache/kafka#24336; LogLoader.recoverLog",
-        (),
-        (),
-        releases=Affected(
-            first="4.0",
-            seen=("4.4.0",),
-            caveat=_IN_VIRTUAL_TIME,
-            read=("4.0.0", "4.1.0"),
-            merged=("4.2", "4.3", "4.4", "trunk"),
-            is_reported=True,
-            note="Earlier releases were only read. The run is INVALID if acknowledged records are lost.",
-        ),
-        circumstances="a full disk at an unclean start",
-        harm="a failed write during log recovery erases synced records",
-        workaround="free disk space before a crashed node starts again",
-        stake=Stake.RECORDS,
-    ),
     KnownBug(
         "KAFKA-17375",
         "any",
@@ -133,42 +110,5 @@ BUGS: tuple[KnownBug, ...] = (
         ),
         condition=Condition.TRANSACTIONS,
         harm="a producer sends hundreds of FindCoordinator requests a second",
-    ),
-    KnownBug(
-        "REPLICA-CREATED-TWICE",
-        "kraft",
-        "A broker that starts without a log directory creates a replica of it again in another one. It still leads a "
-        "partition there, so its first metadata delta fails, and later deltas omit the unchanged directory.",
-        "TopicDelta.localChanges and Partition.createLogInAssignedDirectoryId in 4.4.0; JIRA was not searched",
-        (),
-        (),
-        releases=Affected(
-            first="4.4", seen=("4.4.0",), caveat=_IN_VIRTUAL_TIME, note="Earlier releases were not tried."
-        ),
-        feature="several log.dirs",
-        found_by=Origin.CAMPAIGN,
-        harm="a broker exits at every start once its failed log directory is back, and the empty copy can lead",
-        symptom='the broker logs "Duplicate log directories"',
-        workaround="start a broker that has lost a log directory only after it was fenced",
-        stake=Stake.RECORDS,
-        report="replica-created-twice.md",
-    ),
-    KnownBug(
-        "SYNC-AFTER-DOWNGRADE",
-        "kraft",
-        "A group's downgrade between a JoinGroup and its SyncGroup changes the assignor within one generation. The "
-        "SyncGroup gets INCONSISTENT_GROUP_PROTOCOL, which is fatal.",
-        "ClassicGroup.fromConsumerGroup and GroupMetadataManager.validateSyncGroup in 4.4.0; JIRA was not searched",
-        (),
-        (),
-        releases=Affected(
-            first="4.4", seen=("4.4.0",), caveat=_IN_VIRTUAL_TIME, note="Earlier releases were not tried."
-        ),
-        condition=Condition.CONSUMER_PROTOCOL,
-        circumstances="classic members with different lists of assignors",
-        found_by=Origin.CAMPAIGN,
-        harm="a classic consumer's poll throws when the last KIP-848 member leaves its group",
-        workaround="give all classic members the same partition.assignment.strategy",
-        report="sync-after-downgrade.md",
     ),
 )

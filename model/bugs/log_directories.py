@@ -3,7 +3,7 @@
 from fencepost.model.broker.log_manager import LogManager
 from fencepost.model.broker.storage.log_directory import CleanShutdown, LogDirectory
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 
 
 class KeepsEntriesOfStrays(LogManager):
@@ -108,6 +108,53 @@ BUGS: tuple[KnownBug, ...] = (
         "last 35 s, and that broker later deletes this segment. It concerns the records of that segment.",
         circumstances="a checkpoint of the recovery point between the segment's last write and the power loss",
         report="unsynced-time-index.md",
+    ),
+    KnownBug(
+        "KAFKA-21629",
+        "kraft",
+        "A write that fails during log recovery empties a valid segment, and deletes the later ones. The loader takes "
+        "the I/O error for a corrupt log. A controller loses its metadata log in the same way.",
+        "PR apache/kafka#24336; LogLoader.recoverLog",
+        (),
+        (),
+        also=("LeaderCandidateCompleteness", "LeaderCompleteness", "NoAckedRecordLost"),
+        releases=Affected(
+            first="4.0",
+            seen=("4.4.0",),
+            caveat="only in virtual time",
+            read=("4.0.0", "4.1.0"),
+            merged=("4.2", "4.3", "4.4", "trunk"),
+            is_reported=True,
+            note="Earlier releases were only read. The run is INVALID if acknowledged records are lost.",
+        ),
+        circumstances="a full disk at an unclean start",
+        harm="a failed write during log recovery erases synced records",
+        workaround="free disk space before a crashed node starts again",
+        stake=Stake.RECORDS,
+        trigger="A write fails while a broker loads its logs, and the broker then truncates a log that it has just "
+        "opened. It concerns the truncated offsets of that replica. A controller's loss is not recognised.",
+    ),
+    KnownBug(
+        "REPLICA-CREATED-TWICE",
+        "kraft",
+        "A broker that starts without a log directory creates a replica of it again in another one. It still leads a "
+        "partition there, so its first metadata delta fails, and later deltas omit the unchanged directory.",
+        "TopicDelta.localChanges and Partition.createLogInAssignedDirectoryId in 4.4.0; JIRA was not searched",
+        (),
+        (),
+        also=("NoUnexplainedExit", "NoServerFault", "LeaderCandidateCompleteness"),
+        releases=Affected(
+            first="4.4", seen=("4.4.0",), caveat="only in virtual time", note="Earlier releases were not tried."
+        ),
+        feature="several log.dirs",
+        found_by=Origin.CAMPAIGN,
+        harm="a broker exits at every start once its failed log directory is back, and the empty copy can lead",
+        symptom='the broker logs "Duplicate log directories"',
+        workaround="start a broker that has lost a log directory only after it was fenced",
+        stake=Stake.RECORDS,
+        report="replica-created-twice.md",
+        trigger="A broker's first metadata delta fails, and it then creates an empty log for a replica of its failed "
+        "directory. It concerns that copy, and each exit because of that partition's two directories.",
     ),
     KnownBug(
         "GAP-AFTER-ROLL",

@@ -424,7 +424,7 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.TRANSACTIONS,
         harm="a producer fails fatally when its transaction times out",
         workaround="handle INVALID_TXN_STATE of a commit like PRODUCER_FENCED",
-        trigger="A coordinator answers a commit with INVALID_TXN_STATE, after it has completed an abort of its own. It "
+        trigger="A commit has the epoch before that of a completed abort, and gets INVALID_TXN_STATE. It "
         "concerns only the transaction that gets this response.",
     ),
     _bug(

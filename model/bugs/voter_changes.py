@@ -232,6 +232,6 @@ BUGS: tuple[KnownBug, ...] = (
         harm="after a failover, add-controller and remove-controller keep failing",
         workaround="describe the quorum through that broker",
         trigger="After a failover, a voter change that has not described the quorum first gets NOT_LEADER_OR_FOLLOWER. "
-        "It concerns that refusal.",
+        "It concerns that refusal, if a former leader has sent it, or on whole Kafka has kept running.",
     ),
 )

@@ -31,6 +31,7 @@ NO_FAULT = Rule(
     "KIP-859",
     kind=MECHANISM,
     layer=Layer.METADATA,
+    demands_service=False,
 )
 
 _OF_DISKS = Trait.FAILS_WRITES | Trait.FAILS_LOG_DIRECTORY

@@ -230,12 +230,24 @@ class ClientGuarantees(Guarantees):
     def _check_later_records(self, partition: Partition, losses: Losses) -> None:
         """Check the offsets of a partition's acknowledgements and reads, although it has lost records.
 
-        This is done only if every loss is a loss by design, so that those losses cannot hide a violation.
+        A loss by design gives each contradiction that it causes its reason. After any other loss, the records that
+        some leader has lacked are left out. That needs a history which shows such a leader for each lost record.
         """
-        if all(self.reader.why_replaced(partition, one.send.records[one.place]).reason for one in losses.lost):
-            damage = reads.find_contradiction(partition, self.reader)
-            if damage is not None and damage.cause.reason is None:
-                self.found(rules.LINEARIZABLE, damage)
+        lost, lacked = [one.send.records[one.place] for one in losses.lost], set[str]()
+        if not all(self.reader.why_replaced(partition, record).reason for record in lost):
+            records = {record for carrier in (*partition.sends, *partition.reads) for record in carrier.records}
+            lacked = {record for record in records if self._may_be_lacked(partition.key, record)}
+            if not all(self.state.ledger.written(partition.key, record) and record in lacked for record in lost):
+                return
+        damage = reads.find_contradiction(partition, self.reader, lacked)
+        if damage is not None and damage.cause.reason is None:
+            self.found(rules.LINEARIZABLE, damage)
+
+    def _may_be_lacked(self, key: str, record: str) -> bool:
+        """Whether a leader has begun without a copy of the record, or the history does not show its write."""
+        places = self.state.ledger.written(key, record)
+        starts = ((start, entry) for log, entry in places for start in log.starts)
+        return not places or any(start.follows(entry) and not start.holds(entry) for start, entry in starts)
 
     def _note_unchecked(self, losses: dict[Partition, Losses]) -> None:
         unchecked: dict[tuple[str, bool], list[tuple[str, int]]] = {}

@@ -17,7 +17,7 @@ needed.
 *RefusedRecordAbsent.* Example: "p1-7" fails with NOT_ENOUGH_REPLICAS, but the final read has it.
 """
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -49,17 +49,20 @@ class _Seen(NamedTuple):
         return f"{self.record!r} was {self.how} at offset {self.offset} at {seconds(self.event.time_us)}"
 
 
-def find_contradiction(partition: Partition, reader: Reader) -> Damage | None:
-    """Return the first acknowledgement or read that no append-only log explains; one with a known reason last."""
+def find_contradiction(partition: Partition, reader: Reader, left_out: Container[str] = ()) -> Damage | None:
+    """Return the first acknowledgement or read that no append-only log explains; one with a known reason last.
+
+    left_out: the records that are not checked.
+    """
     explained = None
-    for damage in _contradictions(partition, reader):
+    for damage in _contradictions(partition, reader, left_out):
         if damage.cause.reason is None:
             return damage
         explained = explained or damage
     return explained
 
 
-def _contradictions(partition: Partition, reader: Reader) -> Iterator[Damage]:
+def _contradictions(partition: Partition, reader: Reader, left_out: Container[str]) -> Iterator[Damage]:
     """Yield the records that were seen at a wrong offset, and then those whose order contradicts real time."""
     batches = () if partition.log is None else partition.log.batches
     stored = {batch.offset + position: record for batch in batches for position, record in enumerate(batch.records)}
@@ -67,7 +70,7 @@ def _contradictions(partition: Partition, reader: Reader) -> Iterator[Damage]:
     # A retry can leave a second copy of a record at an offset that the log leaves out.
     taken = {*stored, *(() if partition.log is None else partition.log.forked)}
     earliest = dict[int, _Seen]()
-    for seen in _sightings(partition, kept):
+    for seen in (seen for seen in _sightings(partition, kept) if seen.record not in left_out):
         first = earliest.setdefault(seen.offset, seen)
         is_moved = seen.how == "acknowledged" and seen.offset not in taken and seen.record in kept
         if partition.log is not None and (is_moved or stored.get(seen.offset, seen.record) != seen.record):
@@ -85,7 +88,8 @@ def _contradictions(partition: Partition, reader: Reader) -> Iterator[Damage]:
     late: Send | None = None
     late_offset = -1
     for offset, _, send in batches:
-        if send is not None and (late is None or send.sent.time_us > late.sent.time_us):
+        is_checked = send is not None and send.records[0] not in left_out
+        if send is not None and is_checked and (late is None or send.sent.time_us > late.sent.time_us):
             late, late_offset = send, offset
         if late is not None and offset in earliest and earliest[offset].event.time_us < late.sent.time_us:
             yield _contradiction(

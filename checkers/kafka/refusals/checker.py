@@ -54,6 +54,7 @@ FALSE_REFUSAL = Rule(
     "manual",
     assumes=INTACT_RECORDS,
     layer=Layer.CLIENTS,
+    demands_service=True,
 )
 
 

@@ -24,7 +24,7 @@ from fencepost.harness.engines.kafka.jvms import Agent
 from fencepost.harness.engines.kafka.unapplied_rules import unapplied_rules
 from fencepost.harness.java.kafka_code.choice import KafkaCode
 from fencepost.harness.java.kafka_code.class_files import was_rebuilt
-from fencepost.harness.java.kafka_code.coverage.changes import changes_of
+from fencepost.harness.java.kafka_code.coverage.changes import ChangedCode, changes_of
 from fencepost.harness.java.kafka_code.coverage.hits import Accounts, Hits
 from fencepost.harness.java.kafka_code.coverage.tools import agent_option, tools_class_path
 from fencepost.harness.java.kafka_code.findings import CodeFindings, JavaException
@@ -33,6 +33,8 @@ from fencepost.harness.java.kafka_code.parts import reported_packages
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
+#: The time at which a changed line has first run is known to this precision.
+_SAMPLING_US = 1_000_000
 _accounts = WeakKeyDictionary[VirtualJvm, Accounts]()
 
 
@@ -54,6 +56,8 @@ class MeasuredBuild:
         self.findings = CodeFindings()
         self._hits, self._trace, self._exceptions = Hits(), list[str](), list[Logged]()
         self._errors: list[ErrorLine] = []
+        #: What had run by each of some times of the JVM.
+        self._samples: list[tuple[int, Hits]] = []
         #: The JVM's time at the beginning of the history.
         self._origin_us = 0
 
@@ -61,11 +65,14 @@ class MeasuredBuild:
         """Begin to measure a run."""
         _hits_in(jvm)  # those of the last run's end
         jvm.begin_trace()
+        if self._changes:
+            jvm.measure_every(_SAMPLING_US)
 
     def end(self, cluster: VirtualCluster) -> Header:
         """Take what the run has done, and return the header's entries about its code."""
         jvm, build = cluster.clock.jvm, self._code.running_build
-        self._hits, self._trace, self._origin_us = _hits_in(jvm), jvm.trace(), cluster.clock.origin_us or 0
+        self._samples, self._trace, self._origin_us = _hits_in(jvm), jvm.trace(), cluster.clock.origin_us or 0
+        self._hits = self._samples[-1][1] if self._samples else Hits()
         self._exceptions = [one for node in cluster.hosts for one in logged_exceptions(node, jvm.log_of(node))]
         servers = {*cluster.brokers, *cluster.controllers, *cluster.zookeepers}
         self._errors = [one for node in sorted(servers) for one in error_lines(node, jvm.log_of(node))]
@@ -88,9 +95,15 @@ class MeasuredBuild:
         ]
         self.findings = self.findings._replace(first_difference=first, exceptions=list(thrown), new_errors=errors)
         header = coverage_header(self._code, self._changes, self._hits, baseline._hits)
+        times_us = {one.name: (baseline if one.is_removed else self)._time_of(one) for one in self._changes}
+        header.line_times_us = {name: time_us for name, time_us in times_us.items() if time_us is not None}
         header.different_decisions = int(first is not None)
         header.may_differ_by_stall = difference is not None and difference.may_be_stall
         return header
+
+    def _time_of(self, change: ChangedCode) -> int | None:
+        """Return a time of the history by which changed code had run, or None if it never has."""
+        return next((max(0, at_us - self._origin_us) for at_us, hits in self._samples if change.has_run(hits)), None)
 
     def _described(self, logged: Logged) -> JavaException:
         frames = [f"{place.class_name.rpartition('/')[2]}.{place.method}:{place.line}" for place in logged.places]
@@ -101,11 +114,17 @@ class MeasuredBuild:
         return max(0, logged.time_us - self._origin_us)
 
 
-def _hits_in(jvm: VirtualJvm) -> Hits:
-    """Return what has run since the last call, with all initialisers. After an escape, nothing counts."""
+def _hits_in(jvm: VirtualJvm) -> list[tuple[int, Hits]]:
+    """Return what had run since the last call by each time at which that grew, with all initialisers so far.
+
+    After an escape, nothing counts.
+    """
     accounts, hits = _accounts.setdefault(jvm, Accounts()), Hits()
-    if (measurements := jvm.measurements()) is None:
-        return hits
     accounts.current = hits
-    accounts.book(json.loads(measurements))
-    return accounts.with_initialisers(hits)
+    samples: list[tuple[int, Hits]] = []
+    for at_us, measurements in jvm.measurements():
+        accounts.book(json.loads(measurements))
+        total = accounts.with_initialisers(hits)
+        if not samples or (total.probes, total.interrupted) != (samples[-1][1].probes, samples[-1][1].interrupted):
+            samples.append((at_us, total))
+    return samples

@@ -13,6 +13,8 @@ def ask_about_damage(run: Examination, is_alone: bool) -> None:
     if account.of_flaws or account.by_design:
         run.header.damaged_checks = list(damaged_checks(account, run.header, run.events))
         run.header.is_judged_alone = is_alone
+        if run.spec.has_patch and run.has_failed:
+            run.header.first_damage_us = min(damage.since_us for damage in (*account.of_flaws, *account.by_design))
     if not account.flaws:
         return
     # The listed violations of a rule may all be known.

@@ -1,5 +1,6 @@
 """Finds the triggers of the flaws of the Java consumer, and of those that stall it."""
 
+from collections import defaultdict
 from collections.abc import Iterator
 
 from fencepost.harness.judging.triggers.history import (
@@ -31,11 +32,27 @@ def _losses_inside_polls(history: History) -> Iterator[Sign]:
 
 @finds("KAFKA-21834")
 def _revocations_at_close(history: History) -> Iterator[Sign]:
-    for revocation in (one for one in history.all(ev.ConsumerRebalanced) if one.how == "revoked"):
-        states = history.later(revocation.index, ev.ConsumerState, key=revocation.key)
-        state = next((one for one in states if one.consumer == revocation.consumer), None)
+    """A close reports the whole assignment at once, and is the last thing that its consumer does."""
+    owned: dict[str, set[str]] = defaultdict(set)
+    for change in history.all(ev.ConsumerRebalanced):
+        index, group, own = change.index, change.key, owned[change.consumer]
+        if change.how == "assigned":
+            own.update(change.partitions)
+            continue
+        own.difference_update(change.partitions)
+        states = history.later(index, ev.ConsumerState, key=group) if change.how == "revoked" else ()
+        state = next((state for state in states if state.consumer == change.consumer), None)
         if state is not None and (state.state, state.protocol) == ("closed", "consumer"):
-            yield Sign(revocation, "KAFKA-21834", revocation.key, until_us=revocation.time_us, events=only(revocation))
+            is_proof = not own and not _is_used_between(history, change, state)
+            yield Sign(change, "KAFKA-21834", group, until_us=change.time_us, events=only(change), is_proof=is_proof)
+
+
+def _is_used_between(history: History, callback: ev.ConsumerRebalanced, end: ev.ConsumerState) -> bool:
+    """Return whether a consumer has run another callback, or has returned from a poll, before it was closed."""
+    callbacks = history.later(callback.index, ev.ConsumerRebalanced, key=callback.key)
+    polls = (poll for poll in history.later(callback.index, ev.Poll) if poll.type == OK)
+    uses: list[ev.ConsumerRebalanced | ev.Poll] = [*callbacks, *polls]
+    return any(use.consumer == callback.consumer and use.index < end.index for use in uses)
 
 
 @finds("REVOKED-AFTER-LEAVING")

@@ -344,10 +344,18 @@ def _voter_changes_at_former_leaders(history: History) -> Iterator[Sign]:
     changes: list[ev.AddController | ev.RemoveController] = [*history.all(ev.AddController)]
     changes += history.all(ev.RemoveController)
     for change in changes:
-        if change.error == errors.NOT_LEADER_OR_FOLLOWER and change.describe_first is False:
-            leaders = {role.node for role in history.earlier(change.index, ev.RaftState) if role.state == "leader"}
-            if len(leaders) > 1:
-                yield Sign(change, "VOTER-CHANGE-MISDIRECTED", change.key, events=only(change))
+        if change.error != errors.NOT_LEADER_OR_FOLLOWER or change.describe_first is not False:
+            continue
+        elections = [role for role in history.earlier(change.index, ev.RaftState) if role.state == "leader"]
+        if not (former := [role for role in elections if role.node != elections[0].node]):
+            continue
+        recent = history.earlier(change.index, ev.ControllerResponse)
+        answers = (answer for answer in recent if change.time_us <= answer.time_us + HANDLING_US)
+        if answer := next((answer for answer in answers if answer.error == change.error), None):
+            is_proof = any(role.node == answer.node for role in former)
+        else:  # Whole Kafka does not show who has refused. A broker forgets a leader whose process has ended.
+            is_proof = any(index_of(history.following(role, ev.NodeStopped)) > change.index for role in former)
+        yield Sign(change, "VOTER-CHANGE-MISDIRECTED", change.key, events=only(change), is_proof=is_proof)
 
 
 @finds("KAFKA-19522")

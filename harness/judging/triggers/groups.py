@@ -438,8 +438,7 @@ def _expiries_in_transactions(history: History) -> Iterator[Sign]:
 def _refused_joins(history: History) -> Iterator[Sign]:
     for response in (one for one in history.all(ev.GroupResponse) if one.error == errors.UNKNOWN_MEMBER_ID):
         node, key, group = response.node, response.key, _consumer_group(history, response)
-        requests = history.earlier(response.index, ev.GroupRequest, node=node, key=key)
-        request = next((one for one in requests if one.request == response.request), None)
+        request = history.request_of(response, ev.GroupRequest)
         if request is None or request.api != "join" or group is None or group.members:
             continue
         end = history.following(response, ev.ConsumerGroupChanged, ev.GroupGeneration, key=key)
@@ -457,12 +456,36 @@ def _late_assignments(history: History) -> Iterator[Sign]:
         generations = history.earlier(sync.index, ev.GroupGeneration, key=sync.key)
         present, *former = [set(one.members) for one in generations if one.generation == sync.generation] or [set()]
         if set(sync.assignment) in former:
-            thrown = (one for one in history.later(sync.index, ev.Poll, ev.Subscribe, ev.Txn) if _throws(one, sync.key))
+            thrown = _failures_after(history, sync, "IllegalStateException")
             for failure in islice(thrown, len(present.difference(sync.assignment))):
                 yield Sign(sync, "LATE-SYNC-GROUP", sync.key, events=only(failure))
 
 
-def _throws(answer: Event, group: str) -> bool:
-    error = answer.poll_error if isinstance(answer, ev.Txn) else answer.error
-    own = answer.group if isinstance(answer, ev.Poll | ev.Txn) else answer.key
-    return (error, own) == ("IllegalStateException", group)
+@finds("SYNC-AFTER-DOWNGRADE")
+def _syncs_after_downgrades(history: History) -> Iterator[Sign]:
+    """A consumer group has given the member its first assignor. The classic group has let all members vote."""
+    for refusal in history.all(ev.GroupResponse):
+        if refusal.error != errors.INCONSISTENT_GROUP_PROTOCOL:
+            continue
+        sync, group = history.request_of(refusal, ev.GroupRequest), refusal.key
+        change = history.last(refusal.index, ev.ConsumerGroupChanged, key=group)
+        if not (
+            sync and change and (sync.api, change.why, change.group_epoch) == ("sync", "downgrade", sync.generation)
+        ):
+            continue
+        joins = (join for join in history.all(ev.GroupRequest, key=group) if join.index < change.index)
+        preferred = {
+            join.member: join.protocols[0] for join in joins if join.protocols and join.member in change.members
+        }
+        if sync.member in preferred and len(set(preferred.values())) > 1:
+            for failure in islice(_failures_after(history, refusal, "KafkaException"), 1):
+                yield Sign(refusal, "SYNC-AFTER-DOWNGRADE", group, events=only(failure))
+
+
+def _failures_after(history: History, cause: ev.Exchange, exception: str) -> Iterator[Event]:
+    """Yield the later operations in which a consumer of that group has thrown this exception."""
+    for answer in history.later(cause.index, ev.Poll, ev.Subscribe, ev.Txn):
+        error = answer.poll_error if isinstance(answer, ev.Txn) else answer.error
+        group = answer.group if isinstance(answer, ev.Poll | ev.Txn) else answer.key
+        if (error, group) == (exception, cause.key):
+            yield answer

@@ -138,6 +138,13 @@ class History(EventIndex):
         later = ((event, change) for event, change in self.metadata.registrations if event.index > index)
         return next((event for event, change in later if change.broker == broker and change.is_new_incarnation), None)
 
+    def request_of[Request: (ev.GroupRequest, ev.TxnRequest)](
+        self, response: ev.Exchange, kind: type[Request]
+    ) -> Request | None:
+        """Return the request that a coordinator's response answers."""
+        requests = self.earlier(response.index, kind, node=response.node, key=response.key)
+        return next((request for request in requests if request.request == response.request), None)
+
     def failed_directory(self, broker: int, key: str, index: int) -> ev.Injected | None:
         """Return the failure of a replica's log directory before an event, unless its broker has restarted since."""
         start = self.last(index, ev.NodeStarted, node=broker)

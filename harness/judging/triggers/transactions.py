@@ -76,9 +76,13 @@ def _leaderless_markers(history: History) -> Iterator[Sign]:
 
 @finds("KAFKA-20785")
 def _commits_after_aborts(history: History) -> Iterator[Sign]:
-    for response in history.all(ev.TxnResponse):
+    """The coordinator takes the commit for a retry, because the abort has raised the producer's epoch by one."""
+    for response in (refusal for refusal in history.all(ev.TxnResponse) if refusal.error == errors.INVALID_TXN_STATE):
+        request = history.request_of(response, ev.TxnRequest)
         state = history.last(response.index, ev.TxnStateWritten, key=response.key)
-        if response.error == "INVALID_TXN_STATE" and state is not None and state.state == "CompleteAbort":
+        if request is None or state is None or (request.api, state.state) != ("commit", "CompleteAbort"):
+            continue
+        if tuple(request.producer) == (state.producer_id, state.producer_epoch - 1) and request.version != 1:
             yield Sign(response, "KAFKA-20785", response.key, events=only(response))
 
 

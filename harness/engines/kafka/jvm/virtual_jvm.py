@@ -210,6 +210,7 @@ class VirtualJvm:
         self.digest = ""
         self.escape: str | None = None
         self._commands: list[str] = []
+        self._sampling_us, self._sampled_at_us = 0, list[int]()
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115  # `close` closes it
         own = (f"-Xmx{most_heap_mb}m", f"-Djdk.net.hosts.file={runtime.hosts_file}", f"-Djava.io.tmpdir={self._root}")
         entries = os.pathsep.join(map(str, entries_of(class_path)))
@@ -256,7 +257,7 @@ class VirtualJvm:
         self.folder.mkdir()
         self.runs += 1
         self.now_us, self.digest, self.escape = 0, "", None
-        self._threads = []
+        self._threads, self._sampling_us, self._sampled_at_us = [], 0, []
         self._send("begin", seed % 2**63, file_system.name)
 
     def add_class_path(self, class_path: str) -> None:
@@ -271,6 +272,7 @@ class VirtualJvm:
         """Carry out the commands so far, and let time pass. Return what happened. After an escape, nothing does."""
         if self.escape is not None:
             return []
+        self._sample()
         self._send("run", time_us)
         assert self._process.stdin is not None
         with contextlib.suppress(BrokenPipeError):
@@ -400,11 +402,29 @@ class VirtualJvm:
         file = self.folder / "trace"
         return file.read_text("utf-8").splitlines() if file.exists() else []
 
-    def measurements(self) -> str | None:
-        """Return what `launcher/Instrument.java` has measured since the last call; None after an escape."""
-        self._send("write-measurements", file := self.folder / "measurements")
+    def measure_every(self, interval_us: int) -> None:
+        """Until `measurements`, also take them before the first turn of each interval. That adds no stop to the run."""
+        self._sampling_us, self._sampled_at_us = interval_us, []
+
+    def measurements(self) -> list[tuple[int, str]]:
+        """Return what `launcher/Instrument.java` has measured since the last call; nothing after an escape.
+
+        Each part comes with the time at which it was taken.
+        """
+        times_us, self._sampling_us, self._sampled_at_us = [*self._sampled_at_us, self.now_us], 0, []
+        self._send("write-measurements", self._measurements_file(len(times_us) - 1))
         self.run_until(-1)
-        return file.read_text("utf-8") if self.escape is None else None
+        if self.escape is not None:
+            return []
+        return [(at_us, self._measurements_file(part).read_text("utf-8")) for part, at_us in enumerate(times_us)]
+
+    def _sample(self) -> None:
+        if self._sampling_us and self.now_us >= self._sampling_us * (len(self._sampled_at_us) + 1):
+            self._send("write-measurements", self._measurements_file(len(self._sampled_at_us)))
+            self._sampled_at_us.append(self.now_us)
+
+    def _measurements_file(self, part: int) -> Path:
+        return self.folder / f"measurements-{part}"
 
     # --- moments at which `run_until` returns early -------------------------------------------------------------------
 

@@ -302,3 +302,19 @@ def test_a_missing_record_can_lie_within_damage_only_if_a_leader_began_without_i
     [gap] = [gap for claim in result.claims for gap in claim.gaps]
     assert "nothing explains that" in gap.message
     assert (gap in result.gap_subjects) == is_dropped_by_leader
+
+
+@pytest.mark.parametrize(("offset", "contradictions"), [(1, 0), (0, 1)])
+def test_a_loss_hides_no_wrong_offset_of_a_later_write(offset: int, contradictions: int) -> None:
+    history = Logs()
+    history.produces("a")
+    history.produces("b")
+    history.polls((0, "a"), (1, "b"))
+    history.truncates(2, 1, 0)
+    history.leads(2, 1, (2,), 1)
+    history.begins("c")
+    history.writes(2, 1, "c", role="leader")
+    history.reaches(2, 1, 2, (2,))
+    history.ends_produce("c", offset)
+    assert history.found().get(RULE, 0) == contradictions
+    assert "NoAckedRecordLost" in history.found()

@@ -177,8 +177,8 @@ HARMS: dict[str, str | Callable[[Report], bool]] = {
     "OBSERVER-BUSY-LOOP": _has_busy_observer,
     "SHARE-STATE-RETENTION": "ShareRecordDelivered",
 }
-#: The flaws with shipped steps that no trigger recognises.
-WITHOUT_TRIGGER = "KAFKA-21629", "REPLICA-CREATED-TWICE", "SYNC-AFTER-DOWNGRADE"
+#: `bugs replay` runs the shipped steps of these flaws.
+REPLAYED = "KAFKA-21629", "REPLICA-CREATED-TWICE", "SYNC-AFTER-DOWNGRADE"
 
 
 def places() -> dict[str, tuple[str, Mode]]:
@@ -300,10 +300,11 @@ def test_whole_kafka_shows_a_flaw_only_with_all_its_steps(fencepost: Command, na
 
 @pytest.mark.conformance
 @pytest.mark.needs("java")
-@pytest.mark.parametrize("name", WITHOUT_TRIGGER)
+@pytest.mark.parametrize("name", REPLAYED)
 def test_bugs_replay_shows_a_flaw_on_whole_kafka(fencepost: Command, name: str) -> None:
     with providing("kafka"):
         kafka_artifacts(NEWEST)
-    assert fencepost("bugs", "replay", name)[0] == 1
+    code, out, _ = fencepost("bugs", "replay", name)
+    assert (code, "no known flaw" in " ".join(out.split())) == (1, False)
     if FLAW_STEPS[name].control:
         assert fencepost("bugs", "replay", name, "--without")[0] == 0

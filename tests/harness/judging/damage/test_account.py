@@ -10,6 +10,7 @@ from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Count
 from fencepost.checkers.core.conclusion import AFTER_FLAW
 from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Offsets, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.plugin_claims import plugin_claims
 from fencepost.checkers.core.series import Series
 from fencepost.checkers.suite.damage import Checked, Damage, DamageKind, Relation
 from fencepost.checkers.suite.settlement import conclude
@@ -17,6 +18,7 @@ from fencepost.harness.judging.damage import account as accounts
 from fencepost.harness.judging.damage.share import damaged_checks
 from fencepost.harness.judging.questions.damage import ask_about_damage
 from fencepost.harness.judging.triggers.history import Sign, name_of
+from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.header import Header
 
 FLAW, LOSS = "ELR-RAISED-MINIMUM", "NoAckedRecordLost"
@@ -119,7 +121,8 @@ def test_a_new_violation_beyond_the_listed_ones_is_judged_and_listed(monkeypatch
     for unlisted, flaws in (([known[-1]], {(LOSS, KEY): (FLAW,)}), ([known[-1], new], {})):
         results = [Result("checker", known[:-1], unlisted=list(unlisted))]
         account = accounts.account_of([FLAW], results, loss.header, loss.events)
-        ask_about_damage(SimpleNamespace(account=account, results=results, header=Header(), events=loss.events), False)
+        run = SimpleNamespace(account=account, results=results, header=Header(), events=loss.events, spec=RunSpec(1))
+        ask_about_damage(run, False)
         assert account.flaws_by_subject == flaws
         assert results[0].violations[KEPT_PER_RULE:] == unlisted[1:]
 
@@ -181,10 +184,14 @@ def test_a_gap_outside_the_damage_gives_what_it_would_give_alone(kind, verdict):
     assert (series.conclude().verdict, series.accepted_flaws) == (verdict, 1)
 
 
-def test_the_lines_of_a_patch_do_not_count_in_a_run_with_damage():
+@pytest.mark.parametrize(("times_us", "counts"), [({"Log.java:7": 4}, True), ({"Log.java:7": 5}, False), ({}, False)])
+def test_a_line_of_a_patch_counts_only_if_it_ran_before_any_damage(times_us, counts):
     series = Series([])
-    lines = [Claim(ClaimKind.CHANGED_CODE, name, confirmed=1) for name in ("", "Log.java:7")]
-    series.add("unknown", [ACCEPTED], [*accepted_run(1), *lines])
-    assert "Log.java:7, which never ran in a run without damage" in series.conclude().gaps[0].message
+    header = Header(different_decisions=1, changed_lines={"Log.java:7": True}, changed_classes={"Log": True})
+    lines = plugin_claims(header, ())
+    damaged = header.updated(Header(first_damage_us=5, line_times_us=times_us))
+    series.add("unknown", [ACCEPTED], [*accepted_run(1), *plugin_claims(damaged, ())])
+    gaps = [gap.message.partition(";")[0] for gap in series.conclude().gaps]
+    assert gaps == ([] if counts else ["the patch changes Log.java:7, which never ran before a run's first damage"])
     series.add("valid", [], lines)
     assert series.conclude().verdict == "valid"

@@ -159,6 +159,45 @@ def _revoked_at_close(has_trigger: bool) -> Failure:
     return cluster, at(revoked, "LostIsNotRevoked", "g")
 
 
+@written("KAFKA-21629")
+def _truncated_by_recovery(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.observe("node-started", 1, {})
+    cluster.of_replica("log-opened", 1, end_offset=3, log_start_offset=0)
+    cluster.observe("disk-failed", 1 if has_trigger else 2, {"failure": "full"}, "data/t-0/3.snapshot")
+    cluster.of_replica("log-truncate", 1, old_end_offset=3)
+    lost = at(cluster.of_replica("leader-start", 1, epoch=1), "LeaderCompleteness", "t-0", 1)
+    return cluster, replace(lost, offsets=Offsets(0, 2, 0))
+
+
+@written("REPLICA-CREATED-TWICE")
+def _created_twice(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.of_replica("log-opened", 2, log_start_offset=0)
+    failure = cluster.fault("log-directory-failure", {"nodes": [2], "partitions": ["t-0"]}, node=2)
+    cluster.of_replica("log-opened", 2, log_start_offset=0)
+    tail = ["IllegalStateException: Duplicate log directories for t-0 are found in both"]
+    stop = cluster.observe("node-stopped", 2, {"how": "shutdown", "exit_code": 1, "log_tail": tail})
+    line = f"Error applying topics delta in {'initial ' * has_trigger}MetadataDelta up to 59"
+    cluster.observe("server-fault", 2, {"at_us": failure.time_us, "lines": [line]})
+    return cluster, at(stop, "NoUnexplainedExit", node=2)
+
+
+@written("SYNC-AFTER-DOWNGRADE")
+def _sync_after_downgrade(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    for member, protocols in (("a", ["sticky" if has_trigger else "range"]), ("b", ["range", "sticky"])):
+        cluster.observe(
+            "group-request", 1, {"request": 0, "api": "join", "member": member, "protocols": protocols}, "g"
+        )
+    downgrade = {"why": "downgrade", "members": {"a": {}, "b": {}}}
+    cluster.observe("consumer-group-changed", 1, downgrade, "g", group_epoch=4)
+    cluster.observe("group-request", 1, {"request": 1, "api": "sync", "member": "b", "generation": 4}, "g")
+    cluster.observe("group-response", 1, {"request": 1}, "g", error="INCONSISTENT_GROUP_PROTOCOL")
+    poll = cluster.client("fail", "poll", None, {"group": "g"}, error="KafkaException")
+    return cluster, at(poll, "NoSpuriousFatalError", "g")
+
+
 @written("REVOKED-AFTER-LEAVING")
 def _revoked_after_leaving(has_trigger: bool) -> Failure:
     cluster, consumer = Cluster(), {"consumer": "c", "member": "m", "partitions": ["t-0"]}
@@ -632,6 +671,52 @@ def test_a_late_copy_of_a_marker_is_known_in_version_1(
     marker = {"role": "leader", "base_offset": 0, "records": ["m"], "marker": [verdict, 0], "producer": [7, 0, -1]}
     append = cluster.of_replica("log-append", 1, **marker)
     assert is_accepted(cluster, at(append, "TxnAtomicity", "t-0")) == is_named
+
+
+def relation_of(cluster: Cluster, violation: Violation) -> Relation | None:
+    account = failed(on_whole_kafka(), cluster.header, cluster.recorder.events, [violation]).account
+    standing = account.standings.get(violation.identity)
+    return standing and standing.relation
+
+
+@pytest.mark.parametrize(
+    ("api", "epoch", "relation"), [("commit", 0, Relation.EXPLAINED), ("commit", 1, None), ("abort", 0, None)]
+)
+def test_only_a_commit_with_the_epoch_before_an_abort_is_known(api: str, epoch: int, relation: Relation | None) -> None:
+    cluster, state = Cluster(), {"state": "CompleteAbort", "why": "markers", "partitions": [], "partition": "t-0"}
+    cluster.observe("txn-state-written", 1, state, "app", producer_id=7, producer_epoch=1)
+    cluster.observe("txn-request", 1, {"request": 1, "api": api, "producer": [7, epoch], "version": 2}, "app")
+    response = cluster.observe("txn-response", 1, {"request": 1}, "app", error="INVALID_TXN_STATE")
+    assert relation_of(cluster, at(response, "NoSpuriousFatalError", "app")) is relation
+
+
+@pytest.mark.parametrize("doubt", [None, "keeps a partition", "polls"])
+def test_a_revocation_before_a_close_may_be_another_mistake(doubt: str | None) -> None:
+    cluster, consumer = Cluster(), {"consumer": "c", "member": "m", "protocol": "consumer"}
+    owned = ["t-0", "t-1"] if doubt == "keeps a partition" else ["t-0"]
+    cluster.observe("consumer-rebalanced", 1001, {**consumer, "how": "assigned", "partitions": owned}, "g")
+    revoked = cluster.observe("consumer-rebalanced", 1001, {**consumer, "how": "revoked", "partitions": ["t-0"]}, "g")
+    cluster.client("ok", "poll", None, {"group": "g", "consumer": "c" if doubt == "polls" else "d"})
+    cluster.observe("consumer-state", 1001, {**consumer, "state": "closed"}, "g")
+    relation = relation_of(cluster, at(revoked, "LostIsNotRevoked", "g"))
+    assert relation is (Relation.MAY_BE if doubt else Relation.EXPLAINED)
+
+
+@pytest.mark.parametrize(
+    ("f", "node", "relation"),
+    [
+        ("controller-response", 101, Relation.EXPLAINED),
+        ("controller-response", 102, Relation.MAY_BE),
+        ("node-stopped", 101, Relation.MAY_BE),
+    ],
+)
+def test_a_refused_voter_change_is_known_only_from_a_former_leader(f: str, node: int, relation: Relation) -> None:
+    cluster, error = Cluster(), "NOT_LEADER_OR_FOLLOWER"
+    for leader in (101, 102):
+        cluster.observe("raft-state", leader, {"state": "leader", "leader": leader, "voted": None}, leader_epoch=1)
+    cluster.observe(f, node, {"request": 1, "how": "kill"}, error=error)
+    refusal = cluster.client("info", "remove-controller", "104", {"describe_first": False}, 0, error)
+    assert relation_of(cluster, at(refusal, "NoFalseRefusal", "104")) is relation
 
 
 def test_the_catalogue_states_each_trigger_that_is_found_and_names_only_real_rules() -> None:
