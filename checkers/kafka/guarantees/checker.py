@@ -235,7 +235,8 @@ class ClientGuarantees(Guarantees):
         """
         lost, lacked = [one.send.records[one.place] for one in losses.lost], set[str]()
         if not all(self.reader.why_replaced(partition, record).reason for record in lost):
-            records = {record for carrier in (*partition.sends, *partition.reads) for record in carrier.records}
+            records = {record for send in partition.sends for record in send.records}
+            records |= {record for read in partition.reads for record in read.records}
             lacked = {record for record in records if self._may_be_lacked(partition.key, record)}
             if not all(self.state.ledger.written(partition.key, record) and record in lacked for record in lost):
                 return
