@@ -67,6 +67,8 @@ class WireExecution(Execution):
 
     #: The brokers are the model's, so the run can be replayed and looked into.
     is_simulated = True
+    #: The same inputs give the same history.
+    is_repeatable = True
     #: Why real brokers did not serve, although no fault explains that.
     why_unavailable: str | None = None
 

@@ -46,10 +46,10 @@ class VirtualClock(RunClock):
     def schedule(self, delay_us: int, callback: Callable[..., None], *arguments: Any) -> None:
         heapq.heappush(self._due, (self.elapsed_us + delay_us, next(self._numbers), callback, arguments))
 
-    def sleep(self, time_us: int) -> None:
-        """Let the JVM and the callbacks run. It returns early if the run has escaped the simulation."""
+    def sleep(self, time_us: int, until: Callable[[], object] = bool) -> None:
+        """Let the JVM and the callbacks run. It returns early if the condition holds, or the run has escaped."""
         until_us = self.elapsed_us + time_us
-        while self.jvm.escape is None and self.elapsed_us < until_us:
+        while self.jvm.escape is None and self.elapsed_us < until_us and not until():
             if self._due and self._due[0][0] <= self.elapsed_us:
                 self.callbacks += 1
                 _, _, callback, arguments = heapq.heappop(self._due)

@@ -108,7 +108,7 @@ class KafkaRun(EngineRun):
     def perform_in(self, jvm: VirtualJvm) -> None:
         """Perform the run in a JVM that has its class path."""
         self.is_warm = jvm.runs > 0
-        jvm.begin(self.spec.seed, _file_system_of(self.spec))
+        jvm.begin(self.spec.seed, file_system_of(self.spec))
         cluster = _kind_of_cluster(self._setup)(self._setup, jvm, self._class_path, self._has_evidence)
         self._evidence = cluster.evidence
         if self.build is not None:
@@ -133,16 +133,7 @@ class KafkaRun(EngineRun):
         self.header, self.logs = with_claims(header.updated(own)), logs_of(cluster)
 
     def _header_of(self, cluster: VirtualCluster) -> Header:
-        setup = self._setup
-        evidence = Header() if cluster.evidence is None else cluster.evidence.header()
-        header = Header(
-            observations=[*_OF_POLLS_AND_CLIENTS, "server-examined", *(evidence.observations or ())],
-            voters=list(cluster.first_voters),
-            properties=setup.properties,
-            recovery_us=setup.limits_us,
-            producer_properties=setup.checked_producer,
-        )
-        header = evidence.updated(header).updated(_header_of_clients(setup))
+        header = _header_of_cluster(cluster)
         return header if self.build is None else header.updated(self.build.end(cluster))
 
     @property
@@ -185,6 +176,30 @@ class KafkaRun(EngineRun):
         )
 
 
+def history_of_servers(cluster: VirtualCluster, spec: RunSpec) -> tuple[Header, list[Event]]:
+    """End a run that had none of Fencepost's clients, and return its history. Without them, no recovery is checked."""
+    cluster.recovery_checked = False
+    cluster.record_exits()
+    cluster.read_final_state()
+    own = _header_of_cluster(cluster).updated(_header_of_spec(spec, spec, is_one_of_many=True))
+    own.transactions = True  # the spec does not say whether the user's program has any
+    header, events = recorded_history(cluster, spec)
+    return with_claims(header.updated(own)), events
+
+
+def _header_of_cluster(cluster: VirtualCluster) -> Header:
+    setup = cluster.setup
+    evidence = Header() if cluster.evidence is None else cluster.evidence.header()
+    header = Header(
+        observations=[*_OF_POLLS_AND_CLIENTS, "server-examined", *(evidence.observations or ())],
+        voters=list(cluster.first_voters),
+        properties=setup.properties,
+        recovery_us=setup.limits_us,
+        producer_properties=setup.checked_producer,
+    )
+    return evidence.updated(header).updated(_header_of_clients(setup))
+
+
 def _kind_of_cluster(setup: VirtualSetup) -> type[VirtualCluster]:
     if setup.spec.mode == "migration":
         return MigratingCluster
@@ -207,7 +222,8 @@ def _header_of_clients(setup: VirtualSetup) -> Header:
     return header
 
 
-def _file_system_of(spec: RunSpec) -> FileSystem:
+def file_system_of(spec: RunSpec) -> FileSystem:
+    """Return the file system that a run's seed chooses for all disks."""
     return Stream(spec.seed, "file system").choice(list(FileSystem))
 
 
@@ -223,7 +239,7 @@ def _header_of_spec(spec: RunSpec, given: RunSpec, is_one_of_many: bool) -> Head
         target="kafka",
         release=spec.whole_kafka.release,
         virtual_time=True,
-        file_system=_file_system_of(spec).value,
+        file_system=file_system_of(spec).value,
         excuses=spec.excuses,
         # It is a patch's baseline that must fail.
         expects_failure=spec.expects_failure and not spec.has_patch,

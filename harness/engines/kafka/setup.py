@@ -76,6 +76,8 @@ class VirtualSetup:
             of_profile |= share_settings(self.config, spec.release.name)
         if spec.profile == SHORTENED:
             of_profile = {name: text for name, text in of_profile.items() if name.endswith(TIME_UNITS)}
+        if spec.has_program and _REBALANCE_PROTOCOLS not in given:
+            of_profile.pop(_REBALANCE_PROTOCOLS, None)  # the model's value lacks Streams groups
         own = {name: text for name, text in given.items() if name not in of_profile or name not in of_model}
         # Clients have a setting of this name too, so the profile does not pass it on to the servers.
         requests = {"request.timeout.ms": str(self.config.kafka.request_timeout_us // 1_000)} if self._connects else {}

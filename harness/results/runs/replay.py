@@ -168,7 +168,7 @@ def stored_execution(
 def is_of_real_servers(run_directory: Path) -> bool:
     """Return whether the run is of real servers, in real or in virtual time. Raises InputError."""
     data = read_json(run_file(run_directory, SPEC))
-    return isinstance(data, dict) and ("target" in data or "whole_kafka" in data)
+    return isinstance(data, dict) and ("target" in data or "whole_kafka" in data or is_of_java_program(run_directory))
 
 
 def is_of_whole_kafka(run_directory: Path) -> bool:
@@ -181,6 +181,11 @@ def is_virtual(run_directory: Path) -> bool:
     """Return whether a stored run is that of an application in virtual time. Raises InputError."""
     about = stored_report(run_directory).application if (run_directory / RESULTS).is_file() else None
     return about is not None and about.virtual_time is True
+
+
+def is_of_java_program(run_directory: Path) -> bool:
+    """Return whether a stored run is that of a Java program beside whole Kafka. Raises InputError."""
+    return is_virtual(run_directory) and stored_report(run_directory).application_facts.real_kafka is not None
 
 
 def model_of(report: RunReport, fingerprint: str | None = None) -> str:

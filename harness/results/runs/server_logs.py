@@ -6,7 +6,7 @@ from pathlib import Path
 
 from fencepost.harness.results.violations.explanation import LogLine
 from fencepost.histories.errors import InputError
-from fencepost.histories.header import Header
+from fencepost.histories.header import RELAYED_KAFKA, Header
 from fencepost.histories.store import LOGS, REPLAY_DIGEST, REPLAY_LOGS
 
 _FILE = re.compile(r"([0-9]+)\.log")
@@ -35,7 +35,7 @@ def stored_lines(run_directory: Path, header: Header, digest: str | None) -> lis
 
     Raises InputError if a file cannot be read.
     """
-    if not header.virtual_time or header.target is None:
+    if header.target != RELAYED_KAFKA and (not header.virtual_time or header.target is None):
         return []
     folder, of_replay = run_directory / LOGS, run_directory / LOGS / REPLAY_LOGS
     try:

@@ -4,7 +4,7 @@
 `results` gives the verdict, and `shrinking` makes a failure smaller. `sweep` tries every error at every request.
 
 `virtual` and `skipping` are the two clocks beside real time. `real_brokers` puts real Kafka behind the cluster's nodes,
-and `client` tests a client library instead of an application.
+`java` joins that with virtual time for Java programs, and `client` tests a client library instead of an application.
 
 The steps of the application are failpoints, such as `application:committed`. A scenario's *aim* narrows its point to
 one service, consumer group or dependency. The *profile* of an application is what it did in a run without faults. A

@@ -43,7 +43,8 @@ def _leaves(request: Message, _: SharedContext) -> list[Described]:
     return [(request.group_id, {})] if request.member_epoch < 0 else []
 
 
-HEARTBEAT_RECORDS = (Sent("app-join", _joins), Sent("app-leave", _leaves), Received("app-assignment", assignments))
+MEMBER_RECORDS = (Sent("app-leave", _leaves), Received("app-assignment", assignments))
+HEARTBEAT_RECORDS = (Sent("app-join", _joins), *MEMBER_RECORDS)
 HEARTBEAT_ERRORS = GROUP_ERRORS._replace(after=MOVED, abortable=(errors.FENCED_MEMBER_EPOCH,))
 
 

@@ -2,7 +2,8 @@
 
 These commands run the user's program against a simulated cluster, and their `ApplicationPlan` says how a run is
 performed. With `--skip-waits` the clock jumps forward whenever the programs and the cluster all sleep. With
-`--virtual-time` a Python program runs inside the simulation, and the plan `is_exact`: its runs repeat exactly.
+`--virtual-time` a Python program runs inside the simulation, or a Java program beside whole Kafka. The plan then
+`is_exact`: its runs repeat exactly.
 
 An option is either typed on the command line or comes from `fencepost.toml`. `refuse` raises InputError only for a
 typed one.
@@ -12,11 +13,12 @@ import contextlib
 import os
 from collections.abc import Iterator
 
-from fencepost.harness.cli.commands.application.options import ApplicationOptions
+from fencepost.harness.cli.commands.application.options import ApplicationOptions, ExecOptions
 from fencepost.harness.cli.options import refuse, typed_parameters
 from fencepost.harness.runtime.text.plain import remark
 from fencepost.harness.tools.applications.running.plan import ApplicationPlan
 from fencepost.harness.tools.applications.running.skipped_waits import may_gain, why_not_skipped, with_skipped_waits
+from fencepost.histories.errors import InputError
 
 #: `--skip-waits` is suggested after runs that took this long, and used less than this share of one CPU.
 _LONG_S, _IDLE_SHARE = 45, 0.25
@@ -32,9 +34,7 @@ def on_its_clock(
     if options.skip_waits and typed_parameters(["skip_waits"]):
         refuse(["virtual_time"], "it has a clock of its own; leave out --skip-waits")
     elif options.virtual_time:
-        from fencepost.harness.tools.applications.virtual.virtual_time import in_virtual_time
-
-        return in_virtual_time(plan, arguments)
+        return _in_virtual_time(plan, options, arguments)
     if not options.skip_waits:
         return plan
     if (why := why_not_skipped(plan.deployment)) is not None:
@@ -44,6 +44,25 @@ def on_its_clock(
         remark("waits are not skipped: a Go program cannot use the clock")
         return plan
     return with_skipped_waits(plan)
+
+
+def _in_virtual_time(
+    plan: ApplicationPlan, options: ApplicationOptions, arguments: list[str] | None
+) -> ApplicationPlan:
+    from fencepost.harness.tools.applications.processes.java_command import is_java
+    from fencepost.harness.tools.applications.virtual.virtual_time import in_virtual_time
+
+    are_java = [is_java(service.command) for service in plan.deployment.services]
+    if not any(are_java) or not isinstance(options, ExecOptions):
+        return in_virtual_time(plan, arguments)
+    if not all(are_java):
+        raise InputError("--virtual-time: the services must be all Java or all Python; use --skip-waits")
+    from fencepost.harness.cli.commands.application.real import refuse_needs_of_model
+    from fencepost.harness.tools.applications.java.java_time import JavaTime
+
+    plan = in_virtual_time(plan, arguments, JavaTime)
+    refuse_needs_of_model(plan, options, "--virtual-time")
+    return plan
 
 
 @contextlib.contextmanager

@@ -141,8 +141,8 @@ CAMPAIGN = (
     Option(
         "--virtual-time",
         FLAG,
-        "Run a Python program that uses asyncio inside the simulation, so that timeouts take no real time and "
-        "failures are reproducible.",
+        "Run a Python program that uses asyncio inside the simulation, or a Java program beside whole Kafka. Timeouts "
+        "take no real time, and failures are reproducible.",
     ),
     shared.RUNS.here(help="Run N times with random faults, after one run without faults."),
     shared.FAULTS.here("`all` selects those that Kafka survives without loss."),

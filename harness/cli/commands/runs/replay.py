@@ -81,14 +81,14 @@ def replay(options: ReplayOptions) -> int:
     if is_whole:
         shared.refuse(["pdb", "runs_application", "command"], "cannot be used with a run of whole Kafka")
         click.get_current_context().with_resource(interruptible())
-        if options.interactive or options.at is not None:
-            shared.refuse(
-                ["log", "java_debugger"], "cannot be used with --at or --interactive, which show the stored run"
-            )
-    else:
+    if is_java := replays.is_of_java_program(run_dir):
+        shared.refuse(["pdb"], "this is a run of a Java program; use --java-debugger")
+    if not (has_jvm := is_whole or is_java):
         shared.refuse(["log"], "use it with a run of whole Kafka")
-    kafka_code = given_code(run_dir, options, None if is_whole else options.java_debugger)
-    inspection = given_inspection(options.log, options.java_debugger if is_whole else None)
+    elif options.interactive or options.at is not None:
+        shared.refuse(["log", "java_debugger"], "cannot be used with --at or --interactive, which show the stored run")
+    kafka_code = given_code(run_dir, options, None if has_jvm else options.java_debugger)
+    inspection = given_inspection(options.log, options.java_debugger if has_jvm else None)
     if options.interactive:
         return open_session(run_dir, options.plugins, kafka_code, home)
     if options.plugins or kafka_code:
@@ -106,7 +106,9 @@ def replay(options: ReplayOptions) -> int:
     if options.pdb or options.asks_for_program or (options.at is None and replays.is_virtual(run_dir)):
         from fencepost.harness.cli.commands.runs.virtual_runs import replay_application
 
-        code = replay_application(run_dir, options.at, options.as_json, options.pdb, options, options.verbose)
+        code = replay_application(
+            run_dir, options.at, options.as_json, options.pdb, options, options.verbose, inspection
+        )
         if code is not None:
             return code
     if options.at is not None:

@@ -31,6 +31,7 @@ from fencepost.harness.results.terminal.screen import Screen
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.runtime.signals import interruptible
 from fencepost.harness.runtime.text.plain import remark
+from fencepost.harness.spec.whole_kafka import Inspection
 from fencepost.harness.tools.applications.results import summary
 from fencepost.harness.tools.applications.results.verdict import ApplicationResult
 from fencepost.harness.tools.applications.running.plan import ApplicationPlan
@@ -42,7 +43,7 @@ from fencepost.harness.tools.applications.virtual.supervisor import LeftDebugger
 from fencepost.harness.tools.applications.virtual.virtual_time import VirtualTime
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.history import read_history
-from fencepost.histories.store import HISTORY, run_file
+from fencepost.histories.store import HISTORY, run_file, store_replay_logs
 from fencepost.histories.text.durations import read_duration, seconds
 
 #: The commands that run an application.
@@ -52,11 +53,18 @@ _GIVE_IT = "give the line with --command 'fencepost exec --virtual-time ...'"
 
 
 def replay_application(
-    run_dir: Path, at: str | None, as_json: bool, debugs: bool, given: ProgramOptions, verbose: bool
+    run_dir: Path,
+    at: str | None,
+    as_json: bool,
+    debugs: bool,
+    given: ProgramOptions,
+    verbose: bool,
+    inspection: Inspection,
 ) -> int | None:
     """Run the application again, and return the exit code. Return None if only its recording may be replayed.
 
     debugs: --pdb is given.
+    inspection: for the JVM of a Java program.
     """
     if at is not None and not debugs:
         raise InputError(
@@ -64,7 +72,7 @@ def replay_application(
         )
     command = _permitted(run_dir, given)
     if isinstance(command, str):
-        if debugs or given.asks_for_program:
+        if debugs or given.asks_for_program or replays.is_of_java_program(run_dir):
             raise InputError(command)
         remark(f"{command}; only the recorded requests are replayed")
         return None
@@ -72,7 +80,12 @@ def replay_application(
         time_us = _violation_us(run_dir) if at in (None, "violation") else read_duration(at or "")
         return _with_plan(command, lambda plan, time: _debug(plan, time, command, time_us))
     directory = run_dir.resolve()
-    return _with_plan(command, lambda plan, time: _compare(plan, time, command, directory, as_json, verbose))
+
+    def compare(plan: ApplicationPlan, time: VirtualTime) -> int:
+        time.inspection = inspection
+        return _compare(plan, time, command, directory, as_json, verbose)
+
+    return _with_plan(command, compare)
 
 
 def shrink_application(
@@ -177,6 +190,8 @@ def _compare(
         result = plan.run(command.run._replace(is_quiet=True), watch)
         compared = replays.comparison(run_dir, result.run.events, watch, result.run)
         where = time.difference(run_dir, result)
+    if time.inspection.log_levels:
+        compared = replace(compared, logs=store_replay_logs(run_dir, result.record.clock.logs, compared.digest or ""))
     code = _compare_code(time, command, compared.model)
     verdict = replays.conclusion_of_replay(where is None, code == compared.model == replays.SAME).verdict
     if as_json:

@@ -119,7 +119,7 @@ class EvidenceCollector:
         of_partitions = [
             one for part in (self._roles, self._groups, self._transactions) for one in part.subscriptions()
         ]
-        of_partitions += MetadataResponses(self._journal, self._quorum).subscriptions()
+        of_partitions += MetadataResponses(self._journal, self._quorum, bool(self._zookeepers)).subscriptions()
         return [
             *(self._of_zookeeper() if self._zookeepers else ()),
             *(self._of_kraft() if self._voters else ()),

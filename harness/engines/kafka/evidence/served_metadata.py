@@ -13,8 +13,8 @@ METADATA = "Metadata"
 class MetadataResponses:
     """Follows the responses to all clients, and to Fencepost's polls."""
 
-    def __init__(self, journal: Journal, quorum: Quorum) -> None:
-        self._journal, self._quorum = journal, quorum
+    def __init__(self, journal: Journal, quorum: Quorum, has_zookeeper: bool) -> None:
+        self._journal, self._quorum, self._has_zookeeper = journal, quorum, has_zookeeper
         self._recorded: set[tuple[object, ...]] = set()
 
     def subscriptions(self) -> Iterator[Subscription]:
@@ -23,6 +23,8 @@ class MetadataResponses:
     def _take_response(self, exchange: Exchange) -> None:
         node = exchange.server
         for place, part in parts_of(exchange.response):
+            if not (place.topic_id or self._has_zookeeper):
+                continue  # before version 10, a response does not say which topic of that name it means
             leader, epoch, isr, replicas = part["leaderId"], part["leaderEpoch"], part["isrNodes"], part["replicaNodes"]
             if (state := (node, place, leader, epoch, tuple(isr), tuple(replicas))) not in self._recorded:
                 self._recorded.add(state)

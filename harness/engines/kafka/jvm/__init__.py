@@ -10,5 +10,6 @@ syncing of files, and the life of a process. Whatever else would reach the outsi
 - `network/` is TCP in memory, and `launcher/` loads the programs and carries out the driver's commands.
 
 A thread gives way only where it blocks, reads much of a file, or is stalled at a lock. Computing takes no time. So data
-races stay invisible. All processes share their classes, and with them their static fields.
+races stay invisible. The processes share their classes, and with them their static fields. Only those of a user's
+program have their own (`core/Program.java`).
 """

@@ -17,8 +17,8 @@ import signal
 import subprocess
 import sys
 import tempfile
-from base64 import b64decode
-from collections.abc import Callable, Iterator, Sequence
+from base64 import b64decode, b64encode
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from pathlib import Path
 from typing import Literal, NamedTuple, Self
@@ -61,6 +61,9 @@ _OPTIONS = (
 #: Further options for a JVM that performs many runs. If C2 removed locks, a seed would have one history in a fresh JVM
 #: and another one later.
 WITH_C2 = ("-XX:TieredStopAtLevel=4", "-XX:-EliminateLocks", "-XX:-EliminateNestedLocks")
+#: As in `core/Program.java`.
+RUN_DIRECTORY = "/hosts/0"
+_TEMPORARY_FOLDER = "fencepost-tmp"
 #: The JVM would add these to its options.
 _FOREIGN_OPTIONS = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
 #: The exit code of -XX:+ExitOnOutOfMemoryError.
@@ -156,6 +159,27 @@ class Prepared(NamedTuple):
     java: Path
     classes: Path
     options: Sequence[str]
+
+
+class JavaProgram(NamedTuple):
+    """A process of a user's program, which has classes, properties, an environment and files of its own.
+
+    class_path, directory: absolute, and without wildcards.
+    run_directory: the real path of the files that all programs share. They see it as `RUN_DIRECTORY`.
+    """
+
+    class_path: str
+    main_class: str
+    directory: str
+    run_directory: str
+    has_assertions: bool
+    arguments: Sequence[str]
+    properties: Mapping[str, str]
+    environment: Mapping[str, str]
+
+
+def _field(texts: Iterable[object]) -> str:
+    return b64encode("".join(f"{text}\0" for text in texts).encode(errors="replace")).decode()
 
 
 def java_command(runtime: Runtime, class_path: str, prepared: Prepared | None, agents: str = "") -> list[str]:
@@ -449,6 +473,20 @@ class VirtualJvm:
     def start(self, host: int, main_class: str, *arguments: str) -> None:
         """Start a process. The host must have none."""
         self._send("host", host, "start", main_class, *arguments)
+
+    def start_program(self, host: int, program: JavaProgram) -> None:
+        """Start a process of a user's program. Its output and its connections come as reports of the bridge."""
+        with self.changing_files():
+            (self.folder / str(host) / "root" / _TEMPORARY_FOLDER).mkdir(parents=True, exist_ok=True)
+            if not (link := self._root / RUN_DIRECTORY.lstrip("/")).is_symlink():
+                link.symlink_to(program.run_directory)
+        properties = {"java.io.tmpdir": f"/{_TEMPORARY_FOLDER}", **program.properties}
+        pairs = (map("=".join, mapping.items()) for mapping in (properties, program.environment))
+        self._send("host", host, "start-program", *map(_field, (program[:5], program.arguments, *pairs)))
+
+    def bridge(self, change: Literal["open", "accept", "data", "close"], number: int, *arguments: object) -> None:
+        """Act on a connection of which the driver has one end. See `network/Bridge.java`."""
+        self._send("bridge", change, number, *arguments)
 
     def tell(self, host: int, text: str) -> None:
         """Send a line without tabs to the host's process, which gets it from `Driver.receive`."""

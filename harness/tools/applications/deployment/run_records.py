@@ -200,6 +200,8 @@ class ClockRecord:
     called_ports: frozenset[int] = frozenset()
     #: The files that a replay in virtual time needs, each with its writer. They hold the application's text.
     files: Mapping[str, Callable[[Path], None]] = field(default_factory=dict)
+    #: The logs of whole Kafka's servers, by the names of their files.
+    logs: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)

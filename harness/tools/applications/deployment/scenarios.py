@@ -112,7 +112,10 @@ class RequestUsage(NamedTuple):
 PRODUCING = RequestUsage(("produce",), "it does not produce")
 COMMITTING = RequestUsage(("offset_commit", "txn_offset_commit", "share_fetch"), "it commits no offsets")
 WRITING = RequestUsage((*PRODUCING.apis, *COMMITTING.apis), "it neither produces nor commits offsets")
-GROUPS = RequestUsage(("join_group", "consumer_group_heartbeat", "share_group_heartbeat"), "it joins no consumer group")
+GROUPS = RequestUsage(
+    ("join_group", "consumer_group_heartbeat", "share_group_heartbeat", "streams_group_heartbeat"),
+    "it joins no consumer group",
+)
 TRANSACTIONS = RequestUsage(("add_partitions_to_txn", "txn_offset_commit", "end_txn"), "it uses no transactions")
 
 

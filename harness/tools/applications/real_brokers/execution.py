@@ -1,4 +1,4 @@
-"""One run of real clients against real brokers. It cannot be replayed, so it has no recording.
+"""One run of real clients against real brokers. The simulation cannot replay it, so it has no recording.
 
 The clients connect to stand-ins: nodes of the simulated network, one for each real broker, which relay the requests
 to it. So the simulation's network faults and its record of the clients' requests work as without real brokers. The
@@ -7,7 +7,6 @@ why the run cannot be called valid.
 """
 
 import threading
-import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any
@@ -15,8 +14,12 @@ from typing import Any
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import latencies
 from fencepost.harness.tools.applications.real_brokers.relay import Relay
-from fencepost.harness.tools.applications.real_brokers.servers import RealServers
-from fencepost.harness.tools.applications.real_brokers.stand_ins import IN_SYNC, StandInCluster, why_needs_model
+from fencepost.harness.tools.applications.real_brokers.stand_ins import (
+    IN_SYNC,
+    Servers,
+    StandInCluster,
+    why_needs_model,
+)
 from fencepost.harness.tools.applications.real_brokers.survey import Survey
 from fencepost.harness.wire.broker.api import MalformedFrame, request_frames
 from fencepost.harness.wire.execution import WireExecution
@@ -50,12 +53,16 @@ class RealExecution(WireExecution):
 
     cluster: StandInCluster
     view: Survey
-    is_simulated = False
+    is_simulated = is_repeatable = False
+    #: What the user has chosen these brokers with.
+    option = "--real-kafka"
+    cluster_type = StandInCluster
+    relay_type = Relay
 
-    def __init__(self, spec: WireSpec, servers: RealServers, release: str) -> None:
+    def __init__(self, spec: WireSpec, servers: Servers, release: str) -> None:
         self._servers = servers
         #: When the cluster was last healthy, or had a fault.
-        self._explained_s = time.monotonic()
+        self._explained_s = self._servers.monotonic_s()
         super().__init__(spec)
         self.header.update(Header(target=RELAYED_KAFKA, release=release, gaps=[], recovery_checked=True))
         self._tick()
@@ -70,8 +77,8 @@ class RealExecution(WireExecution):
     def _new_cluster(self, spec: RunSpec, config: EffectiveConfig, refusals: object, acts: object) -> StandInCluster:
         world = latencies(spec.profile, spec.steady)
         setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, Composer(), self.recorder)
-        cluster = StandInCluster(setup, self._servers, spec.mode == "zk")
-        self.relay = Relay(cluster, self.context)
+        cluster = self.cluster_type(setup, self._servers, spec.mode == "zk")
+        self.relay = self.relay_type(cluster, self.context)
         frames: list[type] = [MalformedFrame, *request_frames(spec.mode).values()]
         for broker in cluster.brokers:
             cluster.servers[broker].listeners = dict.fromkeys(frames, self.relay.on_frame)
@@ -86,8 +93,8 @@ class RealExecution(WireExecution):
         def is_ready() -> bool:
             for broker in self.cluster.brokers:  # in ZooKeeper mode, only the controller creates topics
                 with suppress(OSError):
-                    # The search for a transaction coordinator makes Kafka create __transaction_state.
-                    self.view.ask(broker, "find_coordinator", key="-", key_type=1)
+                    for key_type in (0, 1):  # the search for a coordinator makes Kafka create its topic
+                        self.view.ask(broker, "find_coordinator", key="-", key_type=key_type)
                     self._create(
                         broker, [topic for topic in self.wire_spec.topics if topic.name not in self.view.topics()]
                     )
@@ -95,7 +102,7 @@ class RealExecution(WireExecution):
 
         if not self._await(is_ready):
             why = self.view.why_unhealthy or "Kafka's own topics were not created"
-            raise InputError(f"--real-kafka: after {_RECOVERY_S} s, {why}; check the brokers' properties")
+            raise InputError(f"{self.option}: after {_RECOVERY_S} s, {why}; check the brokers' properties")
 
     def _create(self, broker: int, topics: Sequence[Topic]) -> None:
         for topic in topics:
@@ -113,8 +120,8 @@ class RealExecution(WireExecution):
     def _checked(self, faults: Sequence[Fault | dict[str, Any]]) -> list[Fault]:
         schedule = super()._checked(faults)
         # Refuse a fault of the user's that only simulated brokers support. Generated ones are skipped.
-        if why := why_needs_model(fault for fault in schedule if not fault.is_generated):
-            raise InputError(f"--real-kafka: {why}; leave one of them out")
+        if why := why_needs_model((fault for fault in schedule if not fault.is_generated), self.cluster.supported):
+            raise InputError(f"{self.option}: {why}; leave one of them out")
         return schedule
 
     # --- watching the real cluster ------------------------------------------------------------------------------------
@@ -131,7 +138,7 @@ class RealExecution(WireExecution):
             if exits and not cluster.zookeepers:
                 self.context.note_gap(exits[0])
             if self.view.why_unhealthy is None or self.injector.has_passing_faults:
-                self._explained_s = time.monotonic()
+                self._explained_s = self._servers.monotonic_s()
             self._note_health(was_healthy)
 
     def _note_health(self, was_healthy: bool) -> None:
@@ -145,9 +152,13 @@ class RealExecution(WireExecution):
         if why is None:
             if not was_healthy and not cluster.stopped_servers():
                 cluster.node(cluster.brokers[0]).at_point(IN_SYNC)
-        elif time.monotonic() < self._explained_s + _RECOVERY_S:
+        elif self._servers.monotonic_s() < self._explained_s + _RECOVERY_S:
             self.recorder.observe(cluster.now_us, AppClusterUnhealthy.F, None, None, {"why": why}, None, None)
-            if cluster.now_us and not self.injector.fired and time.monotonic() > self._explained_s + _HICCUP_S:
+            if (
+                cluster.now_us
+                and not self.injector.fired
+                and self._servers.monotonic_s() > self._explained_s + _HICCUP_S
+            ):
                 self.why_unavailable = f"the real cluster was not healthy, without any fault: {why}"
         else:
             self.why_unavailable = f"the real cluster has not recovered within {_RECOVERY_S} s: {why}"
@@ -155,12 +166,12 @@ class RealExecution(WireExecution):
 
     def _await(self, is_done: Callable[[], bool]) -> bool:
         """Poll the real cluster until the condition holds or a recovery is overdue. Return whether it holds."""
-        deadline_s = time.monotonic() + _RECOVERY_S
-        while time.monotonic() < deadline_s:
+        deadline_s = self._servers.monotonic_s() + _RECOVERY_S
+        while self._servers.monotonic_s() < deadline_s:
             self.look()
             if is_done():
                 return True
-            time.sleep(_SURVEY_S)
+            self._servers.sleep(_SURVEY_S)
         return False
 
     def finish(self) -> None:
@@ -175,6 +186,7 @@ class RealExecution(WireExecution):
                 # Read the logs again from their start, because our copies may have records that were lost since.
                 self.view.forget_logs()
                 if self._await(has_recovered):
+                    self._next_check_us = max(self._next_check_us, self.cluster.now_us + 1)
                     self.run_to_end()
                     return
         self.context.note_gap(f"the real cluster's logs could not be read: {self.view.why_unhealthy or 'it has ended'}")

@@ -90,13 +90,18 @@ def _poll(cluster: KafkaCluster) -> None:
         time.sleep(_POLL_S)
 
 
+def exit_words(event: NodeStopped) -> str:
+    """Return the sentence for a server that has ended by itself."""
+    return f"server {event.node} exited with code {event.exit_code}: {' | '.join(event.log_tail)}"
+
+
 def _obey(cluster: KafkaCluster, orders: Connection) -> None:
     while True:
         if (order := orders.recv()) is not None:
             getattr(cluster, order.method)(*order.arguments)
             continue
         exits = [
-            f"server {event.node} exited with code {event.exit_code}: {' | '.join(event.log_tail)}"
+            exit_words(event)
             for event in list(cluster.recorder.events)
             if isinstance(event, NodeStopped) and event.exit_code is not None
         ]

@@ -10,12 +10,11 @@ Each connection has a thread, which has one request at a time at the broker. Kaf
 import queue
 import threading
 from collections.abc import Callable
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, closing, nullcontext
 from typing import Any, NamedTuple
 
-from fencepost.harness.engines.servers.connection.wire import Connection
 from fencepost.harness.tools.applications.real_brokers.batch_names import BatchNames
-from fencepost.harness.tools.applications.real_brokers.responses import Points, Responses, Values
+from fencepost.harness.tools.applications.real_brokers.responses import Points, Responses, Topologies, Values
 from fencepost.harness.tools.applications.real_brokers.stand_ins import MEMBER_EXPIRED, StandInCluster
 from fencepost.harness.wire.broker.api import RESPONSE_FRAMES, MalformedFrame, RequestFrame
 from fencepost.harness.wire.broker.call import report_point
@@ -35,7 +34,7 @@ _ANSWER_S = 3_600
 _IDLE_S = 0.5
 
 
-class _Line(NamedTuple):
+class Line(NamedTuple):
     """One client's connection to a real broker, through the relay.
 
     requests: those that its thread has yet to send.
@@ -59,19 +58,28 @@ class Relay:
         self.names = BatchNames(context)
         self.locked: Callable[[], AbstractContextManager[Any]] = nullcontext
         self.is_open = True
-        self._lines: dict[Session, _Line] = {}
+        self._lines: dict[Session, Line] = {}
+        self._topologies: Topologies = {}
         #: By group and partition, the host that it was last assigned to.
         self._owners: dict[tuple[str, tuple[str, int]], int] = {}
 
     def on_frame(self, frame: RequestFrame | MalformedFrame, reply: Reply) -> None:
         """Queue a request from the simulated network for its real broker."""
         if frame.session not in self._lines:
-            line = _Line(queue.SimpleQueue(), reply, Responses(self._context, self.names, reply.peer))
+            line = Line(queue.SimpleQueue(), reply, Responses(self._context, self.names, reply.peer, self._topologies))
             self._lines[frame.session] = line
-            threading.Thread(target=self._serve, args=(frame.session, line), name="relay", daemon=True).start()
+            self._open(frame.session, line)
         if isinstance(frame, RequestFrame):
             _report(frame, reply, self._on_request(frame))
         self._lines[frame.session].requests.put(frame)
+        self._on_queued(frame.session)
+
+    def _open(self, session: Session, line: Line) -> None:
+        """Begin to serve a new connection."""
+        threading.Thread(target=self._serve, args=(session, line), name="relay", daemon=True).start()
+
+    def _on_queued(self, session: Session) -> None:
+        """Do nothing: the thread of the connection waits for its queue."""
 
     def _on_request(self, frame: RequestFrame) -> Points:
         request, context = frame.message, self._context
@@ -91,21 +99,25 @@ class Relay:
 
     # --- in the thread of a connection --------------------------------------------------------------------------------
 
-    def _serve(self, session: Session, line: _Line) -> None:
+    def _serve(self, session: Session, line: Line) -> None:
         frame = None
         try:
-            with self._cluster.real.connect(session.broker_id, _ANSWER_S) as broker:
+            with closing(self._cluster.real.connect(session.broker_id, _ANSWER_S)) as broker:
                 while (frame := self._next(session, line)) is not None:
-                    if (values := _exchange(broker, frame)) is not None:
-                        self._in_simulation(self._on_response, line, frame, values)
+                    broker.send_raw(encoded(frame))
+                    if is_answered(frame):
+                        self._in_simulation(self._on_response, line, frame, decoded(frame, broker.raw_answer()))
         except OSError:
             if frame is not None:
                 self._in_simulation(self._note_commit, frame, None)
         except Exception as error:
-            self._context.note_gap(f"a request could not be relayed: {type(error).__name__}: {error!s:.200}")
+            self._note_failure(error)
         self._in_simulation(line.reply.hang_up)
 
-    def _next(self, session: Session, line: _Line) -> RequestFrame | None:
+    def _note_failure(self, error: Exception) -> None:
+        self._context.note_gap(f"a request could not be relayed: {type(error).__name__}: {error!s:.200}")
+
+    def _next(self, session: Session, line: Line) -> RequestFrame | None:
         """Wait for a request. Return None if the connection is to be closed."""
         while self.is_open:
             try:
@@ -125,7 +137,7 @@ class Relay:
 
     # --- responses ----------------------------------------------------------------------------------------------------
 
-    def _on_response(self, line: _Line, frame: RequestFrame, values: Values) -> None:
+    def _on_response(self, line: Line, frame: RequestFrame, values: Values) -> None:
         points = line.responses.complete(frame, values)
         self._note_commit(frame, values)
         if line.reply.connection.alive:
@@ -148,14 +160,15 @@ class Relay:
                 )
 
     def _note_owner(self, group_partition: tuple[str, tuple[str, int]], reply: Reply) -> None:
-        """Note the new owner of a (group, partition). If the old one is paused, report that its session has expired.
+        """Note the new owner of a (group, partition). If the old one is away, report that its session has expired.
 
-        Real brokers do not announce that, but a paused member loses a partition in no other way. `probes` triggers the
-        faults that wait for it.
+        Real brokers do not announce that, but a paused or dead member loses a partition in no other way. `probes`
+        triggers the faults that wait for it.
         """
         former, probes = self._owners.get(group_partition, reply.peer), self._cluster.simulation.scheduler.probes
         self._owners[group_partition] = reply.peer
-        if former != reply.peer and self._cluster.node(former).paused and probes is not None:
+        host = self._cluster.node(former)
+        if former != reply.peer and (host.paused or not host.running) and probes is not None:
             probes.reached(MEMBER_EXPIRED, reply.connection.server.node_id, former, None)
 
 
@@ -165,12 +178,18 @@ def _report(frame: RequestFrame, reply: Reply, points: Points) -> None:
             report_point(reply.connection, name, subjects)
 
 
-def _exchange(broker: Connection, frame: RequestFrame) -> Values | None:
-    """Send a request, and return the response; None with acks=0. Raises OSError and MalformedError."""
-    broker.send_raw(request_frame(frame.api.name, frame.header, vars(frame.message)))
-    if frame.message.get("acks") == 0:
-        return None
-    data = broker.raw_answer()
+def encoded(frame: RequestFrame) -> bytes:
+    """Return a request as it is sent to a broker."""
+    return request_frame(frame.api.name, frame.header, vars(frame.message))
+
+
+def is_answered(frame: RequestFrame) -> bool:
+    """Return whether a broker answers this request. It does not with acks=0."""
+    return bool(frame.message.get("acks") != 0)
+
+
+def decoded(frame: RequestFrame, data: bytes) -> Values:
+    """Return the response to a request. Raises MalformedError."""
     # A version of ApiVersions that is too new is answered in version 0 (KIP-511).
     if frame.api.key == API_VERSIONS and int.from_bytes(data[4:6]) == error_codes()[errors.UNSUPPORTED_VERSION]:
         frame.header = frame.header._replace(version=0)

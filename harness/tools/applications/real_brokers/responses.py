@@ -19,22 +19,26 @@ from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.broker.subjects import topic_of_place
 from fencepost.harness.wire.codec.consumer_protocol import read_assignment
 from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.requests.missing_groups import source_topics
 from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.model.client.classification import PRODUCE, is_definite
 
 Values = dict[str, Any]
 #: The name of each point, with the topics, groups or transactional ids that it concerns.
 Points = dict[str, list[str]]
+#: By Streams group and subtopology, the topics that it reads.
+Topologies = dict[str, dict[str, list[str]]]
 
 
 class Responses:
     """Rewrites a real broker's responses on one connection, and adds what the history needs.
 
     host: the node id of the application's instance.
+    topologies: is shared by all connections.
     """
 
-    def __init__(self, context: SharedContext, names: BatchNames, host: int) -> None:
-        self._context, self._names, self._host = context, names, host
+    def __init__(self, context: SharedContext, names: BatchNames, host: int, topologies: Topologies) -> None:
+        self._context, self._names, self._host, self._topologies = context, names, host, topologies
 
     def complete(self, frame: RequestFrame, values: Values) -> Points:
         """Rewrite a decoded response in place, and return the failpoints that it passes, such as "acknowledged"."""
@@ -50,6 +54,9 @@ class Responses:
                 return {"committed": [request.group_id] if None in errors else []}
             case "SyncGroup" | "ConsumerGroupHeartbeat" if values["error_code"] is None:
                 values["_assigned"] = self._assigned(values["assignment"])
+                return {"assigned": [request.group_id] if values["_assigned"] else []}
+            case "StreamsGroupHeartbeat" if values["error_code"] is None:
+                values["_assigned"] = self._of_tasks(request, values["active_tasks"])
                 return {"assigned": [request.group_id] if values["_assigned"] else []}
             case "EndTxn" if values["error_code"] is None:
                 return {"ended-transaction": [request.transactional_id]}
@@ -95,6 +102,19 @@ class Responses:
         if isinstance(assignment, bytes):
             return list(read_assignment(assignment).partitions)
         return None if assignment is None else list(self._partitions(assignment["topic_partitions"]))
+
+    def _of_tasks(self, request: Message, tasks: list[Values] | None) -> list[tuple[str, Any]] | None:
+        """Return the partitions of a member's active tasks. Only a heartbeat that joins has their topics."""
+        topics = self._topologies.setdefault(request.group_id, {})
+        topics |= source_topics(request)
+        if tasks is None:
+            return None
+        return [
+            (topic, index)
+            for task in tasks
+            for topic in topics.get(task["subtopology_id"], ())
+            for index in task["partitions"]
+        ]
 
     def _of_produce(self, request: Message, values: Values) -> Points:
         sent = {

@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from contextlib import suppress
 from multiprocessing import Pipe
 from typing import Any
@@ -22,6 +23,8 @@ from fencepost.histories.errors import InputError
 class RealServers:
     """Starts real Kafka servers in another process, and waits until they serve. Raises InputError if they do not.
 
+    Implements `stand_ins.Servers`.
+
     started: their addresses, and the faults that they lack.
     """
 
@@ -35,6 +38,7 @@ class RealServers:
         try:
             self._orders.send(target)
             self.started = self._first_answer()
+            self.unsupported = self.started.unsupported
         except BaseException:
             self.close()
             raise
@@ -72,6 +76,12 @@ class RealServers:
             raise ConnectionError("the servers have ended")
         address, port = self.started.addresses[broker]
         return Connection(port, timeout_s, address, socket.socket(fileno=files[0]))
+
+    def monotonic_s(self) -> float:
+        return time.monotonic()
+
+    def sleep(self, time_s: float) -> None:
+        time.sleep(time_s)
 
     def close(self) -> None:
         """End the servers, and wait until they are gone."""

@@ -4,10 +4,10 @@ With `--real-kafka`, the application connects to the stand-ins, which relay its 
 and its fault injection serve real brokers too. A point is a named moment for which a fault can wait.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from typing import Any, Protocol
 
-from fencepost.harness.tools.applications.real_brokers.servers import RealServers
+from fencepost.harness.tools.applications.real_brokers.keeper import KeeperStatus
 from fencepost.harness.wire.cluster_view import Replicas
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
@@ -35,10 +35,41 @@ IN_SYNC = "broker.isr-committed"
 _POINTS = (FAULT_BEGAN, FAULT_ENDED, MEMBER_EXPIRED, TRANSACTION_TIMED_OUT, IN_SYNC)
 
 
-def why_needs_model(faults: Iterable[Fault]) -> str | None:
+class BrokerConnection(Protocol):
+    """A direct connection to a real broker. Its methods raise OSError."""
+
+    def send_raw(self, data: bytes, /) -> None: ...
+
+    def raw_answer(self) -> bytes: ...
+
+    def close(self) -> None: ...
+
+
+class Servers(Protocol):
+    """The real servers behind the stand-ins, with their clock."""
+
+    @property
+    def unsupported(self) -> Mapping[str, str]:
+        """Why each kind of fault that they lack cannot be injected."""
+
+    def order(self, method: str, *arguments: Any) -> None:
+        """Call a method of `RealCluster`."""
+
+    def status(self) -> KeeperStatus:
+        """Return their roles and exits. Raises EOFError or OSError if they can no longer be controlled."""
+
+    def connect(self, broker: int, timeout_s: float) -> BrokerConnection:
+        """Return a connection that no network fault hits. Raises OSError."""
+
+    def monotonic_s(self) -> float: ...
+
+    def sleep(self, time_s: float) -> None: ...
+
+
+def why_needs_model(faults: Iterable[Fault], supported: Collection[str] = SUPPORTED) -> str | None:
     """Return why real brokers do not support one of these faults or its trigger, or None."""
     for fault in faults:
-        if fault.kind not in SUPPORTED:
+        if fault.kind not in supported:
             return f"the fault {fault.kind} needs the simulated cluster"
         for trigger in fault.triggers.values():
             if not trigger.point.startswith(APPLICATION) and trigger.point not in _POINTS:
@@ -65,15 +96,16 @@ class StandIn(Node):
 
 
 class StandInCluster(SimulatedCluster):
-    """Implements the part of `nemesis.core.cluster.Cluster` that the `SUPPORTED` faults use.
+    """Implements the part of `nemesis.core.cluster.Cluster` that the `supported` faults use.
 
     replicas: by partition, as the brokers last reported them.
     known_roles: the same for `roles`.
     """
 
     servers: dict[int, StandIn]
+    supported = SUPPORTED
 
-    def __init__(self, setup: ClusterSetup, real: RealServers, on_zookeeper: bool) -> None:
+    def __init__(self, setup: ClusterSetup, real: Servers, on_zookeeper: bool) -> None:
         super().__init__(setup)
         self.real = real
         self.replicas: dict[str, Replicas] = {}
@@ -88,8 +120,8 @@ class StandInCluster(SimulatedCluster):
         return [node_id for node_id, node in self.servers.items() if not node.running or node.is_leaving]
 
     def cannot(self, kind: str, node_id: int | None) -> str | None:
-        of_machine = None if node_id in self.client_ids else self.real.started.unsupported.get(kind)
-        return why_needs_model([Fault(kind, duration_us=0)]) or of_machine
+        of_machine = None if node_id in self.client_ids else self.real.unsupported.get(kind)
+        return why_needs_model([Fault(kind, duration_us=0)], self.supported) or of_machine
 
     def roles(self) -> dict[str, list[int]]:
         return self.known_roles

@@ -4,15 +4,17 @@ A run needs them to aim faults at leaders, to see whether the application has ca
 acknowledged with what is stored. The survey keeps a copy of each partition's log, and extends it at each update.
 """
 
-import time
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from fencepost.harness.engines.servers.connection.wire import Connection
 from fencepost.harness.tools.applications.real_brokers.relay import Relay
 from fencepost.harness.tools.applications.real_brokers.responses import Values
-from fencepost.harness.tools.applications.real_brokers.stand_ins import TRANSACTION_TIMED_OUT, StandInCluster
+from fencepost.harness.tools.applications.real_brokers.stand_ins import (
+    TRANSACTION_TIMED_OUT,
+    BrokerConnection,
+    StandInCluster,
+)
 from fencepost.harness.wire.broker.api import APIS
 from fencepost.harness.wire.cluster_view import ClusterView, LeadersLog, Replicas
 from fencepost.harness.wire.codec.reader import Header, Reader
@@ -53,7 +55,7 @@ class Survey(ClusterView):
     def __init__(self, cluster: StandInCluster, relay: Relay, spec: WireSpec) -> None:
         super().__init__(cluster)
         self._relay, self._spec = relay, spec
-        self._connections: dict[int, Connection] = {}
+        self._connections: dict[int, BrokerConnection] = {}
         self._answering: list[int] = []
         self._copies: dict[str, _Copy] = {}
         self.why_unhealthy: str | None = "it was not asked yet"
@@ -78,7 +80,8 @@ class Survey(ClusterView):
 
     def log(self, partition: str, is_final: bool = True) -> LeadersLog | None:
         copy = self._copies.get(partition)
-        return copy.log if copy is not None and (is_final or time.monotonic() < copy.read_s + _FRESH_S) else None
+        is_usable = copy is not None and (is_final or self.cluster.real.monotonic_s() < copy.read_s + _FRESH_S)
+        return copy.log if copy is not None and is_usable else None
 
     def has_recovered(self, outside: list[int]) -> bool:
         return self.why_unhealthy is None and {*self.running_brokers(), *outside} >= {*self.cluster.brokers}
@@ -161,7 +164,8 @@ class Survey(ClusterView):
         try:
             log = copy.log if copy and copy.leader_epoch == leader_epoch else self._empty_log(partition, leader)
             while True:
-                began_s, answer = time.monotonic(), self._fetch(partition, leader, leader_epoch, log.end_offset)
+                began_s = self.cluster.real.monotonic_s()
+                answer = self._fetch(partition, leader, leader_epoch, log.end_offset)
                 end_offset, log = log.end_offset, self._extended(partition, log, answer)
                 if log.end_offset >= answer["high_watermark"]:
                     self._copies[partition] = _Copy(log, leader_epoch, began_s)

@@ -51,7 +51,7 @@ from fencepost.harness.wire.recording import Recording, write_recording
 from fencepost.harness.wire.server import Lag
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.store import RECORDING, RunWriter
+from fencepost.histories.store import RECORDING, RunWriter, store_logs
 from fencepost.histories.vocabulary import OWN_CLIENT_ID, AppCommit, AppEndTransaction, AppFetch, AppProduce
 
 
@@ -152,7 +152,7 @@ class ApplicationResult:
         subject: what was tested, such as the command. Only a run of the same subject and spec is replaced.
         """
         run, report = self._run, self.report
-        with_records = with_records and self._execution.is_simulated  # they serve only a replay
+        with_records = with_records and self._execution.is_repeatable  # they serve only a replay
         identity = sha256(json.dumps([subject, run.spec.to_data()], sort_keys=True).encode()).hexdigest()[:16]
         report.application = replace(report.application_facts, has_records=with_records, identity=identity)
         kept = report if with_records else without_records(report)
@@ -162,16 +162,20 @@ class ApplicationResult:
                 f"{name}-{run.spec.seed}",
                 run.spec.to_data(),
                 partial(_has_identity, identity),
-                can_replay=self._execution.is_simulated,
+                can_replay=self._execution.is_repeatable,
             ) as writer:
                 writer.history(run.header, run.events)
-                files = dict(self._record.clock.files) | {RECORDING: partial(write_recording, self.recording)}
+                files = dict(self._record.clock.files)
+                if self._execution.is_simulated:
+                    files[RECORDING] = partial(write_recording, self.recording)
                 if with_records:
                     for file, write in files.items():
                         writer.add(file, write)
                 directory = writer.finish(
                     report_to_data(kept), "fencepost replay" if with_records else "fencepost check"
                 )
+            if with_records:
+                store_logs(directory, self._record.clock.logs)
             report.stored_at = StoredAt(str(directory), output.replay_line(str(directory), with_records))
             write_report(CheckedRun(directory, kept, run.header, run.events))
         except FencepostError as error:

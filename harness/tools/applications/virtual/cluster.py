@@ -27,6 +27,7 @@ from fencepost.harness.tools.applications.virtual.forks import serving_copy
 from fencepost.harness.tools.applications.virtual.preparation import Prepared
 from fencepost.harness.tools.applications.virtual.server import VirtualServer
 from fencepost.harness.tools.applications.virtual.supervisor import Launcher, Observed, VirtualSupervisor
+from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import OUTPUT
@@ -47,6 +48,7 @@ class SteppedCluster(DeployedCluster):
     """
 
     server: VirtualServer
+    supervisor_type = VirtualSupervisor
 
     def __init__(
         self,
@@ -96,7 +98,9 @@ class SteppedCluster(DeployedCluster):
         super().__exit__(error_type, *details)
 
     def new_supervisor(self, command: Command, instances: Sequence[int]) -> VirtualSupervisor:
-        supervisor = VirtualSupervisor(self.server, command, instances, self.variables, self._launcher, self.observed)
+        supervisor = self.supervisor_type(
+            self.server, command, instances, self.variables, self._launcher, self.observed
+        )
         self._started.append(supervisor)
         return supervisor
 
@@ -116,7 +120,10 @@ class SteppedCluster(DeployedCluster):
     def _new_server(self, spec: WireSpec, host: str, port: int, advertised_host: str | None) -> VirtualServer:
         self._address = host, port, advertised_host
         contents = spec.contents and replace(spec.contents, salt=self._salt)
-        return VirtualServer(replace(spec, topics=tuple(self._prepared.topics) or spec.topics, contents=contents))
+        return self._server_of(replace(spec, topics=tuple(self._prepared.topics) or spec.topics, contents=contents))
+
+    def _server_of(self, spec: WireSpec) -> VirtualServer:
+        return VirtualServer(WireExecution(spec))
 
     def _serving_commands(self) -> contextlib.AbstractContextManager[str]:
         """Serve a copy of the cluster in real time for `--verify` and the like, so that the run stays deterministic."""

@@ -13,6 +13,7 @@ import contextlib
 import signal
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import count
 
 from fencepost.harness.tools.applications.virtual.guest import channel
@@ -24,7 +25,6 @@ from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.security.tls import Authority
 from fencepost.harness.wire.server import Lag
-from fencepost.harness.wire.spec import WireSpec
 from fencepost.model.kernel.randomness import Stream
 
 _NEVER_US = 1 << 62
@@ -56,7 +56,7 @@ class Guest:
 
 
 class VirtualServer:
-    """Runs the cluster and the application's processes in turns. Raises InputError if the cluster cannot start.
+    """Runs the cluster and the application's processes in turns.
 
     watchers: are called after a process has ended, and after `disturb`.
     """
@@ -64,8 +64,8 @@ class VirtualServer:
     is_real_time = False
     authority: Authority | None = None
 
-    def __init__(self, spec: WireSpec) -> None:
-        self.execution = WireExecution(spec)
+    def __init__(self, execution: WireExecution) -> None:
+        self.execution = execution
         self._scheduler = self.execution.cluster.simulation.scheduler
         self.lag = Lag()
         self.error: Exception | None = None
@@ -73,8 +73,8 @@ class VirtualServer:
         self.watchers: list[Callable[[], None]] = []
         self._guests: list[Guest] = []
         self._sleepers: list[Sleeper] = []
-        #: The guest of each connection and its own number for it, or the answers to a request of `ask`.
-        self._owners: dict[int, tuple[Guest, int] | list[bytes | None]] = {}
+        #: By connection, what gets its responses, and None when the cluster closes it.
+        self._owners: dict[int, Callable[[bytes | None], None]] = {}
         self._numbers = count(1)
         self._addressed: set[int] = set()
         self._is_disturbed = False
@@ -206,7 +206,7 @@ class VirtualServer:
                 case (channel.CLOSE, own) if own in guest.connections:
                     self._close(guest.connections.pop(own))
                 case (channel.CONNECT, own, broker_id):
-                    number = self._open(guest.instance, broker_id, (guest, own))
+                    number = self._open(guest.instance, broker_id, partial(self._pass_to, guest, own))
                     if number is not None:
                         guest.connections[own] = number
                     self.tell(guest, (channel.CONNECTED, own, number is not None))
@@ -218,7 +218,7 @@ class VirtualServer:
     def ask(self, instance: int, broker_id: int, request: bytes, timeout_s: float) -> bytes:
         """Send a frame on a new connection, and return the frame that answers it. Raises OSError."""
         answers: list[bytes | None] = []
-        if (number := self._open(instance, broker_id, answers)) is None:
+        if (number := self._open(instance, broker_id, answers.append)) is None:
             raise ConnectionRefusedError("the connection was refused")
         self.execution.take(Kind.DATA, number, request)
         self.sleep(timeout_s, until=lambda: bool(answers))
@@ -236,7 +236,7 @@ class VirtualServer:
                     self.execution.take(Kind.ADDRESS, data=address)
             self._addressed.add(broker_id)
 
-    def _open(self, instance: int, broker_id: int, owner: tuple[Guest, int] | list[bytes | None]) -> int | None:
+    def _open(self, instance: int, broker_id: int, owner: Callable[[bytes | None], None]) -> int | None:
         if broker_id == self._any_broker and (live := self.execution.live_broker(instance)) is not None:
             broker_id = live
         if broker_id not in self.execution.cluster.brokers or self.execution.refuses(instance, broker_id):
@@ -256,14 +256,14 @@ class VirtualServer:
     def _pass_on_output(self) -> None:
         for number, data in self._output:
             owner = self._owners.get(number) if data is not None else self._owners.pop(number, None)
-            if isinstance(owner, list):
-                owner.append(data)
-            elif owner is not None:
-                guest, guest_number = owner
-                if data is None:
-                    del guest.connections[guest_number]
-                self.tell(guest, (channel.CLOSE, guest_number) if data is None else (channel.DATA, guest_number, data))
+            if owner is not None:
+                owner(data)
         self._output.clear()
+
+    def _pass_to(self, guest: Guest, own: int, data: bytes | None) -> None:
+        if data is None:
+            del guest.connections[own]
+        self.tell(guest, (channel.CLOSE, own) if data is None else (channel.DATA, own, data))
 
     # --- time ---------------------------------------------------------------------------------------------------------
 

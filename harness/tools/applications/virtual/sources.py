@@ -1,4 +1,4 @@
-"""Finds the source files of the user's application: the Python files in and below the folder of its script.
+"""Finds the source files of the user's application: the Python files around its script, or its class path.
 
 A run in virtual time repeats exactly only with the same code. So a replay and a remote worker compare a hash of these
 files. Their imports also show which slow libraries can be loaded once, before a process is forked for each run. The
@@ -14,7 +14,10 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
+from fencepost.harness.results.runs.program_files import digest_of
 from fencepost.harness.tools.applications.deployment.description import Deployment
+from fencepost.harness.tools.applications.processes.command import Command
+from fencepost.harness.tools.applications.processes.java_command import is_java, read_command
 
 _MOST_FILES, _MOST_FOLDERS = 2_000, 2_000
 #: These are slow to import, and importing them does the same in every run.
@@ -42,13 +45,24 @@ def is_description_hashed(deployment: Deployment) -> bool:
 def read_sources(deployment: Deployment, directory: Path = Path()) -> Sources:
     """Read the sources of all services."""
     commands = [service.command for service in deployment.services]
-    by_service = [_of_command(command.words_with({}), directory / (command.directory or "")) for command in commands]
+    by_service = [
+        _of_java(command, directory)
+        if is_java(command)
+        else _of_command(command.words_with({}), directory / (command.directory or ""))
+        for command in commands
+    ]
     if not is_description_hashed(deployment):
         return by_service[0]
     # `store` is only the folder for the results, so it must not change the hash.
     described = repr((by_service, replace(deployment, store=Path()), deployment.command_lines()))
     libraries = [name for name in _LIBRARIES if all(name in sources.libraries for sources in by_service)]
     return Sources(hashlib.sha256(described.encode()).hexdigest()[:16], tuple(libraries))
+
+
+def _of_java(command: Command, directory: Path) -> Sources:
+    """Hash the class path of a Java program. Raises InputError if its command cannot be read."""
+    java = read_command(command, {}, {**os.environ, **command.environment.filled({})}, directory)
+    return Sources(digest_of([os.pathsep.join(map(str, java.class_path))])[:16], ())
 
 
 def _of_command(argv: Sequence[str], directory: Path) -> Sources:

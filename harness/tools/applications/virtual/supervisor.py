@@ -13,7 +13,7 @@ from functools import partial
 from fencepost.harness.results.runs.output_lines import MOST_LINES, OutputLine
 from fencepost.harness.tools.applications.processes.call_sites import CallSite
 from fencepost.harness.tools.applications.processes.command import Command
-from fencepost.harness.tools.applications.processes.instances import Instance, Supervisor
+from fencepost.harness.tools.applications.processes.instances import Instance, SupervisedProcess, Supervisor
 from fencepost.harness.tools.applications.processes.output_tail import (
     LINES,
     MAX_LINE_BYTES,
@@ -124,10 +124,7 @@ class VirtualSupervisor(Supervisor):
         return [line.text for line in self._observed.lines if line.instance in numbers][-LINES:]
 
     def start(self) -> None:
-        if self.hosts:
-            raise InputError("hosts: virtual time has no other addresses; use --skip-waits, or pass it {kafka}")
-        if what := why_not_python(self._command.words_with({})):
-            self._refuse(what)
+        self._check_command()
         if not self.has_ended:
             for instance in self._instances.values():
                 self._look_after(instance)
@@ -135,6 +132,12 @@ class VirtualSupervisor(Supervisor):
         if self._launcher.debug_us is not None:
             delay_us = max(0, self._launcher.debug_us - self._virtual.now_us)
             self._virtual.execution.cluster.schedule(delay_us, self._virtual.disturb)
+
+    def _check_command(self) -> None:
+        if self.hosts:
+            raise InputError("hosts: virtual time has no other addresses; use --skip-waits, or pass it {kafka}")
+        if what := why_not_python(self._command.words_with({})):
+            self._end_run(what.message)
 
     def wait(self, limit_s: float) -> bool:
         self._virtual.sleep(limit_s, until=lambda: self.has_ended)
@@ -184,7 +187,7 @@ class VirtualSupervisor(Supervisor):
                 # It is not woken up for this, which would change the run.
                 instance.process.guest.notes.append((channel.DEBUG, f"instance {instance.number}"))
 
-    def _spawn(self, instance: Instance, argv: list[str], variables: Mapping[str, str]) -> _Supervised:
+    def _spawn(self, instance: Instance, argv: list[str], variables: Mapping[str, str]) -> SupervisedProcess:
         on_output = partial(self._on_output, instance.number, instance.starts)
         program = Invocation(tuple(argv), self._command.directory, tuple(self._command.environment.filled({}).items()))
         process = GuestProcess(self._launcher.launch(program), variables, on_output, self._launcher.debug_us is None)
@@ -206,7 +209,7 @@ class VirtualSupervisor(Supervisor):
     def _on_message(self, instance: int, start: int, message: channel.Message) -> None:
         match message:
             case (channel.UNSUPPORTED, what, instead):
-                self._refuse(Unsupported(what, instead))
+                self._end_run(Unsupported(what, instead).message)
             case (channel.SHARED_FILE, path):
                 self._observed.shared_files.append(path)
             case (channel.RESULT, result):
@@ -224,13 +227,13 @@ class VirtualSupervisor(Supervisor):
             case (channel.QUIT,):
                 raise LeftDebugger
 
-    def _refuse(self, what: Unsupported) -> None:
+    def _end_run(self, why: str) -> None:
         """End the run, because a process has done something that cannot be simulated.
 
         That holds whatever `--restarts` allows, and also if a fault has asked the process to end.
         """
         if self._observed.unsupported is None:
-            self._observed.unsupported = what.message
+            self._observed.unsupported = why
             self.failures.append(self._observed.unsupported)
         self._are_all_done = True
         self.kill()

@@ -7,12 +7,14 @@ it has left is copied into the run. A fork server is a process that has imported
 
 import os
 import secrets
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.spec.whole_kafka import Inspection
 from fencepost.harness.tools.applications.deployment.cluster_plan import LiveClusterPlan
 from fencepost.harness.tools.applications.deployment.description import Deployment
 from fencepost.harness.tools.applications.results.verdict import ApplicationResult
@@ -56,6 +58,7 @@ class VirtualTime(Time):
     salt: the key of the hashes in a history.
     prepared: what the first setup has left.
     debug_us: when to stop in the debugger.
+    inspection: how a replay looks closer at the JVM of a Java program.
     observed: of the last run.
     """
 
@@ -67,6 +70,7 @@ class VirtualTime(Time):
     salt: str = field(repr=False)
     prepared: Prepared | None = field(default=None, repr=False)
     debug_us: int | None = None
+    inspection: Inspection = field(default_factory=Inspection)
     observed: Observed = field(default_factory=Observed, repr=False)
 
     def identity(self) -> str:
@@ -84,14 +88,27 @@ class VirtualTime(Time):
         if prepared is not None and self.prepared is not None and prepared.is_like(self.prepared):
             prepared = self.prepared
         self.prepared = self.prepared or prepared
-        files = {}
+        files: dict[str, Callable[[Path], None]] = {}
         if self.arguments is not None:
             line = CommandLine(self.arguments, self.directory) if may_store(self.arguments) else None
             command = StoredCommand(line, self.sources.digest, run, prepared)
             files[COMMAND] = partial(write_command, command)
-        cluster = SteppedCluster(Launcher(self._launch, self.debug_us), run_plan, prepared, self.salt, files)
+        cluster = self._cluster_of(Launcher(self._launch, self.debug_us), run_plan, prepared, files)
         self.observed = cluster.observed
         return cluster
+
+    def _cluster_of(
+        self,
+        launcher: Launcher,
+        plan: LiveClusterPlan,
+        prepared: Prepared | None,
+        files: Mapping[str, Callable[[Path], None]],
+    ) -> SteppedCluster:
+        return SteppedCluster(launcher, plan, prepared, self.salt, files)
+
+    def _forget_processes(self) -> None:
+        """End the processes that earlier runs have left, so that the next one begins afresh."""
+        close_fork_servers()
 
     def repeat(
         self, plan: ApplicationPlan, run: RunCase, run_directory: str | None
@@ -99,7 +116,7 @@ class VirtualTime(Time):
         if run_directory is None:
             return super().repeat(plan, run, None)
         # In a fork of the same process, a run that depends on memory addresses would seem to repeat.
-        close_fork_servers()
+        self._forget_processes()
         result = plan.run(run, NO_PROGRESS)
         return result, self.difference(Path(run_directory), result)
 
@@ -132,18 +149,20 @@ class VirtualTime(Time):
                 _present.add((os.getcwd(), self.sources.digest))
                 return
         raise InputError(
-            f"the worker on {os.uname().nodename} does not have the application's Python files as they were at the "
+            f"the worker on {os.uname().nodename} does not have the application's files as they were at the "
             f"start; they must be the same in its own directory, or in {self.directory}"
         )
 
 
-def in_virtual_time(plan: ApplicationPlan, arguments: list[str] | None = None) -> ApplicationPlan:
+def in_virtual_time(
+    plan: ApplicationPlan, arguments: list[str] | None = None, kind: type[VirtualTime] = VirtualTime
+) -> ApplicationPlan:
     """Return the plan with the application inside the simulation.
 
     arguments: those of `fencepost`, for `replay`.
     """
     deployment = plan.deployment
     salt = KNOWN_SALT if deployment.keeps_records else secrets.token_hex(16)
-    time = VirtualTime(deployment, read_sources(deployment), os.getcwd(), arguments, plan.output, salt)
+    time = kind(deployment, read_sources(deployment), os.getcwd(), arguments, plan.output, salt)
     _present.add((time.directory, time.sources.digest))
     return replace(plan, time=time, is_exact=True, longest_timeout_us=_LONGEST_TIMEOUT_US)

@@ -64,7 +64,7 @@ public final class Disks {
 
     /** The death of a process closes its files, and so releases its locks. Otherwise that would wait for the collector. */
     private static void closeAtDeath(Closeable file, String path) {
-        if (!disk().has(path)) return;
+        if (Programs.isCurrent() ? path == null || !Folders.isReal(Folders.real(path)) : !disk().has(path)) return;
         Simulation.process().closeAtDeath(() -> {
             try {
                 file.close();
@@ -100,7 +100,7 @@ public final class Disks {
 
     public static void force(FileChannelImpl channel, boolean withMetadata) throws IOException {
         if (!channel.isOpen()) throw new ClosedChannelException();
-        if (channel.fd.simulated != null) {
+        if (channel.fd.simulated != null || Programs.isCurrent()) {
             sync(channel.fd);
         } else if (disk().has(Folders.normal(channel.path))) {
             disk().syncFolder(Folders.normal(channel.path));

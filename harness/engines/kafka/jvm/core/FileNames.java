@@ -29,6 +29,10 @@ public final class FileNames {
      */
     private static boolean isFollowed(String path) {
         if (!Simulation.isSimulated() || Folders.isReal(path)) return false;
+        if (Programs.isCurrent()) {
+            Programs.current().writablePath(path);
+            return false;
+        }
         if (Disks.disk().has(path)) return true;
         if (!path.startsWith("/dev/") && !Threads.isInitialisingClass()) Simulation.refuse("change " + path + ", which is not on its disk");
         return false;
@@ -65,7 +69,7 @@ public final class FileNames {
     }
 
     public static void madeFolder(Path path, int mode) {
-        if (isFollowed(nameOf(path))) Disks.disk().madeFolder(nameOf(path));
+        if (!Programs.isCurrent() && isFollowed(nameOf(path))) Disks.disk().madeFolder(nameOf(path));
     }
 
     public static void beforeMove(Path from, Path to) throws IOException {
@@ -81,7 +85,7 @@ public final class FileNames {
     }
 
     public static void deleted(Path path) {
-        if (isFollowed(nameOf(path))) Disks.disk().deleted(nameOf(path));
+        if (!Programs.isCurrent() && isFollowed(nameOf(path))) Disks.disk().deleted(nameOf(path));
     }
 
     public static void beforeLink(Path existing, Path link) {

@@ -1,6 +1,7 @@
 package fencepost.core;
 
 import java.io.File;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.Arrays;
 
@@ -28,6 +29,7 @@ public final class Folders {
     }
 
     public static String real(String path) {
+        if (Programs.isCurrent()) return Programs.current().realPath(path);
         boolean isOfHost = path.length() > PREFIX.length() && path.startsWith(PREFIX) && isDigit(path.charAt(PREFIX.length()));
         return isOfHost ? path.substring(1) : path;
     }
@@ -38,6 +40,7 @@ public final class Folders {
     }
 
     public static byte[] real(byte[] path) {
+        if (Programs.isCurrent()) return real(new String(path, StandardCharsets.UTF_8)).getBytes(StandardCharsets.UTF_8);
         if (path.length <= PREFIX.length() || !isDigit(path[PREFIX.length()])) return path;
         for (int at = 0; at < PREFIX.length(); at++) {
             if (path[at] != PREFIX.charAt(at)) return path;

@@ -95,6 +95,11 @@ public final class Host {
         process.startMain(main);
     }
 
+    /** Returns its last process, or null. */
+    public SimulatedProcess process() {
+        return process;
+    }
+
     public boolean isRunning() {
         return process != null && !process.isDead();
     }
@@ -119,12 +124,17 @@ public final class Host {
         if (isRunning()) process.resume();
     }
 
+    /** Counts what the calling thread prints, and returns whether that is still kept. */
+    public static boolean mayPrint(int length) {
+        return (Simulation.thread().loggedBytes += length) <= MOST_BYTES_OF_STEP;
+    }
+
     /**
      * Appends to the log in the calling thread. Each line there begins with the virtual time in microseconds, and a tab.
      * Nothing is buffered, so the log outlives the JVM.
      */
     public void write(byte[] bytes, int offset, int length) {
-        if ((Simulation.thread().loggedBytes += length) > MOST_BYTES_OF_STEP) return;
+        if (!mayPrint(length)) return;
         ByteArrayOutputStream lines = new ByteArrayOutputStream();
         int end = offset + length;
         for (int begin = offset; begin < end; ) {

@@ -21,7 +21,7 @@ public final class Randomness {
 
     public static long nextSeed(ThreadLocalRandom random) {
         SimulatedThread thread = Simulation.thread();
-        return thread.initialisers > 0 ? Dice.mix(++drawsOfInitialisers) : inStep(++thread.draws);
+        return thread.initialisers > 0 && !Programs.isCurrent() ? Dice.mix(++drawsOfInitialisers) : inStep(++thread.draws);
     }
 
     public static void nextBytes(SecureRandom random, byte[] bytes) {
@@ -63,7 +63,7 @@ public final class Randomness {
         // Each compiler numbers lambdas in its own way, and a class that is only recompiled must draw the same.
         List<String> methods = StackWalker.getInstance()
             .walk(frames -> frames.map(StackWalker.StackFrame::getMethodName).filter(name -> !name.startsWith("lambda$")).toList());
-        if (methods.contains("<clinit>")) return Dice.mix(++drawsOfInitialisers);
+        if (methods.contains("<clinit>") && Threads.isInitialisingClass()) return Dice.mix(++drawsOfInitialisers);
         return inStep(((long) methods.hashCode() << Integer.SIZE) - Simulation.thread().rareDraws.merge(methods.hashCode(), 1, Integer::sum));
     }
 

@@ -33,6 +33,8 @@ public final class Resolver {
 
     private static InetAddress lookUp(String name) throws UnknownHostException {
         if (name.equalsIgnoreCase("localhost")) return InetAddress.getLoopbackAddress();
+        // The driver decides by the name where a program's connection leads, so all names exist.
+        if (Programs.isCurrent()) return InetAddress.getByAddress(name, new byte[] {(byte) 192, 0, 2, (byte) name.hashCode()});
         Matcher parts = NAME.matcher(name);
         Host host = parts.matches() ? Simulation.host(Integer.parseInt(parts.group(1))) : null;
         if (host == null || (parts.group(2) != null && Integer.parseInt(parts.group(2)) != host.place)) {

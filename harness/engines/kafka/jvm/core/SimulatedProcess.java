@@ -7,13 +7,15 @@ import java.util.Set;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.IntConsumer;
 
-/** One life of a program on a host. All processes share the JVM's classes, and so their static fields. */
+/** One life of a program on a host. Those without a `program` share the JVM's classes, and so their static fields. */
 public final class SimulatedProcess {
     private static final int EXIT_ON_SIGTERM = 143;
     /** After a pause, the threads that were due wake within this time, in a random order. */
     private static final long WAKING_NS = 1_000_000;
 
     public final Host host;
+    /** Null unless it is a process of a user's program. */
+    public Program program;
     /** How many processes the host has started, with this one. */
     final int life;
     final List<Thread> shutdownHooks = new ArrayList<>();

@@ -53,6 +53,8 @@ public final class ThreadInternals {
         dead.scheduler = continuation -> { };
         dead.timeoutTask = null;
         dead.setThreadLocals(null);
+        dead.setContextClassLoader(null);
+        dead.setInheritableThreadLocals(null);
     }
 
     /** Returns the stack of a virtual thread that is not running. Thread.getStackTrace would schedule it again. */

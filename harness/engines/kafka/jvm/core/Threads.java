@@ -98,9 +98,11 @@ public final class Threads {
         if (Simulation.isSimulated()) Continuation.unpin();
     }
 
-    /** Returns whether the caller runs inside a class initialiser, which only the first run in a JVM does. */
+    /** Returns whether the caller runs inside the initialiser of a shared class, which only the first run in a JVM does. */
     static boolean isInitialisingClass() {
-        return StackWalker.getInstance().walk(frames -> frames.anyMatch(frame -> frame.getMethodName().equals("<clinit>")));
+        Program program = Programs.current();
+        return StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE).walk(frames -> frames.anyMatch(frame ->
+            frame.getMethodName().equals("<clinit>") && (program == null || frame.getDeclaringClass().getClassLoader() != program.loader)));
     }
 
     /** The program's class initialisers call this first, and `endInitialiser` when they return. */

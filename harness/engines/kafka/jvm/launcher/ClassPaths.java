@@ -15,7 +15,7 @@ final class ClassPaths {
     private record Loaders(ClassLoader ofPrograms, ClassLoader ofTap) {}
 
     /** Hides the programs on the system class path from a loader that has its own copies. */
-    private static final class RuntimeLoader extends ClassLoader {
+    static final class RuntimeLoader extends ClassLoader {
         RuntimeLoader() {
             super(getPlatformClassLoader());
         }

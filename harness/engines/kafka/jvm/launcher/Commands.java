@@ -6,6 +6,7 @@ import fencepost.core.Host;
 import fencepost.core.Simulation;
 import fencepost.core.Stacks;
 import fencepost.core.Threads;
+import fencepost.network.Bridge;
 import fencepost.network.Link;
 import fencepost.network.Network;
 import java.io.IOException;
@@ -14,6 +15,7 @@ import java.lang.reflect.InvocationTargetException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.Base64;
 
 /**
  * Carries out the driver's commands. Each is a line of words between tabs, and takes effect at the current virtual time.
@@ -24,6 +26,7 @@ final class Commands {
 
     private final ClassPaths classPaths;
     private final Writer answers;
+    private final UserPrograms userPrograms = new UserPrograms();
     private Trace trace;
 
     Commands(ClassPaths classPaths, Writer answers) {
@@ -54,7 +57,8 @@ final class Commands {
             case "write-measurements" -> Files.writeString(Path.of(words[1]), Instrument.measurements());
             case "list-threads" -> answers.append(Simulation.escape() == null ? Stacks.lines() : "");
             case "end" -> end();
-            case "host" -> changeHost(Simulation.host(Integer.parseInt(words[1])), words[2], Arrays.copyOfRange(words, 3, words.length));
+            case "host" -> changeHost(hostOf(words[1]), words[2], Arrays.copyOfRange(words, 3, words.length));
+            case "bridge" -> changeBridge(words[1], Integer.parseInt(words[2]), Arrays.copyOfRange(words, 3, words.length));
             case "link" -> changeLink(Integer.parseInt(words[1]), Integer.parseInt(words[2]), words[3], words[4]);
             default -> throw new IllegalArgumentException(words[0]);
         }
@@ -74,6 +78,7 @@ final class Commands {
     private void end() throws IOException {
         Simulation.end();
         Network.current().end();
+        userPrograms.end();
         classPaths.reset();
         StaticState.reset();
         if (usedHeapMb() > COLLECTED_ABOVE_MB) System.gc();
@@ -126,6 +131,7 @@ final class Commands {
     private void changeHost(Host host, String change, String[] arguments) throws IOException {
         switch (change) {
             case "start" -> start(host, arguments[0], Arrays.copyOfRange(arguments, 1, arguments.length));
+            case "start-program" -> userPrograms.start(host, arguments);
             case "class-path" -> classPaths.choose(host, arguments[0]);
             case "kill" -> host.kill();
             case "terminate" -> host.terminate();
@@ -169,8 +175,23 @@ final class Commands {
     }
 
     @SuppressWarnings("unchecked") // so that the log has the program's own exception, even a checked one
-    private static <T extends Throwable> void rethrow(Throwable failure) throws T {
+    static <T extends Throwable> void rethrow(Throwable failure) throws T {
         throw (T) failure;
+    }
+
+    private static void changeBridge(String change, int number, String[] arguments) {
+        Bridge bridge = Network.current().bridge;
+        switch (change) {
+            case "open" -> bridge.open(number, hostOf(arguments[0]), hostOf(arguments[1]), Integer.parseInt(arguments[2]));
+            case "accept" -> bridge.accept(number);
+            case "data" -> bridge.send(number, Base64.getDecoder().decode(arguments[0]));
+            case "close" -> bridge.close(number);
+            default -> throw new IllegalArgumentException(change);
+        }
+    }
+
+    private static Host hostOf(String id) {
+        return Simulation.host(Integer.parseInt(id));
     }
 
     private static void changeLink(int from, int to, String change, String value) {

@@ -2,6 +2,8 @@ package fencepost.launcher;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import fencepost.core.Host;
+import fencepost.core.Programs;
 import fencepost.core.Simulation;
 import fencepost.core.Threads;
 import fencepost.network.BlockingSocket;
@@ -11,6 +13,7 @@ import java.io.File;
 import java.io.FileDescriptor;
 import java.io.FileOutputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.InputStreamReader;
 import java.io.OutputStream;
 import java.io.OutputStreamWriter;
@@ -22,6 +25,8 @@ import java.net.URL;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Base64;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
@@ -46,11 +51,13 @@ public final class Main {
         ServerSocket.setSocketFactory(BlockingSocket::new);
         System.setOut(new PrintStream(new HostLog(), false, UTF_8));
         System.setErr(System.out);
+        InputStream commandStream = System.in;
+        System.setIn(InputStream.nullInputStream());
 
         Writer answers = new BufferedWriter(new OutputStreamWriter(new FileOutputStream(FileDescriptor.out), UTF_8));
         Commands commands = new Commands(classPaths, answers);
         new Watchdog(() -> abandonStep(commands), () -> exit(folder)).start();
-        BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, UTF_8));
+        BufferedReader lines = new BufferedReader(new InputStreamReader(commandStream, UTF_8));
         try {
             for (String line = lines.readLine(); line != null; line = lines.readLine()) {
                 Watchdog.isBusy = true;
@@ -95,7 +102,7 @@ public final class Main {
         Runtime.getRuntime().halt(0);
     }
 
-    /** Sends what a simulated thread prints to the log of its host. */
+    /** Sends what a simulated thread prints to the log of its host, or to the driver if it is of a user's program. */
     private static final class HostLog extends OutputStream {
         @Override
         public void write(int one) {
@@ -104,7 +111,10 @@ public final class Main {
 
         @Override
         public void write(byte[] bytes, int offset, int length) {
-            if (Simulation.isSimulated()) {
+            if (Programs.isCurrent()) {
+                String data = Base64.getEncoder().encodeToString(Arrays.copyOfRange(bytes, offset, offset + length));
+                if (Host.mayPrint(length)) Driver.tell(Simulation.process().host, "printed 0 " + data);
+            } else if (Simulation.isSimulated()) {
                 Simulation.process().host.write(bytes, offset, length);
             } else {
                 REAL_ERRORS.write(bytes, offset, length);

@@ -40,15 +40,18 @@ final class Rewriter {
     }
 
     /** By the descriptor of the JDK's class, and the method's name. */
-    private static final Map<String, Target> REDIRECTED = Map.of(
-        "Ljava/lang/System;nanoTime", new Target("fencepost.core.Clocks", "readNanoTime"),
-        "Ljava/lang/System;currentTimeMillis", new Target("fencepost.core.Clocks", "readCurrentTimeMillis"),
-        "Ljava/lang/Thread;currentThread", new Target("fencepost.core.Threads", "currentThread"),
-        "Ljava/lang/Thread;onSpinWait", new Target("fencepost.core.Loop", "onSpinWait"),
-        "Ljava/lang/Thread;yield", new Target("fencepost.core.Loop", "giveWay"),
-        "Ljava/util/concurrent/locks/Lock;lock", new Target("fencepost.core.Stalls", "lock"),
-        "Ljava/util/concurrent/locks/ReentrantLock;lock", new Target("fencepost.core.Stalls", "lock"),
-        "Ljava/lang/management/ManagementFactory;getPlatformMBeanServer", new Target(StaticState.class.getName(), "noMBeans"));
+    private static final Map<String, Target> REDIRECTED = Map.ofEntries(
+        Map.entry("Ljava/lang/System;nanoTime", new Target("fencepost.core.Clocks", "readNanoTime")),
+        Map.entry("Ljava/lang/System;currentTimeMillis", new Target("fencepost.core.Clocks", "readCurrentTimeMillis")),
+        Map.entry("Ljava/lang/Thread;currentThread", new Target("fencepost.core.Threads", "currentThread")),
+        Map.entry("Ljava/lang/Thread;onSpinWait", new Target("fencepost.core.Loop", "onSpinWait")),
+        Map.entry("Ljava/lang/Thread;yield", new Target("fencepost.core.Loop", "giveWay")),
+        Map.entry("Ljava/util/concurrent/locks/Lock;lock", new Target("fencepost.core.Stalls", "lock")),
+        Map.entry("Ljava/util/concurrent/locks/ReentrantLock;lock", new Target("fencepost.core.Stalls", "lock")),
+        Map.entry("Ljava/lang/ClassLoader;getSystemClassLoader", new Target("fencepost.core.Programs", "systemClassLoader")),
+        Map.entry("Ljava/lang/ClassLoader;getSystemResource", new Target("fencepost.core.Programs", "systemResource")),
+        Map.entry("Ljava/lang/ClassLoader;getSystemResourceAsStream", new Target("fencepost.core.Programs", "systemResourceAsStream")),
+        Map.entry("Ljava/lang/management/ManagementFactory;getPlatformMBeanServer", new Target(StaticState.class.getName(), "noMBeans")));
     /** The type of the only target that replaces a method of an object. */
     private static final MethodTypeDesc OF_LOCK = MethodTypeDesc.of(CD_void, ClassDesc.of("java.util.concurrent.locks.Lock"));
     private static final List<String> COUNTERS =

@@ -1,5 +1,6 @@
 package fencepost.launcher;
 
+import fencepost.core.Programs;
 import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
 import java.lang.reflect.Proxy;
@@ -29,8 +30,9 @@ public final class StaticState {
         return NO_MBEANS;
     }
 
-    /** Notes the first value of an atomic number in a static field. */
+    /** Notes the first value of an atomic number in a static field. A user's process has its own. */
     public static void addCounter(Object counter) {
+        if (Programs.isCurrent()) return;
         if (counter instanceof AtomicInteger number) {
             int first = number.get();
             RESETS.add(() -> number.set(first));

@@ -49,7 +49,7 @@ public final class BlockingSocket extends SocketImpl {
     protected void connect(SocketAddress to, int timeoutMs) throws IOException {
         InetSocketAddress remote = (InetSocketAddress) to;
         if (remote.isUnresolved()) throw new UnknownHostException(remote.getHostString());
-        endpoint = new Endpoint(Simulation.process());
+        endpoint = Endpoint.open();
         options.forEach(endpoint::setOption);
         endpoint.connect(remote);
         endpoint.await(endpoint::isAnswered, timeoutMs);

@@ -15,7 +15,7 @@ import java.nio.channels.SelectionKey;
 import java.util.ArrayDeque;
 
 /** One end of a connection. It outlives its process until its data has arrived, but not a power loss of its host. */
-final class Endpoint extends Port {
+class Endpoint extends Port {
     /** One in so many writes that need not block takes only a part, as if the kernel were short of memory. */
     private static final int SPLIT_ONE_IN = 64;
 
@@ -27,12 +27,12 @@ final class Endpoint extends Port {
     private WireTap.Conversation conversation;
     private boolean isOfServer;
     /** Whether the handshake has reached this end, and whether the program has taken note of that. */
-    private boolean isEstablished;
+    boolean isEstablished;
     private boolean isConnected;
-    private boolean hasPeerFinished;
+    boolean hasPeerFinished;
     private boolean hasFinished;
     /** Why the connection is broken, or null. */
-    private String error;
+    String error;
     private final int boot = process.host.boot();
     private Dice splits;
     /** What it has written and has not arrived, and what has arrived here and was not read. */
@@ -41,6 +41,12 @@ final class Endpoint extends Port {
 
     Endpoint(SimulatedProcess process) {
         super(process);
+    }
+
+    /** Returns a new socket of the calling process. */
+    static Endpoint open() {
+        SimulatedProcess process = Simulation.process();
+        return process.program == null ? new Endpoint(process) : new ProgramEndpoint(process);
     }
 
     // --- the handshake ---
@@ -108,7 +114,7 @@ final class Endpoint extends Port {
     // --- data ---
 
     /** Returns how many bytes a write can take. What the peer's buffer cannot take stays in this one. */
-    private int room() {
+    int room() {
         return sendBufferBytes - unsentBytes - Math.max(0, peer.unreadBytes - peer.receiveBufferBytes);
     }
 
@@ -132,21 +138,27 @@ final class Endpoint extends Port {
         return size == 0 ? 0 : write(from, size > 1 && splits.oneIn(SPLIT_ONE_IN) ? 1 + splits.below(size - 1) : size);
     }
 
-    private static long remaining(ByteBuffer[] buffers) {
+    static long remaining(ByteBuffer[] buffers) {
         long size = 0;
         for (ByteBuffer buffer : buffers) size += buffer.remaining();
         return size;
     }
 
-    private int write(ByteBuffer[] from, long mostBytes) throws IOException {
-        if (error != null || hasFinished) throw new SocketException("Broken pipe");
-        if (room() <= 0) return 0;
-        byte[] bytes = new byte[(int) Math.min(mostBytes, room())];
+    /** Takes so many bytes out of the buffers. */
+    static byte[] gathered(ByteBuffer[] from, int length) {
+        byte[] bytes = new byte[length];
         for (int index = 0, filled = 0; filled < bytes.length; index++) {
             int size = Math.min(from[index].remaining(), bytes.length - filled);
             from[index].get(bytes, filled, size);
             filled += size;
         }
+        return bytes;
+    }
+
+    int write(ByteBuffer[] from, long mostBytes) throws IOException {
+        if (error != null || hasFinished) throw new SocketException("Broken pipe");
+        if (room() <= 0) return 0;
+        byte[] bytes = gathered(from, (int) Math.min(mostBytes, room()));
         unsentBytes += bytes.length;
         Network.current().addToDigest(outgoing.link, bytes);
         Wire.Arrival arrival = outgoing.send(Kind.DATA, () -> {
@@ -163,7 +175,7 @@ final class Endpoint extends Port {
         return bytes.length;
     }
 
-    private void receive(byte[] bytes) {
+    void receive(byte[] bytes) {
         if (isClosed() || error != null) {
             sendReset();
         } else {
@@ -187,7 +199,7 @@ final class Endpoint extends Port {
         }
         boolean wasFull = unreadBytes > receiveBufferBytes;
         unreadBytes -= total;
-        if (wasFull) peer.signal();
+        if (wasFull && peer != null) peer.signal();
         int count = total;
         if (conversation != null) Simulation.observe(() -> conversation.read(isOfServer, count));
         return total;

@@ -18,6 +18,7 @@ public final class Network {
 
     private static Network current;
 
+    public final Bridge bridge = new Bridge();
     /** Null unless the connections of this run are observed. */
     public WireTap tap;
     /** The numbers that the taps have given to connections and to exchanges. Each class path has its own tap. */
@@ -44,6 +45,7 @@ public final class Network {
     /** Forgets all but the digest, because connections refer to their processes. */
     public void end() {
         links.clear();
+        bridge.clear();
         markedWrites.clear();
         tappedWrite = null;
     }

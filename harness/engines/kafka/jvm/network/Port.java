@@ -65,7 +65,7 @@ abstract class Port {
     }
 
     /** Wakes the selectors and the threads that wait for this socket. */
-    final void signal() {
+    void signal() {
         for (SimulatedSelector.Key key : keys) key.wakeSelectorIfReady();
         waiting.forEach(LockSupport::unpark);
     }

@@ -18,7 +18,7 @@ public final class SimulatedProvider extends SelectorProvider {
 
     @Override
     public SocketChannel openSocketChannel() {
-        return new SimulatedChannel(this, new Endpoint(Simulation.process()));
+        return new SimulatedChannel(this, Endpoint.open());
     }
 
     @Override

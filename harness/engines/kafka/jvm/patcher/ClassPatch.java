@@ -168,12 +168,17 @@ final class ClassPatch {
                 call(code, "Simulation.isSimulated", MethodTypeDesc.of(CD_boolean));
                 code.ifThen(block -> delegate(block, hook, type));
             }
+            case IF_PROGRAM -> {
+                call(code, "Programs.isCurrent", MethodTypeDesc.of(CD_boolean));
+                code.ifThen(block -> delegate(block, hook, type));
+            }
             case IF_FACADE -> {
                 call(code.aload(0), "Threads.isFacade", MethodTypeDesc.of(CD_boolean, CD_THREAD));
                 code.ifThen(block -> delegate(block, hook, type));
             }
             case BEFORE -> call(loadAll(code, type), hook.target(), type.changeReturnType(CD_void));
             case ARGUMENT -> call(code.aload(first), hook.target(), unary(type.parameterType(first))).astore(first);
+            case ESCAPE_OF_PROGRAM -> call(code.loadConstant(hook.target()), "Programs.refuse", MethodTypeDesc.of(CD_void, CD_String));
             case ESCAPE -> call(code.loadConstant(hook.target()), "Simulation.refuse", MethodTypeDesc.of(CD_void, CD_String));
             default -> { }
         }

@@ -15,6 +15,8 @@ record Hook(String owner, String method, Kind kind, String target) {
         ALWAYS,
         /** The same, but only in a simulated thread. */
         IF_SIMULATED,
+        /** The same, but only in a process of a user's program. */
+        IF_PROGRAM,
         /** The same, but only if `this` is a Thread that simulated code has started. */
         IF_FACADE,
         /** The target is called first, with `this` and the arguments. */
@@ -29,6 +31,8 @@ record Hook(String owner, String method, Kind kind, String target) {
         OUTCOME,
         /** A simulated thread that calls the method ends the run. The target is the words for what it tried. */
         ESCAPE,
+        /** The same, but only in a process of a user's program. */
+        ESCAPE_OF_PROGRAM,
         /** A simulated thread does not give way inside the method, because real threads take the same monitor. */
         PINNED
     }
@@ -62,6 +66,25 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("java/net/InetAddress", "getLocalHost(", Kind.IF_SIMULATED, "Processes.localHost"),
         new Hook("java/net/InetAddress", "getAllByName0(Ljava/lang/String;Z)", Kind.IF_SIMULATED, "Resolver.addressesOf"),
         new Hook("java/net/InetAddress", "getHostFromNameService(", Kind.IF_SIMULATED, "Resolver.nameOf"),
+        // A user's programs
+        new Hook("java/lang/System", "getProperties(", Kind.IF_PROGRAM, "Programs.getProperties"),
+        new Hook("java/lang/System", "setProperties(", Kind.IF_PROGRAM, "Programs.setProperties"),
+        new Hook("java/lang/System", "getProperty(", Kind.IF_PROGRAM, "Programs.getProperty"),
+        new Hook("java/lang/System", "setProperty(", Kind.IF_PROGRAM, "Programs.setProperty"),
+        new Hook("java/lang/System", "clearProperty(", Kind.IF_PROGRAM, "Programs.clearProperty"),
+        new Hook("java/lang/System", "getenv(", Kind.IF_PROGRAM, "Programs.getenv"),
+        new Hook("java/lang/Thread", "getDefaultUncaughtExceptionHandler(", Kind.IF_PROGRAM, "Programs.getUncaughtExceptionHandler"),
+        new Hook("java/lang/Thread", "setDefaultUncaughtExceptionHandler(", Kind.IF_PROGRAM, "Programs.setUncaughtExceptionHandler"),
+        new Hook("java/io/UnixFileSystem", "resolve(Ljava/io/File;)", Kind.IF_PROGRAM, "Programs.absolutePath"),
+        new Hook("sun/nio/fs/UnixFileSystem", "defaultDirectory(", Kind.RESULT, "Programs.directory"),
+        new Hook("java/lang/Runtime", "load0(", Kind.BEFORE, "Programs.beforeLoadLibrary"),
+        new Hook("java/lang/Runtime", "loadLibrary0(", Kind.BEFORE, "Programs.beforeLoadLibrary"),
+        new Hook("java/lang/ClassLoader", "defineClass(Ljava/lang/String;[BIILjava/security/ProtectionDomain;)", Kind.BEFORE, "Programs.beforeDefineClass"),
+        new Hook("jdk/internal/foreign/abi/AbstractLinker", "downcallHandle(", Kind.ESCAPE_OF_PROGRAM, "call native code"),
+        new Hook("java/lang/System", "setOut(", Kind.ESCAPE_OF_PROGRAM, "replace System.out, which all processes share"),
+        new Hook("java/lang/System", "setErr(", Kind.ESCAPE_OF_PROGRAM, "replace System.err, which all processes share"),
+        new Hook("java/util/Locale", "setDefault(", Kind.ESCAPE_OF_PROGRAM, "set the default locale, which all processes share"),
+        new Hook("java/util/TimeZone", "setDefault(", Kind.BEFORE, "Programs.beforeSetTimeZone"),
         // Clocks. The calls of System's own two are redirected, because those methods are native.
         new Hook("java/time/Clock", "currentInstant(", Kind.IF_SIMULATED, "Clocks.instant"),
         // Random numbers

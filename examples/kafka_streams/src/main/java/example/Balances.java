@@ -22,6 +22,7 @@ public class Balances {
     settings.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, System.getenv("KAFKA_BOOTSTRAP_SERVERS"));
     settings.put(StreamsConfig.STATE_DIR_CONFIG, System.getenv("STATE_DIR"));
     settings.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, System.getenv("GUARANTEE"));
+    settings.put(StreamsConfig.GROUP_PROTOCOL_CONFIG, System.getenv().getOrDefault("GROUP_PROTOCOL", "classic"));
 
     var streams = new KafkaStreams(topology.build(), settings);
     Runtime.getRuntime().addShutdownHook(new Thread(streams::close));

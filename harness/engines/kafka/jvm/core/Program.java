@@ -1,0 +1,77 @@
+package fencepost.core;
+
+import java.io.File;
+import java.util.Map;
+import java.util.Properties;
+
+/**
+ * What a process of a user's program has for itself, where the other processes share the JVM's: classes, properties,
+ * environment and files. `Programs` has the hooks that use it.
+ *
+ * <p>It reads the machine's files, but changes none of them. A file that it creates goes into its host's folder, whatever
+ * its path is. Only the files below `SHARED` are seen by other hosts, and by the driver. All of them are real: no disk
+ * fault reaches them, and native code can use them.
+ */
+public final class Program {
+    /** The run's directory, as programs see it. The driver links it to the real one, whose name differs in each run. */
+    private static final String SHARED = Folders.PREFIX + "0";
+
+    public final ClassLoader loader;
+    final Map<String, String> environment;
+    final String directory;
+    Properties properties;
+    Thread.UncaughtExceptionHandler uncaughtExceptionHandler;
+    private final String runDirectory;
+    private final String ownRoot;
+    /** Set while the hooks of paths must leave the runtime's own calls alone. */
+    private boolean isLooking;
+
+    /**
+     * @param directory the absolute path of its working directory
+     * @param runDirectory the real path of `SHARED`
+     */
+    public Program(Host host, ClassLoader loader, Properties properties, Map<String, String> environment, String directory, String runDirectory) {
+        this.loader = loader;
+        this.properties = properties;
+        this.environment = Map.copyOf(environment);
+        this.directory = directory;
+        this.runDirectory = runDirectory;
+        this.ownRoot = Folders.PREFIX.substring(1) + host.id + "/root";
+    }
+
+    /** Returns the path for a system call. It is one of `Folders.isReal` unless the machine has that file. */
+    String realPath(String path) {
+        if (isLooking || Folders.isReal(path)) return path;
+        String absolute = Folders.normal(path.startsWith("/") ? path : directory + "/" + path);
+        if (isWithin(absolute, SHARED)) return absolute.substring(1);
+        if (isWithin(absolute, runDirectory)) return SHARED.substring(1) + absolute.substring(runDirectory.length());
+        isLooking = true;
+        try {
+            File ofMachine = new File(absolute);
+            if (ofMachine.exists()) return absolute;
+            File own = new File(ownRoot + absolute);
+            if (ofMachine.getParentFile().isDirectory()) makeFolder(own.getParentFile());
+            return own.getPath();
+        } finally {
+            isLooking = false;
+        }
+    }
+
+    /** Returns the `realPath` of a file that is about to change. One of the machine ends the run. */
+    public String writablePath(String path) {
+        String real = realPath(path);
+        if (!Folders.isReal(real) && !real.startsWith("/dev/")) Simulation.refuse("change " + real + ", which exists outside of the run");
+        return real;
+    }
+
+    /** File.mkdirs would take the path to be one of the program's. */
+    private static void makeFolder(File folder) {
+        if (folder.exists()) return;
+        makeFolder(folder.getParentFile());
+        folder.mkdir();
+    }
+
+    private static boolean isWithin(String path, String folder) {
+        return path.startsWith(folder) && (path.length() == folder.length() || path.charAt(folder.length()) == '/');
+    }
+}

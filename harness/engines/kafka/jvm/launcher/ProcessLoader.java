@@ -1,0 +1,34 @@
+package fencepost.launcher;
+
+import java.io.IOException;
+import java.net.URL;
+import java.util.Enumeration;
+
+/** The classes of one process of a user's program. They end with it, and so do their static fields. */
+final class ProcessLoader extends ClassLoader {
+    final RocksDbHandles handles = new RocksDbHandles();
+    private final ProgramCode code;
+
+    ProcessLoader(ProgramCode code) {
+        super(code.getParent());
+        this.code = code;
+    }
+
+    @Override
+    protected Class<?> findClass(String name) throws ClassNotFoundException {
+        if (ProgramCode.isNative(name)) return code.loadClass(name);
+        Watchdog.loadedClasses++;
+        byte[] bytes = code.bytesOf(name);
+        return defineClass(name, bytes, 0, bytes.length);
+    }
+
+    @Override
+    protected URL findResource(String name) {
+        return code.findResource(name);
+    }
+
+    @Override
+    protected Enumeration<URL> findResources(String name) throws IOException {
+        return code.findResources(name);
+    }
+}

@@ -1,0 +1,76 @@
+"""Kafka Streams and Spring Boot run beside whole Kafka, with the releases and the stores that users have."""
+
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from programs.java_processes import Processes
+from suite.locations import ROOT
+
+from fencepost.harness.engines.kafka.jvm.build import built_runtime
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import StaticParts, VirtualJvm
+
+pytestmark = [pytest.mark.conformance, pytest.mark.needs("java", "maven")]
+SMALL = ("--brokers", "1", "--controllers", "1", "--jobs", "1")
+CLASS_PATH = "target/classes:target/dependency/*"
+
+
+def built(example: str, tmp_path: Path, streams: str | None = None) -> Path:
+    """Build a copy of an example. With a release of Kafka Streams, it also gets the programs of these tests."""
+    folder = Path(shutil.copytree(ROOT / "examples" / example, tmp_path / example))
+    if streams is not None:
+        shutil.copytree(Path(__file__).with_name("java_programs"), folder / "src/main/java", dirs_exist_ok=True)
+        pom = folder / "pom.xml"
+        pom.write_text(pom.read_text().replace("<version>4.4.0</version>", f"<version>{streams}</version>"))
+    subprocess.run(["mvn", "-B", "-q", "--strict-checksums", "package"], cwd=folder, check=True, timeout=900)
+    return folder
+
+
+def executed(folder: Path, *arguments: str) -> dict[str, Any]:
+    command = [sys.executable, "-m", "fencepost", "exec", "--json", "--virtual-time", *SMALL, *arguments]
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=1800)
+    assert done.stdout, done.stderr
+    result: dict[str, Any] = json.loads(done.stdout)
+    return result
+
+
+def assert_survives_a_crash(folder: Path) -> dict[str, Any]:
+    result = executed(folder, "--duration", "3s", "--schedule", "crash-before-commit")
+    assert (result["violations"], result["gaps"], result["application"]["restarts"]) == ([], [], 1)
+    return result
+
+
+def test_spring_boot_survives_a_crash(tmp_path: Path) -> None:
+    assert_survives_a_crash(built("spring_boot", tmp_path))
+
+
+@pytest.mark.parametrize(("protocol", "request_"), [("classic", "join_group"), ("streams", "streams_group_heartbeat")])
+def test_streams_with_rocksdb_survives_a_crash(protocol: str, request_: str, tmp_path: Path) -> None:
+    folder = built("kafka_streams", tmp_path)
+    settings = folder / "fencepost.toml"
+    settings.write_text(settings.read_text().replace('"classic"', f'"{protocol}"'))
+    assert request_ in assert_survives_a_crash(folder)["application"]["requests_used"]
+
+
+@pytest.mark.parametrize(("release", "verdict"), [("3.4.0", "invalid"), ("3.4.1", "valid")])
+def test_kafka_14172_loses_state_until_its_fix(release: str, verdict: str, tmp_path: Path) -> None:
+    folder = built("kafka_streams", tmp_path, release)
+    java = "java", "-cp", CLASS_PATH, "Sums", "{bootstrap}"
+    assert executed(folder, "--schedule", "scale-in", "--no-shrink", "--", *java)["verdict"] == verdict
+
+
+@pytest.mark.parametrize(("signal", "is_kept"), [("kill", "false"), ("terminate", "true")])
+def test_only_a_kill_loses_what_rocksdb_has_not_flushed(signal: str, is_kept: str, tmp_path: Path) -> None:
+    target = built("kafka_streams", tmp_path, "4.4.0") / "target"
+    class_path = ":".join(map(str, (target / "classes", *target.glob("dependency/rocksdbjni-*.jar"))))
+    with VirtualJvm(built_runtime(), str(built_runtime().classes), StaticParts()) as jvm:
+        jvm.begin(1)
+        processes = Processes(jvm, class_path, "Store", tmp_path)
+        assert processes.run(1) == "flushed false, unflushed false"
+        getattr(jvm, signal)(1)
+        jvm.run_until(2_000_000)
+        assert (processes.run(1), jvm.escape) == (f"flushed true, unflushed {is_kept}", None)

@@ -1,0 +1,88 @@
+"""The Java examples beside whole Kafka, from the command line. They share one JVM, except for the replay."""
+
+import json
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from suite.command_line import Command, in_process
+from suite.locations import ROOT
+
+from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.java.distributions import kafka_artifacts
+from fencepost.harness.java.jdk import find_jdk
+from fencepost.harness.java.programs import compile_java
+from fencepost.harness.spec.whole_kafka import DEFAULT_RELEASES
+
+pytestmark = pytest.mark.needs("java", "maven")
+SMALL = ("--brokers", "1", "--controllers", "1", "--topic", "orders", "--topic", "invoices", "--jobs", "1")
+PIPELINE = ("--feed", "orders:5/s", "--duration", "3s", "--pipeline", "orders:invoices")
+
+Exec = Callable[..., tuple[int, dict[str, Any]]]
+
+
+@pytest.fixture(scope="module")
+def class_path(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    classes, jars = tmp_path_factory.mktemp("classes"), kafka_artifacts(DEFAULT_RELEASES["kraft"])
+    clients = ":".join(str(jar) for name in ("kafka-clients", "slf4j-api") for jar in jars.glob(f"{name}-*.jar"))
+    sources = [*(ROOT / "examples/java_pipeline").rglob("*.java"), Path(__file__).with_name("Idle.java")]
+    compile_java(sources, clients, classes, "the examples do not compile", javac=find_jdk().javac)
+    yield f"{classes}:{clients}"
+    jvms.close_kept_jvm()
+
+
+@pytest.fixture
+def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
+    monkeypatch.chdir(tmp_path)
+    return in_process(monkeypatch, capsys)
+
+
+@pytest.fixture
+def run(fencepost: Command, class_path: str) -> Exec:
+    def run(main: str, *options: str, brokers: str = "{bootstrap}") -> tuple[int, dict[str, Any]]:
+        java = "java", "-cp", class_path, main, brokers
+        code, out, err = fencepost("exec", "--virtual-time", "--json", *SMALL, *PIPELINE, *options, "--", *java)
+        assert out, err
+        return code, json.loads(out)
+
+    return run
+
+
+def test_the_careful_example_survives_a_crash(run: Exec) -> None:
+    code, result = run(
+        "example.Careful", "--schedule", "crash-after-commit", "--verify", "true", brokers="localhost:9092"
+    )
+    assert (code, result["violations"], result["gaps"]) == (0, [], [])
+    about = result["application"]
+    assert (about["real_kafka"], about["restarts"], about["fetched"]) == (DEFAULT_RELEASES["kraft"], 1, 15)
+
+
+def test_a_program_that_never_connects_is_unknown(run: Exec) -> None:
+    code, result = run("Idle", "--timeout", "3s")
+    assert (code, result["verdict"], result["application"]["requests_used"]) == (2, "unknown", [])
+
+
+def test_a_connection_to_another_server_ends_the_run(run: Exec) -> None:
+    code, result = run("example.Careful", brokers="database.invalid:5432")
+    assert (code, result["verdict"]) == (2, "unknown")
+    assert "connect to database.invalid:5432, which is not a broker" in result["application"]["unsupported"]
+    assert "--skip-waits" in result["application"]["unsupported"]
+
+
+@pytest.mark.parametrize(
+    ("option", "words"), [(("--faults", "fail", "--runs", "1"), "the fault fail"), (("--sweep",), "--sweep")]
+)
+def test_what_needs_the_model_is_refused(fencepost: Command, option: tuple[str, ...], words: str) -> None:
+    _, out, err = fencepost("exec", "--virtual-time", *option, "--", "java", "App")
+    assert not out
+    assert words in err
+    assert "needs the simulated cluster" in err
+
+
+def test_the_careless_example_loses_orders_and_does_so_again_in_a_fresh_jvm(run: Exec, fencepost: Command) -> None:
+    code, result = run("example.Careless", "--schedule", "crash-after-commit", "--no-shrink")
+    assert (code, {violation["rule"] for violation in result["violations"]}) == (1, {"NoSkippedInput"})
+    code, out, _ = fencepost("replay", "--json", "--log", "kafka.server=DEBUG", result["run_directory"])
+    assert (code, json.loads(out)["identical"]) == (0, True)
+    assert " DEBUG " in Path(result["run_directory"], "logs/replay/1.log").read_text()
