@@ -56,8 +56,8 @@ class RealExecution(WireExecution):
     is_simulated = is_repeatable = False
     #: What the user has chosen these brokers with.
     option = "--real-kafka"
-    cluster_type = StandInCluster
-    relay_type = Relay
+    cluster_type: type[StandInCluster] = StandInCluster
+    relay_type: type[Relay] = Relay
 
     def __init__(self, spec: WireSpec, servers: Servers, release: str) -> None:
         self._servers = servers
