@@ -457,6 +457,24 @@ BUGS: tuple[KnownBug, ...] = (
         found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
+        "UNREPORTED-ASSIGNMENT",
+        "kraft",
+        "A Java consumer's heartbeat omits the partitions whose assignment waits for the next poll. After a failed "
+        "heartbeat it sends that list, so the coordinator can give such a partition to another member. The next poll "
+        "still assigns the partition.",
+        "ConsumerHeartbeatRequestManager.buildRequestData; no fix was found in Kafka's history",
+        (),
+        (),
+        also=("NoDoubleClientAssignment",),
+        releases=Affected(first="4.0", seen=("4.4.0",), caveat=_WITHOUT_COMMAND, product=Product.CLIENT),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="two consumers own one partition until the first polls again",
+        stake=Stake.DELIVERY,
+        trigger="A member gets a partition, omits it from a heartbeat, and loses it, all before its next callback. It "
+        "concerns that callback, which assigns the partition.",
+        found_by=Origin.CAMPAIGN,
+    ),
+    KnownBug(
         "KAFKA-21645",
         "kraft",
         "A group's upgrade during a rebalance gives a partition to a second member. The rebalance has emptied the "

@@ -74,6 +74,37 @@ def _revocations_after_leaving(history: History) -> Iterator[Sign]:
             yield Sign(revocation, "REVOKED-AFTER-LEAVING", group, until_us=revocation.time_us, events=only(revocation))
 
 
+@finds("UNREPORTED-ASSIGNMENT")
+def _assignments_given_up_unawares(history: History) -> Iterator[Sign]:
+    for callback in (change for change in history.all(ev.ConsumerRebalanced) if change.how == "assigned"):
+        if any(_was_given_up_before(history, callback, partition) for partition in callback.partitions):
+            yield Sign(
+                callback, "UNREPORTED-ASSIGNMENT", callback.key, until_us=callback.time_us, events=only(callback)
+            )
+
+
+def _was_given_up_before(history: History, callback: ev.ConsumerRebalanced, partition: str) -> bool:
+    """Whether a heartbeat has omitted a partition that its member had got, and the coordinator has taken it back."""
+    group, member = callback.key, callback.member
+    if (state := history.last(callback.index, ev.ConsumerGroupChanged, key=group)) is None:
+        return False
+    name = state.by_id(partition)
+    responses = history.earlier(callback.index, ev.GroupResponse, key=group)
+    assignments = (told for told in responses if told.member == member and told.assignment is not None)
+    latest = next(assignments, None)
+    if latest is None or name in (latest.assignment or ()):
+        return False
+    if (granted := next((told for told in assignments if name in (told.assignment or ())), None)) is None:
+        return False
+    changes = history.later(granted.index, ev.ConsumerRebalanced, key=group)
+    if next(change for change in changes if change.consumer == callback.consumer).index != callback.index:
+        return False
+    return any(
+        sent.index < latest.index and sent.member == member and sent.owned is not None and name not in sent.owned
+        for sent in history.later(granted.index, ev.GroupRequest, key=group)
+    )
+
+
 def _has_consumer_protocol(history: History, event: ev.ConsumerEvent) -> bool:
     requests = history.earlier(event.index, ev.GroupRequest, key=event.key)
     return any(one.api == "consumer-heartbeat" and one.member == event.member for one in requests)

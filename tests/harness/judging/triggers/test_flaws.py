@@ -209,6 +209,18 @@ def _revoked_after_leaving(has_trigger: bool) -> Failure:
     return cluster, at(revoked, "LostIsNotRevoked", "g")
 
 
+@written("UNREPORTED-ASSIGNMENT")
+def _unreported_assignment(has_trigger: bool) -> Failure:
+    cluster, member = Cluster(), {"member": "m", "request": 1}
+    cluster.observe("consumer-group-changed", 1, {"why": "write", "members": {}, "topics": {}}, "g", group_epoch=2)
+    cluster.observe("group-response", 1, {**member, "assignment": ["t-0"]}, "g")
+    owned = [] if has_trigger else ["t-0"]
+    cluster.observe("group-request", 1, {**member, "api": "consumer-heartbeat", "owned": owned}, "g")
+    cluster.observe("group-response", 1, {**member, "assignment": []}, "g")
+    callback = {"consumer": "c", "member": "m", "partitions": ["t-0"], "how": "assigned"}
+    return cluster, at(cluster.observe("consumer-rebalanced", 1001, callback, "g"), "NoDoubleClientAssignment", "g")
+
+
 @written("TXN-LOAD-WITHOUT-LOG")
 def _elected_without_log(has_trigger: bool) -> Failure:
     cluster, state = Cluster(), {"state": "Ongoing", "why": "add", "partitions": [], "partition": "t-0"}
