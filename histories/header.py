@@ -242,6 +242,8 @@ class Header(_TypedObject):
     keeps_producers: bool = False
     #: On whole Kafka, the size of the largest value that a produce sends, without the record's id.
     largest_record_bytes: int | None = None
+    #: On whole Kafka, when the clients were ended, without leaving their groups. The servers are examined afterwards.
+    clients_ended_us: int | None = None
     #: The partitions to which a generated workload keeps writing. A hand-written one has none.
     loaded_partitions: Sequence[str] = ()
 

@@ -61,6 +61,7 @@ _HEADER = """\
 - `optional_writes`: a run may be valid although no produce succeeded.
 - `keeps_producers`: no produce asks for a new producer, which would first look up the leader.
 - `largest_record_bytes`: on whole Kafka, the largest value that a produce sends. Without it, any may be too large.
+- `clients_ended_us`: on whole Kafka, when the clients were ended. Their groups are not checked afterwards.
 - `asked`, `beyond`: the kinds with that [flag](schedules.md#faults), if any.
 - `gaps`: on real clusters, what went wrong with the run itself; any entry prevents VALID, as do
   `simulated_violations` and `expects_failure`. With an entry in `doubts`, not even the violations count.

@@ -115,7 +115,7 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.RECORDS,
         trigger="A replica that has lost records joins the ISR by a proposal with its broker epoch -1. It concerns "
         "that replica until it has caught up or cannot be elected, and the records that it lacks if it leads "
-        "before.",
+        "before. Or its own registration then makes it ineligible, and the next leader lacks what its disk has lost.",
         report="fetch-before-registration.md",
     ),
     KnownBug(

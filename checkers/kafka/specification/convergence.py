@@ -96,6 +96,8 @@ class Convergence(BaseChecker):
         self._creations_us: dict[str, list[int]] = defaultdict(list)
         #: When a partition was created or deleted.
         self._topic_changes_us: list[int] = []
+        #: The consumers are gone by then, so their sessions expire while the servers are examined.
+        self._end_us = NEVER if header.clients_ended_us is None else header.clients_ended_us
 
     # --- the timeline -------------------------------------------------------------------------------------------------
 
@@ -152,6 +154,8 @@ class Convergence(BaseChecker):
                 self._update(name, event)
 
     def _update(self, name: str, event: Event) -> None:
+        if event.time_us > self._end_us:
+            return
         group, present = self._groups[name], dict.fromkeys(self._differences(name))
         group.ended += ((gone, since, event) for gone, since in group.open.items() if gone not in present)
         group.open = {difference: group.open.get(difference, event) for difference in present}
@@ -181,7 +185,7 @@ class Convergence(BaseChecker):
 
     def _check(self, name: str, difference: Difference, since: Event, until: Event, explained: Explanations) -> bool:
         """Report a difference that has lasted too long without a cause. Return whether it is a violation."""
-        whole, limit_us = Span(since.time_us, until.time_us), explained.rebalances.limit_us(name)
+        whole, limit_us = Span(since.time_us, min(until.time_us, self._end_us)), explained.rebalances.limit_us(name)
         if whole.length_us <= limit_us:
             return False
         causes = [*explained.rebalances.of(name), *self._of_partition(name, difference.partition, explained)]

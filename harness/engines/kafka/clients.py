@@ -64,6 +64,8 @@ class VirtualClients:
         self._groups = SettlingGroups(cluster.recorder.events)
         self._has_read = False
         self.have_ended = False
+        #: When `stop` has killed the clients.
+        self.stopped_us: int | None = None
 
     def prepare(self) -> None:
         for node in self._cluster.client_ids:
@@ -214,6 +216,7 @@ class VirtualClients:
     # --- the end ------------------------------------------------------------------------------------------------------
 
     def stop(self, limit_s: float) -> list[str]:
+        self.stopped_us = self._clock.now_us
         for lane in self._lanes.values():
             lane.is_abandoned = True
         for process in self._processes:

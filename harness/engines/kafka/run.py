@@ -128,6 +128,7 @@ class KafkaRun(EngineRun):
         self.messages = listed_messages(cluster) if lists_messages else []
         self._origin_us = cluster.clock.origin_us or 0
         own = self._header_of(cluster).updated(self.header)
+        own.clients_ended_us = clients.stopped_us
         cluster.gaps += self.spec.further.doubts(is_real=True)
         header, self._events = recorded_history(cluster, self.spec)
         self.header, self.logs = with_claims(header.updated(own)), logs_of(cluster)

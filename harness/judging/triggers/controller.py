@@ -103,6 +103,26 @@ def _proposals_without_broker_epoch(history: History) -> Iterator[Sign]:
             is_unchecked = any((node, -1) in zip(one.isr, one.broker_epochs or (), strict=False) for one in own)
             if is_unchecked and (loss := history.lasting_loss(update.name, node, update.event.index)):
                 yield shortened_candidate(update.event, "FETCH-BEFORE-REGISTRATION", loss)
+            if is_unchecked and (start := _leader_in_place_of_unregistered(history, update, node)):
+                yield shortened_leader(history, "FETCH-BEFORE-REGISTRATION", start)
+
+
+def _leader_in_place_of_unregistered(history: History, joined: Update, node: int) -> ev.LeaderStart | None:
+    """Return the start of a leader with a shortened log, elected because a registration has made `node` ineligible.
+
+    That registration reports an unclean shutdown from before the same process joined the ISR.
+    """
+    name, index = joined.name, joined.event.index
+    process, registration = history.last(index, ev.NodeStarted, node=node), history.registration_after(node, index)
+    if process is None or registration is None or history.registration_after(node, process.index) is not registration:
+        return None
+    if history.last(registration.index, ev.NodeStarted, node=node) is not process:
+        return None
+    if history.until(name, index, lambda state: not state.may_elect(node)) is not registration:
+        return None
+    starts = history.later(registration.index, ev.LeaderStart, key=joined.key)
+    start = next((start for start in starts if name_of(start) == name), None)
+    return start if start is not None and history.lasting_loss(name, start.node, start.index) else None
 
 
 @finds("ISR-EQUAL-EPOCH")

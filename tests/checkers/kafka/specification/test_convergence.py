@@ -38,6 +38,12 @@ def test_a_removed_member_must_notice_within_the_deadline(second, expected):
     assert with_owner().at(10).generation("b").joins("b", KEY).at(second).broken(Convergence) == expected
 
 
+@pytest.mark.parametrize(("second", "expected"), [(9, []), (14, []), (15, BROKEN)])
+def test_a_group_is_checked_only_until_the_run_ends_its_clients(second, expected):
+    history = with_owner(clients_ended_us=second * 1_000_000).at(10).generation("b").joins("b", KEY)
+    assert history.at(60).broken(Convergence) == expected
+
+
 @pytest.mark.parametrize(("node", "second", "expected"), [(1001, 23, []), (1001, 25, BROKEN), (1002, 23, BROKEN)])
 def test_a_fault_on_a_members_client_starts_the_deadline_again(node, second, expected):
     history = with_owner().at(10).rebalances("a", "revoked", KEY).suffers("pause", node, 6)

@@ -702,6 +702,27 @@ def test_only_a_commit_with_the_epoch_before_an_abort_is_known(api: str, epoch: 
     assert relation_of(cluster, at(response, "NoSpuriousFatalError", "app")) is relation
 
 
+@pytest.mark.parametrize("other", [None, "checked epoch", "later restart", "intact leader"])
+def test_a_late_registration_explains_only_the_loss_of_the_leader_in_its_place(other: str | None) -> None:
+    cluster = Cluster(isr=[1])
+    cluster.observe("node-started", 2, {})
+    proposal = {"topic_id": "id", "isr": [1, 2], "broker_epochs": [1, 2 if other == "checked epoch" else -1]}
+    cluster.observe("isr-proposed", 1, proposal, "t-0", leader_epoch=0, partition_epoch=0)
+    cluster.change(isr=[1, 2])
+    cluster.of_replica("log-append", 1, role="leader", base_offset=0, records=["a"])
+    if other == "later restart":
+        cluster.observe("node-started", 2, {})
+    if other != "intact leader":
+        cluster.lose(1)
+        cluster.register(1)
+    registration = {"broker_id": 2, "broker_epoch": 2, "incarnation_id": "b", "fenced": True}
+    removal = {"topic_id": "id", "partition": 0, "isr": [1]}
+    cluster.commit(("PartitionChangeRecord", removal), ("RegisterBrokerRecord", registration))
+    start = cluster.of_replica("leader-start", 1, epoch=1)
+    relation = relation_of(cluster, at(start, "LeaderCompleteness", "t-0", 1))
+    assert (relation is Relation.EXPLAINED) == (other is None)
+
+
 @pytest.mark.parametrize("doubt", [None, "keeps a partition", "polls"])
 def test_a_revocation_before_a_close_may_be_another_mistake(doubt: str | None) -> None:
     cluster, consumer = Cluster(), {"consumer": "c", "member": "m", "protocol": "consumer"}
