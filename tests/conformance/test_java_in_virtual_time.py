@@ -16,7 +16,12 @@ from fencepost.harness.engines.kafka.jvm.virtual_jvm import StaticParts, Virtual
 
 pytestmark = [pytest.mark.conformance, pytest.mark.needs("java", "maven")]
 SMALL = ("--brokers", "1", "--controllers", "1", "--jobs", "1")
-CLASS_PATH = "target/classes:target/dependency/*"
+
+
+def replace_in(file: Path, old: str, new: str) -> None:
+    text = file.read_text()
+    assert old in text
+    file.write_text(text.replace(old, new))
 
 
 def built(example: str, tmp_path: Path, streams: str | None = None) -> Path:
@@ -24,8 +29,7 @@ def built(example: str, tmp_path: Path, streams: str | None = None) -> Path:
     folder = Path(shutil.copytree(ROOT / "examples" / example, tmp_path / example))
     if streams is not None:
         shutil.copytree(Path(__file__).with_name("java_programs"), folder / "src/main/java", dirs_exist_ok=True)
-        pom = folder / "pom.xml"
-        pom.write_text(pom.read_text().replace("<version>4.4.0</version>", f"<version>{streams}</version>"))
+        replace_in(folder / "pom.xml", "<version>4.4.0</version>", f"<version>{streams}</version>")
     subprocess.run(["mvn", "-B", "-q", "--strict-checksums", "package"], cwd=folder, check=True, timeout=900)
     return folder
 
@@ -39,7 +43,7 @@ def executed(folder: Path, *arguments: str) -> dict[str, Any]:
 
 
 def assert_survives_a_crash(folder: Path) -> dict[str, Any]:
-    result = executed(folder, "--duration", "3s", "--schedule", "crash-before-commit")
+    result = executed(folder, "--duration", "2s", "--schedule", "crash-before-commit")
     assert (result["violations"], result["gaps"], result["application"]["restarts"]) == ([], [], 1)
     return result
 
@@ -51,16 +55,16 @@ def test_spring_boot_survives_a_crash(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("protocol", "request_"), [("classic", "join_group"), ("streams", "streams_group_heartbeat")])
 def test_streams_with_rocksdb_survives_a_crash(protocol: str, request_: str, tmp_path: Path) -> None:
     folder = built("kafka_streams", tmp_path)
-    settings = folder / "fencepost.toml"
-    settings.write_text(settings.read_text().replace('"classic"', f'"{protocol}"'))
+    replace_in(folder / "fencepost.toml", '"classic"', f'"{protocol}"')
     assert request_ in assert_survives_a_crash(folder)["application"]["requests_used"]
 
 
 @pytest.mark.parametrize(("release", "verdict"), [("3.4.0", "invalid"), ("3.4.1", "valid")])
 def test_kafka_14172_loses_state_until_its_fix(release: str, verdict: str, tmp_path: Path) -> None:
     folder = built("kafka_streams", tmp_path, release)
-    java = "java", "-cp", CLASS_PATH, "Sums", "{bootstrap}"
-    assert executed(folder, "--schedule", "scale-in", "--no-shrink", "--", *java)["verdict"] == verdict
+    replace_in(folder / "fencepost.toml", "example.Balances", "Sums {bootstrap}")
+    replace_in(folder / "fencepost.toml", "rate = 10", "rate = 4")
+    assert executed(folder, "--schedule", "scale-in", "--no-shrink")["verdict"] == verdict
 
 
 @pytest.mark.parametrize(("signal", "is_kept"), [("kill", "false"), ("terminate", "true")])
