@@ -12,7 +12,8 @@ first delivered offset. A lost response uses an attempt unseen, so a record is a
 faults and ended consumers in its time as it had attempts left. In virtual time the history has each response that a
 broker has written, so that excuses only the last attempt. A loss of committed records explains a finding
 about one of their offsets. One in the log of the group's state explains a further delivery, if it reaches back to the
-acknowledgement.
+acknowledgement. It explains a share-partition that is never served again only if it reaches back to the first
+delivery, or to the log's start. The lost record is then the initial state, which Kafka writes only once.
 """
 
 from collections.abc import Iterable
@@ -36,9 +37,9 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, share_partition_key
 from fencepost.histories.header import Header
-from fencepost.histories.partition_names import key_of, topic_of
+from fencepost.histories.partition_names import index_of, key_of, topic_of
 from fencepost.histories.text.durations import seconds
 from fencepost.histories.text.plurals import count
 
@@ -217,12 +218,26 @@ class ShareClients(BaseChecker):
     def _lost_state(self, key: str, done: Event) -> Cause:
         """Return a later loss in a log of share states, of something that it had at a confirmation."""
         appends = self.state.timeline.earlier(done.index, ev.LogAppend, key=key)
-        end = max((one.base_offset + len(one.records) for one in appends), default=0)
+        return self._loss_below(key, _end_offset(appends), done.index)
+
+    def _lost_initial_state(self, group: str, key: str) -> Cause:
+        """Return a loss that may have taken a share-partition's first state, if no broker has served that since."""
+        timeline, metadata = self.state.timeline, self.state.metadata
+        if fetches := [fetch for fetch in timeline.all(ev.ShareFetched, key=key) if fetch.group == group]:
+            appends = timeline.earlier(fetches[0].index, ev.LogAppend, key=fetches[0].state_log)
+            return self._loss_below(fetches[0].state_log, _end_offset(appends), fetches[-1].index)
+        if not metadata.ids_of(SHARE_TOPIC):
+            return NO_CAUSE
+        owners = (share_partition_key(group, topic_id, index_of(key)) for topic_id in metadata.ids_of(topic_of(key)))
+        return next((self._loss_below(metadata.home(SHARE_TOPIC, owner), 1, 0) for owner in owners), NO_CAUSE)
+
+    def _loss_below(self, key: str, end_offset: int, after: int) -> Cause:
+        """Return a log's loss of a record below an offset, after the event with that index."""
         if (log := self.state.ledger.named.get(key)) is None:
             return NO_CAUSE
         for loss in log.losses():
             kept = min([len(loss.start.entries), *(entry.offset for entry in loss.entries)])
-            if loss.start.event.index > done.index and kept < end:
+            if loss.start.event.index > after and kept < end_offset:
                 return loss.consequence()
         return NO_CAUSE
 
@@ -305,7 +320,9 @@ class ShareClients(BaseChecker):
         partition = group.partition(read.key)
         is_earliest = group.surely_has("share.auto.offset.reset", "earliest")
         limit = min(group.limits(self._limit))
-        offline = self._unavailable(read.key, self.state.metadata.home(OFFSETS_TOPIC, name), SHARE_TOPIC)
+        unserved = self._unavailable(read.key, self.state.metadata.home(OFFSETS_TOPIC, name), SHARE_TOPIC)
+        if unserved.reason is None and self.header.is_tapped:
+            unserved = self._lost_initial_state(name, read.key)
         first = 0 if is_earliest else min(partition.delivered, default=None)
         # Retention goes on between the final read and the end of the drain.
         kept = max((start.log_start_offset for start in self.state.timeline.all(ev.LogStart, key=read.key)), default=0)
@@ -318,7 +335,8 @@ class ShareClients(BaseChecker):
             if offset in partition.answered or deliveries >= limit:
                 continue
             # A leader that has lost records reuses offsets which the group has finished.
-            if (explained := offline if offline.reason else self._loss_at(read.key, offset)) is not NO_CAUSE:
+            lost = self._loss_at(read.key, offset)
+            if (explained := unserved if unserved.reason or lost is NO_CAUSE else lost) is not NO_CAUSE:
                 cause = explained
             elif not is_earliest and (partition.stored_from is None or offset < partition.stored_from):
                 cause = Cause(explanation=UNSTORED_START, is_flaw=True)
@@ -340,3 +358,7 @@ class ShareClients(BaseChecker):
         until_us = since_us + (left + 1) * self._lock_us
         ended = sum(since_us <= last.time_us <= until_us for last in group.last.values())
         return Cause(UNSEEN_ATTEMPTS) if ended + len(self._faults_between(since_us, until_us)) >= left else NO_CAUSE
+
+
+def _end_offset(appends: Iterable[ev.LogAppend]) -> int:
+    return max((append.base_offset + len(append.records) for append in appends), default=0)

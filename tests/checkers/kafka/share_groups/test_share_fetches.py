@@ -161,6 +161,20 @@ def test_a_lost_state_explains_a_further_delivery_only_if_it_was_confirmed(is_be
     assert blames_loss(history.end(), KEPT) == is_before_confirmation
 
 
+@pytest.mark.parametrize("other", [None, "later record", "served again"])
+def test_a_lost_initial_state_explains_a_share_partition_that_is_never_served_again(other: str | None) -> None:
+    """Here orders-0 also stores the state, and loses only r1."""
+    history = Sharing()
+    if other == "later record":
+        history.sends(0, 1, state_log=KEY)
+    history.commits_r1()
+    history.sends(0, 1, state_log=KEY)
+    history.loses_from(1)
+    if other == "served again":
+        history.sends(1, 1, broker=2, state_log=KEY)
+    assert blames_loss(history.end(), DELIVERED) == (other is None)
+
+
 def test_a_topic_that_is_created_again_leaves_a_gap() -> None:
     history = Sharing()
     history.answers(0, 1, "accept")
