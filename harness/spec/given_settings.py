@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import GENERATED
-from fencepost.harness.spec.renumbered_nodes import operation_with_run_ids
+from fencepost.harness.spec.renumbered_nodes import RunIds
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.text.durations import duration
@@ -105,7 +105,7 @@ def following_settings(operations: list[Op], spec: RunSpec, where: str) -> list[
         if conflict := next(conflicts(operations, spec), None):
             setting, own = conflict
             raise InputError(f"{where}: {own} contradicts {setting}; take one of them out")
-    operations = [operation_with_run_ids(operation, spec.renumbered_nodes) for operation in operations]
+    operations = list(map(RunIds(spec.renumbered_nodes, where).in_operation, operations))
     return [
         operation | Op(configs={**spec.topic_config, **operation.configs})
         if operation.f == "create-topic" and spec.topic_config

@@ -6,6 +6,7 @@ A run keeps the ids from 1001 for clients, and numbers the nodes itself if one f
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, Self
 
+from fencepost.histories.errors import InputError
 from fencepost.histories.values import FieldReader, one_of, whole
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.shape import Shape
@@ -50,8 +51,10 @@ def renumbered_nodes(
     """Return the nodes of the user's files whose ids the shape lacks. None stands for a file without an id."""
     if shape.combined:
         return tuple(_renumbered(_ANY, brokers, shape.broker_ids()))
+    # A single file of broker 0 stands for 0, 1 and 2. With the last id, broker 0 leaves the others their own.
+    broker_ids = shape.broker_ids()[::-1] if tuple(brokers) == (0,) else shape.broker_ids()
     return (
-        *_renumbered(_BROKER, brokers, shape.broker_ids()),
+        *_renumbered(_BROKER, brokers, broker_ids),
         *_renumbered(_CONTROLLER, controllers, shape.controller_ids()),
     )
 
@@ -61,46 +64,63 @@ def _renumbered(role: str, given: Sequence[int | None], used: Sequence[int]) -> 
     return (RenumberedNode(role, old, new) for old, new in zip(lacking, added, strict=False) if old is not None)
 
 
-def _run_id(node_id: int, role: str | None, nodes: Sequence[RenumberedNode]) -> int:
-    """Return the run's id of a server with this role, or with any for None."""
-    roles = (_BROKER, _CONTROLLER, _ANY) if role is None else (role, _ANY)
-    return next((node.used for node in nodes if node.given == node_id and node.role in roles), node_id)
+class RunIds:
+    """Gives the faults or operations of one input the run's ids.
 
+    Its methods raise InputError if the input names a node by both ids, because the user then means two nodes.
+    """
 
-def fault_with_run_ids(fault: Mapping[str, Any], nodes: Sequence[RenumberedNode]) -> dict[str, Any]:
-    """Return a valid fault in the form of `spec.json`, with the run's ids. A plugin and a seed use those already."""
-    changed = dict(fault)
-    if not nodes or fault.get("part_of") or fault.get("draws") is not None:
+    def __init__(self, nodes: Sequence[RenumberedNode], where: str) -> None:
+        self._nodes = nodes
+        self._where = where
+        #: The run's id -> the id by which the input has named that node.
+        self._written: dict[int, int] = {}
+
+    def in_fault(self, fault: Mapping[str, Any]) -> dict[str, Any]:
+        """Return a valid fault in the form of `spec.json`, with the run's ids. A plugin's or a seed's has those."""
+        changed = dict(fault)
+        if not self._nodes or fault.get("part_of") or fault.get("draws") is not None:
+            return changed
+        for name, value in fault.items():
+            if name in ("target", "other", "on") and value:
+                changed[name] = self._in_target(value)
+            elif name in ("replicas", "peers") and value:
+                changed[name] = [self._run_id(node, _BROKER if name == "replicas" else None) for node in value]
+            elif name in TRIGGER_FIELDS and value:
+                changed[name] = self.in_fault(value)
         return changed
-    for name, value in fault.items():
-        if name in ("target", "other", "on") and value:
-            changed[name] = _target_with_run_ids(value, nodes)
-        elif name in ("replicas", "peers") and value:
-            changed[name] = [_run_id(node, _BROKER if name == "replicas" else None, nodes) for node in value]
-        elif name in TRIGGER_FIELDS and value:
-            changed[name] = fault_with_run_ids(value, nodes)
-    return changed
 
-
-def _target_with_run_ids(target: Mapping[str, Any], nodes: Sequence[RenumberedNode]) -> dict[str, Any]:
-    changed = dict(target)
-    if "id" in target and target.get("type") in (None, _BROKER, _CONTROLLER):
-        changed["id"] = _run_id(target["id"], target.get("type"), nodes)
-    if "and" in target:
-        changed["and"] = [_target_with_run_ids(member, nodes) for member in target["and"]]
-    return changed
-
-
-def operation_with_run_ids(operation: Op, nodes: Sequence[RenumberedNode]) -> Op:
-    """Return a written operation with the run's ids."""
-
-    def brokers(replicas: Sequence[int]) -> list[int]:
-        return [_run_id(replica, _BROKER, nodes) for replica in replicas]
-
-    if not nodes:
+    def in_operation(self, operation: Op) -> Op:
+        """Return a written operation with the run's ids."""
+        if not self._nodes:
+            return operation
+        if operation.f in _KEY_ROLES and operation.key.isdecimal():
+            return operation | Op(key=str(self._run_id(int(operation.key), _KEY_ROLES[operation.f])))
+        if operation.replicas:
+            return operation | Op(replicas=self._brokers(operation.replicas))
+        if operation.assignments:
+            return operation | Op(assignments=list(map(self._brokers, operation.assignments)))
         return operation
-    if operation.f in _KEY_ROLES and operation.key.isdecimal():
-        return operation | Op(key=str(_run_id(int(operation.key), _KEY_ROLES[operation.f], nodes)))
-    if operation.replicas:
-        return operation | Op(replicas=brokers(operation.replicas))
-    return operation | Op(assignments=list(map(brokers, operation.assignments))) if operation.assignments else operation
+
+    def _in_target(self, target: Mapping[str, Any]) -> dict[str, Any]:
+        changed = dict(target)
+        if "id" in target and target.get("type") in (None, _BROKER, _CONTROLLER):
+            changed["id"] = self._run_id(target["id"], target.get("type"))
+        if "and" in target:
+            changed["and"] = [self._in_target(member) for member in target["and"]]
+        return changed
+
+    def _brokers(self, replicas: Sequence[int]) -> list[int]:
+        return [self._run_id(replica, _BROKER) for replica in replicas]
+
+    def _run_id(self, node_id: int, role: str | None) -> int:
+        """Return the run's id of a server with this role, or with any for None."""
+        roles = (_BROKER, _CONTROLLER, _ANY) if role is None else (role, _ANY)
+        used = next((node.used for node in self._nodes if node.given == node_id and node.role in roles), node_id)
+        if self._written.setdefault(used, node_id) != node_id:
+            node = next(node for node in self._nodes if node.used == used)
+            raise InputError(
+                f"{self._where}: {self._written[used]} and {node_id} name the same node, because your {node.words()} "
+                "in the run; use one of these ids, or give a file for each node"
+            )
+        return used

@@ -13,7 +13,7 @@ from fencepost.harness.property.examples import warn
 from fencepost.harness.property.strategies.faults import GeneratedTarget
 from fencepost.harness.simulation.plugin_use import check_plugins
 from fencepost.harness.spec.plugins.faults import as_written, expanded
-from fencepost.harness.spec.renumbered_nodes import fault_with_run_ids
+from fencepost.harness.spec.renumbered_nodes import RunIds
 from fencepost.harness.spec.run_spec import RunSpec, plugin_info
 from fencepost.harness.spec.schedules.schedule_file import (
     GivenSchedule,
@@ -70,7 +70,8 @@ def read_step_faults(fault: Fault | Mapping[str, Any] | str, earlier: RunSpec, w
     given = as_written(_plain(0, fault), earlier.plugins)
     written = expanded([given], earlier.plugins, partial(plugin_info, earlier), where, first)
     place = f"{where}: fault {first}"
-    stored = (fault_with_run_ids(parse_fault(part, place).to_data(), earlier.renumbered_nodes) for part in written)
+    run_ids = RunIds(earlier.renumbered_nodes, place)
+    stored = (run_ids.in_fault(parse_fault(part, place).to_data()) for part in written)
     parts = [as_requested(parse_fault(part, place)) for part in (stored if earlier.renumbered_nodes else written)]
     parts = occurrences(parts, partial(Stream, earlier.seed), None, first)
     check_plugins(earlier.plugins, parts)

@@ -119,6 +119,8 @@ def _for_written_faults(settings: ClusterSettings, faults: Faults, where: str) -
 
 
 def _with_workload(spec: RunSpec, workload: Workload | None, topics: Sequence[str], where: str) -> RunSpec:
+    if any(fault.setting and not fault.is_generated for fault in spec.schedule):
+        spec = with_sources(spec)
     if isinstance(workload, str):
         spec = replace(spec, workload_kind=workload)
     elif workload is not None:
@@ -144,9 +146,16 @@ def _with_written(spec: RunSpec, workload: Iterable[dict[str, Any]], where: str)
         ]
     spec = replace(spec, workload=read_written(with_producer_fields(workload, spec), where, spec.shape.clients))
     operations = following_settings(list(spec.operations), spec, where)
-    if any(operation.f == "create-topic" for operation in operations):
+    if _may_override_properties(operations):
         spec = with_sources(spec)
     return spec if tuple(operations) == spec.operations else spec.with_operations(operations)
+
+
+def _may_override_properties(operations: Sequence[Op]) -> bool:
+    """A strategy's changes of settings do not count, because the test has not written them."""
+    kinds = {operation.f for operation in operations}
+    has_changes = not kinds.isdisjoint(("alter-config", "alter-broker-config"))
+    return "create-topic" in kinds or (has_changes and any(operation.asked for operation in operations))
 
 
 def _is_generated(schedule: Sequence[Fault]) -> bool:

@@ -28,6 +28,7 @@ from fencepost.harness.spec.contents import uses_tiered_topics
 from fencepost.harness.spec.generators.clients import membership
 from fencepost.harness.spec.generators.framing import framed_from
 from fencepost.harness.spec.operations.reading import read_written
+from fencepost.harness.spec.renumbered_nodes import RunIds
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import COMPLETIONS, FAULT, Event
@@ -137,7 +138,9 @@ class ClusterSteps:
     def operate(self, f: str, client: int = 0, **fields: Any) -> None:
         """Start any operation, with the fields of a workload in `spec.json`. Raises InputError if it is invalid."""
         written = {"at_us": self._now_us, "client": client, "f": f, **fields}
-        for operation in map(Op.from_data, read_written([written], type(self).__name__, self._base.shape.clients)):
+        where = type(self).__name__
+        operations = map(Op.from_data, read_written([written], where, self._base.shape.clients))
+        for operation in map(RunIds(self._base.renumbered_nodes, where).in_operation, operations):
             self._operations.append(operation)
             if self._execution is not None:
                 self._add_to(self._execution, operation)

@@ -27,7 +27,7 @@ from fencepost.harness.spec.configuration import with_required_quorum
 from fencepost.harness.spec.given_settings import with_producer_fields
 from fencepost.harness.spec.operations.reading import read_workload
 from fencepost.harness.spec.procedures.reading import is_procedure
-from fencepost.harness.spec.renumbered_nodes import RenumberedNode, fault_with_run_ids
+from fencepost.harness.spec.renumbered_nodes import RenumberedNode, RunIds
 from fencepost.harness.spec.run_spec import MIN_DURATION_US, RunSpec
 from fencepost.harness.spec.validation import check_faults
 from fencepost.harness.spec.virtual_time_format import in_current_format
@@ -135,9 +135,9 @@ class GivenSchedule(NamedTuple):
         """Return the schedule in which the faults that the user has written have the run's ids of these nodes."""
         if not nodes:
             return self
+        run_ids = RunIds(nodes, self.source)
         stored = [
-            fault_with_run_ids(fault, nodes) if position in self.written else fault
-            for position, fault in enumerate(self.stored)
+            run_ids.in_fault(fault) if position in self.written else fault for position, fault in enumerate(self.stored)
         ]
         return self._replace(stored=stored, faults=check_faults(stored, self.source))
 

@@ -8,9 +8,11 @@ from suite.command_line import spec_of
 
 from fencepost import spec_from_data
 from fencepost.harness.property.cluster.given_faults import read_faults
+from fencepost.harness.property.cluster.steps import ClusterSteps
 from fencepost.harness.results.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.results.runs.header_rows import header_lines
 from fencepost.harness.spec.run_spec import RunSpec
+from fencepost.histories.errors import InputError
 
 CONTROLLERS = (3000, 3001, 3002)
 LISTENERS = {"broker": "PLAINTEXT://:9092", "controller": "CONTROLLER://:9093"}
@@ -55,7 +57,7 @@ def test_only_the_ids_that_a_run_cannot_have_are_replaced() -> None:
 @pytest.mark.parametrize(
     ("node", "roles", "voters", "rows"),
     [
-        (0, "", (), ["ids: your broker 0 is 1 in this result"]),
+        (7, "", (), ["ids: your broker 7 is 1 in this result"]),
         (2, "", (), []),
         (7, "broker,controller", (7,), ["ids: your node 7 is 1 in this result"]),
         (1, "broker,controller", (1, 2, 3), []),
@@ -66,8 +68,36 @@ def test_a_single_file_names_its_node(node: int, roles: str, voters: tuple[int, 
     assert (rows_of(spec), spec.schedule[0].target["id"]) == (rows, 1 if rows else node)
 
 
+def test_the_file_of_broker_0_leaves_the_other_brokers_their_ids() -> None:
+    spec = spec_of(file_of(0, ""), *(f"--fault=pause broker {node} for 1s" for node in range(3))).spec
+    assert [fault.target["id"] for fault in spec.schedule] == [3, 1, 2]
+    assert rows_of(spec) == ["ids: your broker 0 is 3 in this result"]
+
+
+@pytest.mark.parametrize(
+    "schedule",
+    [
+        ["kill brokers 4,1 for 1s"],
+        ["pause broker 4 at 5s for 1s", "pause broker 1 at 9s for 1s"],
+        {"faults": [], "workload": [{"at": "2s", "client": 0, "f": "reassign", "key": "t-0", "replicas": [4, 1]}]},
+    ],
+)
+def test_two_ids_are_never_taken_for_one_node(schedule: object) -> None:
+    Path("own.json").write_text(json.dumps(schedule))
+    with pytest.raises(InputError, match="4 and 1 name the same node, because your broker 4 is 1"):
+        spec_of(file_of(4, ""), "--schedule=own.json")
+
+
 def test_written_operations_take_the_ids_of_the_files() -> None:
     move = {"at": "2s", "client": 0, "f": "reassign", "key": "orders-0", "replicas": [201, 5, 101]}
     Path("own.json").write_text(json.dumps({"workload": [move], "faults": []}))
     spec = spec_of(*(file_of(node, "") for node in (5, 101, 201)), "--schedule=own.json").spec
     assert (spec.shape.broker_ids(), spec.operations[0].replicas) == ((5, 1, 2), [2, 5, 1])
+
+
+def test_a_step_takes_the_ids_of_the_files() -> None:
+    steps = ClusterSteps()
+    steps._base = spec_of(*map(file_of, (1001, 1002, 1003))).spec
+    steps._begin_steps(has_duration=False, skips_faults=False)
+    steps.operate("reassign", key="orders-0", replicas=[1003, 1001])
+    assert [operation.replicas for operation in steps._operations] == [[3, 1]]

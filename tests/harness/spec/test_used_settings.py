@@ -14,7 +14,9 @@ from suite.command_line import Command, in_process, spec_of
 from fencepost.checkers.core.verdict import UNKNOWN
 from fencepost.harness.judging.run import run
 from fencepost.harness.property.cluster.marker import specs_of, with_properties
+from fencepost.harness.property.cluster.run_spec import spec_of_run
 from fencepost.harness.property.context import FencepostWarning
+from fencepost.harness.property.defaults import ClusterSettings
 from fencepost.harness.results.analysis.coverage import Coverage
 from fencepost.harness.results.runs.header_rows import header_lines
 from fencepost.harness.results.runs.result import RunResult, cluster_of
@@ -202,6 +204,21 @@ def test_some_transaction_must_have_the_given_timeout() -> None:
     assert spec_of(*workload_of(usual, usual | {"timeout": "5s"}), given).spec.workload
     with pytest.raises(InputError, match=r"in each txn contradicts transaction\.timeout\.ms=9000"):
         spec_of(*workload_of(usual | {"timeout": "5s"}), given)
+
+
+@pytest.mark.parametrize(
+    ("faults", "changes", "verdict"),
+    [
+        ([], [CHANGE | {"key": "orders"}], "unknown"),
+        ([f"alter-config orders {MIN_ISR}=2 at 1300ms for 1s"], [], "unknown"),
+        ([], [CHANGE | {"key": "orders", "value": "1"}], "valid"),
+    ],
+)
+def test_a_written_change_overrides_the_markers_properties(faults: list[str], changes: list[Any], verdict: str) -> None:
+    arguments = {"properties": {MIN_ISR: 1}, "controllers": 1, "clients": 1, "duration": "3s"}
+    marked = ClusterSettings(specs_of(arguments, None, "test")[0], frozenset(arguments))
+    result = run(spec_of_run(marked, faults, [*changes, WRITE | SAFE | {"topic": "orders"}], "test"))
+    assert (result.verdict, len(cluster_of(result).overridden)) == (verdict, int(verdict == "unknown"))
 
 
 def test_a_test_gives_whole_kafka_the_settings_that_the_model_lacks() -> None:
