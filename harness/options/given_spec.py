@@ -36,7 +36,7 @@ from fencepost.harness.spec.schedules.schedule_file import (
     own_simulation,
     with_own_workload,
 )
-from fencepost.harness.spec.used_settings import OF_SCHEDULE
+from fencepost.harness.spec.used_settings import OF_OWN_SCHEDULE, OF_SCHEDULE
 from fencepost.harness.spec.validation import check_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -263,11 +263,14 @@ def _with_simulation(
     if (simulation.properties or simulation.zookeeper_properties) and has_other_timeouts:
         others.append("set of timeouts")
     else:
-        sources = dict.fromkeys(simulation.properties, OF_SCHEDULE) | spec.sources
+        source = OF_SCHEDULE if schedule.is_example else OF_OWN_SCHEDULE
+        sources = dict.fromkeys(simulation.properties, source) | spec.sources
         spec = replace(spec, properties=simulation.properties | spec.properties, sources=sources)
         spec = replace(spec, zookeeper_properties=simulation.zookeeper_properties | spec.zookeeper_properties)
     if simulation.brokers and not options.brokers and not options.has_own_cluster:
         spec = replace(spec, shape=replace(spec.shape, brokers=simulation.brokers))
+    elif simulation.brokers not in (None, spec.shape.brokers) and not schedule.is_example:
+        others.append("number of brokers")
     workload = None if spec.workload_kind else simulation.run.get("workload")
     run = simulation.run | {"workload": left_to_producers(workload, spec) if schedule.is_example else workload}
     notes = [f"the schedule was written for another {other}, so its faults may miss their moment" for other in others]

@@ -105,13 +105,15 @@ def following_settings(operations: list[Op], spec: RunSpec, where: str) -> list[
         if conflict := next(conflicts(operations, spec), None):
             setting, own = conflict
             raise InputError(f"{where}: {own} contradicts {setting}; take one of them out")
-    operations = list(map(RunIds(spec.renumbered_nodes, where).in_operation, operations))
-    return [
-        operation | Op(configs={**spec.topic_config, **operation.configs})
-        if operation.f == "create-topic" and spec.topic_config
-        else operation
-        for operation in operations
-    ]
+    in_run = map(RunIds(spec.renumbered_nodes, where).in_operation, operations)
+    return [with_topic_settings(operation, spec) for operation in in_run]
+
+
+def with_topic_settings(operation: Op, spec: RunSpec) -> Op:
+    """Give a create-topic the spec's settings of topics, except those that it has itself."""
+    if operation.f != "create-topic" or not spec.topic_config:
+        return operation
+    return operation | Op(configs={**spec.topic_config, **operation.configs})
 
 
 def _of_producers(operations: list[Op], spec: RunSpec) -> Iterator[tuple[str, str]]:

@@ -24,6 +24,7 @@ class TopicValue(NamedTuple):
 def values_at_writes(name: str, spec: RunSpec, events: Sequence[Event], has_own_topics: bool) -> list[TopicValue]:
     """Return the different values of a topic's setting. A change counts from its request, unless that has failed.
 
+    A write meets the value of its partition's leader.
     has_own_topics: the user has written the creations, so their values count too.
     """
     changed = _written_changes(name, spec)
@@ -32,6 +33,7 @@ def values_at_writes(name: str, spec: RunSpec, events: Sequence[Event], has_own_
     failed = _failed_requests(events)
     of_topics: dict[str, str] = {}
     of_brokers: dict[str, str] = {}
+    leaders: dict[str, int] = {}
     values: dict[TopicValue, None] = {}
     for event in _until_heal(events):
         if event.type == INVOKE and event.index not in failed:
@@ -43,10 +45,12 @@ def values_at_writes(name: str, spec: RunSpec, events: Sequence[Event], has_own_
                 )
             elif isinstance(event, ev.AlterBrokerConfig) and (event.f, event.key, event.name) in changed:
                 of_brokers[event.key] = event.value_ or ""
-        for topic in _written_topics(event):
-            texts = [
-                of_brokers.get(str(broker)) or of_brokers.get(ev.ALL_BROKERS, "") for broker in spec.shape.broker_ids()
-            ]
+        if isinstance(event, ev.LeaderStart):
+            leaders[event.key] = event.node
+        for partition in _written_partitions(event):
+            topic = topic_of(partition)
+            brokers = [leaders[partition]] if partition in leaders else spec.shape.broker_ids()
+            texts = [of_brokers.get(str(broker)) or of_brokers.get(ev.ALL_BROKERS, "") for broker in brokers]
             values |= dict.fromkeys(TopicValue(topic, (of_topics.get(topic) or text).lower()) for text in texts)
     return list(values)
 
@@ -54,7 +58,7 @@ def values_at_writes(name: str, spec: RunSpec, events: Sequence[Event], has_own_
 def replicas_at_writes(events: Sequence[Event]) -> list[TopicValue]:
     """Return the number of replicas with which each topic was created."""
     creations = {event.key: event for event in events if isinstance(event, ev.CreateTopic) and event.type == INVOKE}
-    topics = dict.fromkeys(topic for event in _until_heal(events) for topic in _written_topics(event))
+    topics = dict.fromkeys(topic_of(key) for event in _until_heal(events) for key in _written_partitions(event))
     return [TopicValue(topic, _replicas(creations[topic])) for topic in topics if topic in creations]
 
 
@@ -69,7 +73,8 @@ def _written_changes(name: str, spec: RunSpec) -> set[tuple[str, str, str]]:
         ev.AlterConfig.F: name,
         ev.AlterBrokerConfig.F: None if name in spec.topic_config else MODELLED_OF_TOPICS[name],
     }
-    written = spec.operations if any(operation.asked for operation in spec.operations) else ()
+    is_generated = any(operation.quiet == "load" for operation in spec.operations)
+    written = spec.operations if not is_generated or any(operation.asked for operation in spec.operations) else ()
     changes = {(operation.f, operation.key, operation.name) for operation in written}
     changes |= {
         (fault.kind, fault.topic, fault.setting.partition("=")[0])
@@ -96,11 +101,11 @@ def _until_heal(events: Sequence[Event]) -> Iterator[Event]:
     for event in events:
         if isinstance(event, ev.Heal) and has_writes:
             return
-        has_writes = has_writes or bool(_written_topics(event))
+        has_writes = has_writes or bool(_written_partitions(event))
         yield event
 
 
-def _written_topics(event: Event) -> list[str]:
+def _written_partitions(event: Event) -> list[str]:
     if isinstance(event, ev.Produce):
-        return [topic_of(event.key)]
-    return [topic_of(send[0]) for send in event.sends] if isinstance(event, ev.Txn) and event.type == OK else []
+        return [event.key]
+    return [send[0] for send in event.sends] if isinstance(event, ev.Txn) and event.type == OK else []

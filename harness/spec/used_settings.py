@@ -11,7 +11,7 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.given_settings import consumer_uses
-from fencepost.harness.spec.run_spec import RunSpec, has_short_timeouts
+from fencepost.harness.spec.run_spec import PLAIN, RunSpec, has_short_timeouts
 from fencepost.harness.spec.topic_values import TopicValue, replicas_at_writes, values_at_writes
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, Event
@@ -29,8 +29,9 @@ from fencepost.model.configuration.known import (
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import check_value
 
-#: The source of the settings in a schedule's `simulation`. Its author has fitted them to its operations.
-OF_SCHEDULE = "the schedule"
+#: The sources of the settings in a `simulation`: a scenario's, whose author has fitted them to its operations, or the
+#: user's own.
+OF_SCHEDULE, OF_OWN_SCHEDULE = "the schedule", "your schedule"
 #: The sources of the consumers' and the topics' settings, which a spec does not keep.
 OF_CONSUMERS, OF_TOPICS = "consumer config", "topic config"
 _NOT_USERS = (GENERATED, KAFKA_DEFAULT_ORIGIN, OF_SCHEDULE)
@@ -141,7 +142,7 @@ def _by_writes(given: Mapping[str, str], spec: RunSpec, events: Sequence[Event])
     if "retries" in given and producer.required_acks and retrying == {not producer.retries}:
         yield "retries", "no retry in its writes" if producer.retries else "retries in its writes", True
     if _TRANSACTIONAL_ID in given and not any(isinstance(event, ev.Txn) for event in events):
-        yield _TRANSACTIONAL_ID, "no transaction", False
+        yield _TRANSACTIONAL_ID, "no transaction", spec.workload_kind != PLAIN
 
 
 def _by_consumers(spec: RunSpec, header: Header, events: Sequence[Event]) -> Iterator[OverriddenSetting]:

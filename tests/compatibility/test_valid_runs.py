@@ -46,6 +46,14 @@ def test_an_earlier_run_of_whole_kafka_keeps_its_settings_faults_and_operations(
     assert [one.at_us for one in setup.spec.operations] == [one["at_us"] for one in old["operations"]]
 
 
+def test_a_spec_of_format_2_is_read_whole(tmp_path: Path) -> None:
+    text = lzma.decompress(Path(__file__).with_name("spec_2.json.xz").read_bytes())
+    (tmp_path / "spec.json").write_bytes(text)
+    stored, read = json.loads(text), stored_spec(tmp_path).to_data()
+    assert stored["version"] == 2
+    assert {name: read[name] for name in stored} == stored
+
+
 def test_a_line_of_a_journal_of_format_1_is_read() -> None:
     line = {
         "seed": 3,

@@ -34,7 +34,7 @@ from fencepost.harness.judging.run import Triage, run_with_triage
 from fencepost.harness.property.cluster.failed_runs import is_shown, store_failed_run
 from fencepost.harness.property.cluster.given_faults import Faults
 from fencepost.harness.property.cluster.marker import OPTIONS
-from fencepost.harness.property.cluster.run_spec import expect_workload, spec_of_run
+from fencepost.harness.property.cluster.run_spec import confirming_properties, expect_workload, spec_of_run
 from fencepost.harness.property.cluster.steps import ClusterSteps
 from fencepost.harness.property.context import OpenedCluster, context
 from fencepost.harness.property.defaults import QUORUM, SIZES, TOPICS, ClusterSettings
@@ -418,7 +418,8 @@ class SteppedCluster(ClusterSteps):
         return self._finished
 
     def _run(self) -> ClusterRun:
-        run = run_for_test(self._spec(self._heal_us), self._test, accept=self._accept)
+        spec = confirming_properties(self._spec(self._heal_us), self._operations, are_steps=True)
+        run = run_for_test(spec, self._test, accept=self._accept)
         self._warn_if_seen_otherwise(run._result.events)
         return run
 

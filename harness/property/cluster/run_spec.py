@@ -119,8 +119,7 @@ def _for_written_faults(settings: ClusterSettings, faults: Faults, where: str) -
 
 
 def _with_workload(spec: RunSpec, workload: Workload | None, topics: Sequence[str], where: str) -> RunSpec:
-    if any(fault.setting and not fault.is_generated for fault in spec.schedule):
-        spec = with_sources(spec)
+    spec = confirming_properties(spec, ())
     if isinstance(workload, str):
         spec = replace(spec, workload_kind=workload)
     elif workload is not None:
@@ -146,16 +145,21 @@ def _with_written(spec: RunSpec, workload: Iterable[dict[str, Any]], where: str)
         ]
     spec = replace(spec, workload=read_written(with_producer_fields(workload, spec), where, spec.shape.clients))
     operations = following_settings(list(spec.operations), spec, where)
-    if _may_override_properties(operations):
-        spec = with_sources(spec)
+    spec = confirming_properties(spec, operations)
     return spec if tuple(operations) == spec.operations else spec.with_operations(operations)
 
 
-def _may_override_properties(operations: Sequence[Op]) -> bool:
-    """A strategy's changes of settings do not count, because the test has not written them."""
+def confirming_properties(spec: RunSpec, operations: Sequence[Op], are_steps: bool = False) -> RunSpec:
+    """Return the spec whose history must confirm the test's `properties`, if a fault or an operation may override one.
+
+    A strategy's changes of settings do not count, because the test has not written them. Those of its steps do.
+    """
     kinds = {operation.f for operation in operations}
     has_changes = not kinds.isdisjoint(("alter-config", "alter-broker-config"))
-    return "create-topic" in kinds or (has_changes and any(operation.asked for operation in operations))
+    is_written = are_steps or any(operation.asked for operation in operations)
+    by_operation = "create-topic" in kinds or (has_changes and is_written)
+    by_fault = any(fault.setting and not fault.is_generated for fault in spec.schedule)
+    return with_sources(spec) if by_operation or by_fault else spec
 
 
 def _is_generated(schedule: Sequence[Fault]) -> bool:

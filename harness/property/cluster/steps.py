@@ -23,10 +23,11 @@ from fencepost.harness.simulation.cluster_state import ClusterState
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.running_state import ReadOnly, RunningState
 from fencepost.harness.simulation.stepping import advance_until
-from fencepost.harness.spec.configuration import with_required_quorum
+from fencepost.harness.spec.configuration import config_of, with_required_quorum
 from fencepost.harness.spec.contents import uses_tiered_topics
 from fencepost.harness.spec.generators.clients import membership
 from fencepost.harness.spec.generators.framing import framed_from
+from fencepost.harness.spec.given_settings import with_producer_fields, with_topic_settings
 from fencepost.harness.spec.operations.reading import read_written
 from fencepost.harness.spec.renumbered_nodes import RunIds
 from fencepost.harness.spec.run_spec import RunSpec
@@ -104,14 +105,16 @@ class ClusterSteps:
         client: int = 0,
         partition: str = TOPICS[0] + "-0",
         count: int = 1,
-        acks: int | str = -1,
+        acks: int | str | None = None,
         idempotent: bool | None = False,
     ) -> None:
         """A client writes `count` records to a partition.
 
-        acks: "all" (or -1), 1 or 0.
+        acks: "all" (or -1), 1 or 0. By default that of the test's producers, or else "all".
         idempotent: needs acks="all". None, like Kafka's default, switches it on if `acks` allows that.
         """
+        if acks is None:
+            acks = config_of(self._base).producer.required_acks if self._base.producer_properties else -1
         if idempotent is True and acks in (0, 1):
             warn(f'{type(self).__name__}.produce: idempotent has no effect with acks={acks}; use acks="all"')
         topic, index = split_partition(partition)
@@ -139,7 +142,8 @@ class ClusterSteps:
         """Start any operation, with the fields of a workload in `spec.json`. Raises InputError if it is invalid."""
         written = {"at_us": self._now_us, "client": client, "f": f, **fields}
         where = type(self).__name__
-        operations = map(Op.from_data, read_written([written], where, self._base.shape.clients))
+        read = read_written(with_producer_fields([written], self._base), where, self._base.shape.clients)
+        operations = (with_topic_settings(Op.from_data(fields), self._base) for fields in read)
         for operation in map(RunIds(self._base.renumbered_nodes, where).in_operation, operations):
             self._operations.append(operation)
             if self._execution is not None:

@@ -335,6 +335,8 @@ def own_simulation(data: Any, where: str) -> Simulation | None:
     kafka, zookeeper = read_server_properties(of_kafka), read_zookeeper_properties(of_zookeeper, where, typed=True)
     if unused := [*kafka.not_modelled, *kafka.plugins, *zookeeper.not_modelled]:
         raise InputError(f"{where}: simulation: {unused[0]:.60} is not modelled; take it out")
+    if "workload" in fields and "workload" in data:
+        raise InputError(f"{where}: it has a workload, and its simulation has another; take one of them out")
     run = {name: value for name, value in (fields | data).items() if name in _FIELDS}
     return Simulation(brokers or None, kafka.modelled, zookeeper.modelled, run)
 

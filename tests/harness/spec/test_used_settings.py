@@ -103,6 +103,54 @@ def test_a_written_change_overrides_a_setting(option: str, change: dict[str, Any
     assert result.verdict == "unknown" or decides != [True]
 
 
+@pytest.mark.parametrize(("broker", "verdict"), [("1", "unknown"), ("2", "valid")])
+def test_a_write_meets_only_the_setting_of_its_leader(broker: str, verdict: str) -> None:
+    creation = CREATE | {"partitions": -1, "replication_factor": -1, "assignments": [[1, 2, 3]]}
+    own = workload_of(creation, CHANGE | {"f": "alter-broker-config", "key": broker}, WRITE | SAFE)
+    assert run(spec_of(*SMALL, *own, f"--broker-property={MIN_ISR}=1").spec).verdict == verdict
+
+
+@pytest.mark.parametrize(("own", "verdict"), [("1", "unknown"), ("2", "valid")])
+def test_the_history_must_confirm_the_settings_of_a_users_simulation(own: str, verdict: str) -> None:
+    simulation = {"properties": {MIN_ISR: "2"}, "workload": [CREATE | {"configs": {MIN_ISR: own}}, WRITE | SAFE]}
+    Path("own.json").write_text(json.dumps({"faults": [], "simulation": simulation}))
+    assert run(spec_of(*SMALL, "--schedule=own.json").spec).verdict == verdict
+
+
+def test_a_schedule_with_two_workloads_is_refused() -> None:
+    operations = {"workload": [CREATE, WRITE | SAFE]}
+    Path("own.json").write_text(json.dumps({"faults": [], "simulation": operations} | operations))
+    with pytest.raises(InputError, match="its simulation has another"):
+        spec_of("--schedule=own.json")
+
+
+def test_a_transactional_id_without_a_transaction_makes_the_run_unknown() -> None:
+    Path("producer.properties").write_text("transactional.id=pay")
+    own = workload_of(CREATE, WRITE)
+    assert run(spec_of(*SMALL, *own, "--producer-properties=producer.properties").spec).verdict == "unknown"
+
+
+@pytest.mark.fencepost(properties={MIN_ISR: 1}, controllers=1, clients=1)
+@pytest.mark.parametrize(("value", "verdict"), [("2", "unknown"), ("1", "valid")])
+def test_a_step_overrides_the_markers_properties(cluster: Any, value: str, verdict: str) -> None:
+    steps = cluster.start()
+    steps.operate("alter-config", key="orders", name=MIN_ISR, value=value)
+    steps.wait("300ms")
+    steps.produce()
+    assert steps.finish().verdict == verdict
+
+
+@pytest.mark.fencepost(topic_config={UNCLEAN: "true"}, producer_property={"acks": "1"}, controllers=1, clients=1)
+def test_steps_inherit_the_settings_of_topics_and_producers(cluster: Any) -> None:
+    steps = cluster.start()
+    steps.operate("create-topic", key="t", partitions=1, replication_factor=3, configs={})
+    steps.wait("300ms")
+    steps.produce(partition="t-0")
+    steps.wait("300ms")
+    creation, write = (event for event in steps.events if event.type == INVOKE and event.key in ("t", "t-0"))
+    assert (creation.configs, write.acks) == ({UNCLEAN: "true"}, 1)
+
+
 def test_a_written_fault_overrides_a_setting() -> None:
     Path("own.json").write_text(
         json.dumps({"workload": [CREATE, WRITE | SAFE], "faults": [f"alter-config t {MIN_ISR}=2 at 1300ms for 1s"]})
