@@ -150,7 +150,9 @@ class DuringFaults(DeadlineChecker):
         self._is_zookeeper_mode = header.mode in (ZK, MIGRATION)
         #: The ZooKeeper servers, or the voter set in force and the other sets that some voters still use.
         self._quorums = [tuple(header.zookeepers) if self._is_zookeeper_mode else state.voters.known]
-        self._brokers: dict[int, None] = dict.fromkeys(header.brokers)
+        #: Whole Kafka's header also lists the brokers that a fault adds later. They count from their first start.
+        shows_first_starts = header.is_tapped and ev.NodeStarted.F in (header.observations or ())
+        self._brokers: dict[int, None] = {} if shows_first_starts else dict.fromkeys(header.brokers)
         #: node -> controller epoch, for the nodes that have claimed an epoch and not renounced it
         self._claims: dict[int, int] = {}
         self._controller: int | None = None
@@ -280,6 +282,8 @@ class DuringFaults(DeadlineChecker):
             self._allow_failover(event, (event.node,))
         if event.f == "node-started":
             self._unregistered.discard(event.node)
+            if event.node in self.header.brokers:
+                self._brokers[event.node] = None
         elif event.f == "node-paused":
             self._restart_elections_of(event)
         elif event.f == "node-stopped":

@@ -14,6 +14,7 @@ from fencepost.checkers.state.fault_windows import FOREVER_US, FaultWindows
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.harness.judging.run import run
 from fencepost.histories.header import Header
+from fencepost.histories.vocabulary import OBSERVATIONS
 
 SECOND = 1_000_000
 #: connections 1 s, everything else 2 s.
@@ -511,3 +512,13 @@ def test_on_whole_kafka_a_leader_does_not_work_without_its_log_directory(failed,
     history.observe("controller-claimed", 1, {}, controller_epoch=1)
     history.at(10).suffers("log-directory-failure", failed, 60, partitions=["orders-0"]).at(30)
     assert [rule for rule in history.broken(DuringFaults) if rule == "LeaderBoundedTime"] == expected
+
+
+@pytest.mark.parametrize(("started_s", "expected"), [(None, []), (29, []), (10, ["UnfencedBoundedTime"])])
+def test_on_whole_kafka_an_added_broker_must_register_only_after_its_first_start(started_s, expected):
+    history = running(target="kafka", virtual_time=True, brokers=[*BROKERS, 14], observations=list(OBSERVATIONS))
+    history.start(11)
+    if started_s is not None:
+        history.now_us = started_s * SECOND
+        history.start(14)
+    assert found(history, 30 * SECOND) == expected
