@@ -152,7 +152,8 @@ class TransactionTimeouts(AfterFaults):
             return
         # Java's producer also gives up for good after a timeout of its commit.
         is_state_error = event.error in STATE_ERRORS or (event.fatal and self.header.shows_server_state)
-        if not is_state_error and (event.error in (*OWN_ERRORS, "DISCONNECTED") or self.state.timeline.faults):
+        is_of_client = event.error in (*OWN_ERRORS, "DISCONNECTED", "CRASHED")  # a workload can end its own process
+        if not is_state_error and (is_of_client or self.state.timeline.faults):
             return
         calls = (call.completion for call in reversed(self.state.transactions.initialised))
         granted = next((call for call in calls if call.producer == producer), None)

@@ -127,6 +127,11 @@ def test_a_producer_is_not_disturbed_without_a_reason(change, words):
     assert (rule, words in message) == ("NoSpuriousFatalError", True), message
 
 
+def test_the_crash_of_a_client_is_no_error_of_the_cluster():
+    events = changed("txn", 2000, of_app, error="CRASHED")
+    assert not result_of(transactional_run().header, events, TransactionTimeouts).violations
+
+
 @pytest.mark.parametrize(("last", "rule"), [("Ongoing", "NoHangingTransaction"), ("PrepareAbort", "TxnEventuallyEnds")])
 def test_a_state_must_not_last_for_ever(last, rule):
     *events, end = transactional_run().events
