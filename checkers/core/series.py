@@ -63,7 +63,7 @@ def _without_violations(claims: Iterable[Claim]) -> Iterator[Claim]:
 
 
 def _outside_damage(claims: Sequence[Claim]) -> Iterator[Claim]:
-    """Yield the claims of an accepted run, in which each violation is a check that was not judged."""
+    """Yield the claims of an accepted run, in which each violation is a check that is set aside."""
     for claim in claims:
         if claim.kind == ClaimKind.CHANGED_CODE and claim.subject:  # It stays open unless some run confirms it.
             yield replace(claim, gaps=[])

@@ -1,11 +1,12 @@
 """Looks for a seed with which whole Kafka shows a simulated failure, or a patch's effect.
 
-Each seed times threads and packets anew, so a race that one seed misses can show with the next.
+Each seed times threads and packets differently, so a race that one seed misses can show with the next.
 """
 
 from dataclasses import replace
 from itertools import product
 
+from fencepost.checkers.core.plugin_claims import NO_DIFFERENCE
 from fencepost.harness.engines.choice import engine_of
 from fencepost.harness.engines.engine import EngineRun
 from fencepost.harness.engines.kafka.following import agreement, is_same_harm
@@ -48,15 +49,9 @@ def with_best_seed(spec: RunSpec, watch: ProgressListener) -> tuple[RunSpec, Eng
 
 def with_differing_seed(first: RunResult, watch: ProgressListener) -> RunResult:
     """Return the result of the first timing in which a patch that has run makes a difference, or else `first`."""
-    if not _only_lacks_difference(first):
+    if list(first.gaps) != [NO_DIFFERENCE] or first.verdict != "unknown":  # another timing must not hide any other gap
         return first
     results = (run_with_triage(spec, Triage(), watch=watch) for spec in timings_of(first.spec)[1:])
     return next(
         (result for result in results if result.header.different_decisions or result.verdict == "invalid"), first
     )
-
-
-def _only_lacks_difference(result: RunResult) -> bool:
-    header = result.header
-    has_run = header.changed_lines is not None and bool(header.changed_lines) and all(header.changed_lines.values())
-    return result.verdict == "unknown" and bool(header.must_differ) and header.different_decisions == 0 and has_run

@@ -53,8 +53,8 @@ _OF_SETTINGS = {
     "OFFSET_METADATA_TOO_LARGE": "offset.metadata.max.bytes",
     "UNSUPPORTED_FOR_MESSAGE_FORMAT": "message.format.version",
 }
-#: A write whose records have keys and are small gets each of these errors only if the run has such a setting.
 _OF_SIZES = ("message.max.bytes", "max.message.bytes", "max.request.size", "buffer.memory", "batch.size")
+#: A write whose records have keys and are small gets each of these errors only if the run has such a setting.
 _OF_WRITES: dict[str, tuple[str, ...]] = {
     "MESSAGE_TOO_LARGE": _OF_SIZES,
     "RECORD_TOO_LARGE": _OF_SIZES,

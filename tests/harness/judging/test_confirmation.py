@@ -6,34 +6,38 @@ from typing import Any
 import pytest
 
 from fencepost import RunSpec
+from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.plugin_claims import NO_DIFFERENCE
 from fencepost.harness.judging import confirmation
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.histories.header import Header
 
+OTHER = Gap(GapKind.NOT_CHECKED, "a fault was skipped")
 
-def result_of(spec: RunSpec, differences: int, has_run: bool = True, must_differ: bool = True) -> Any:
-    header = Header(different_decisions=differences, changed_lines={"A:1": has_run}, must_differ=must_differ)
-    return SimpleNamespace(spec=spec, header=header, verdict="valid" if differences else "unknown")
+
+def result_of(spec: RunSpec, gaps: list[Gap]) -> Any:
+    header = Header(different_decisions=int(NO_DIFFERENCE not in gaps))
+    return SimpleNamespace(spec=spec, header=header, gaps=gaps, verdict="unknown" if gaps else "valid")
 
 
 @pytest.mark.parametrize(
     ("first", "differing_seed", "tried", "reported"),
     [
-        ({}, 7, [6, 7], 7),
-        ({}, 9, [6, 7, 8], 5),
-        ({"has_run": False}, 7, [], 5),
-        ({"must_differ": False}, 7, [], 5),
+        ([NO_DIFFERENCE], 7, [6, 7], 7),
+        ([NO_DIFFERENCE], 9, [6, 7, 8], 5),
+        ([NO_DIFFERENCE, OTHER], 7, [], 5),
+        ([], 7, [], 5),
     ],
 )
 def test_the_first_timing_with_a_difference_is_reported(
-    monkeypatch: pytest.MonkeyPatch, first: dict[str, bool], differing_seed: int, tried: list[int], reported: int
+    monkeypatch: pytest.MonkeyPatch, first: list[Gap], differing_seed: int, tried: list[int], reported: int
 ) -> None:
     seeds = []
 
     def run(spec: RunSpec, *_: object, **__: object) -> Any:
         seeds.append(spec.seed)
-        return result_of(spec, int(spec.seed == differing_seed))
+        return result_of(spec, [] if spec.seed == differing_seed else [NO_DIFFERENCE])
 
     monkeypatch.setattr(confirmation, "run_with_triage", run)
-    result = confirmation.with_differing_seed(result_of(RunSpec(seed=5), 0, **first), NO_PROGRESS)
+    result = confirmation.with_differing_seed(result_of(RunSpec(seed=5), first), NO_PROGRESS)
     assert (seeds, result.spec.seed) == (tried, reported)

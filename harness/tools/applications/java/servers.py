@@ -12,6 +12,7 @@ from dataclasses import replace
 from itertools import count
 from typing import Any
 
+from fencepost.checkers.core.findings import Result
 from fencepost.harness.engines.kafka.classes import class_path_for
 from fencepost.harness.engines.kafka.cluster import VirtualCluster
 from fencepost.harness.engines.kafka.jvm.virtual_jvm import Exited, Message, Said, VirtualJvm
@@ -210,18 +211,24 @@ class WholeKafkaServers:
             self._kafka.recorder.fault(event.time_us, event.f, event.node, event.value, event.error)
 
     def broken_rules(self, spec: RunSpec, fired_faults: list[int]) -> list[str]:
-        """End the servers, and return a sentence for each rule that they have broken. spec: has the run's faults."""
+        """End the servers, and return why they may be at fault, if so. spec: has the run's faults."""
         self._kafka.points.faults, self._kafka.fired_faults = spec.schedule, fired_faults
         header, events = history_of_servers(self._kafka, self._kafka.setup.spec.with_schedule(spec.schedule))
-        first: dict[str, str] = {}
-        for _, violation in earliest_first(check_events(header, events, NO_PROGRESS)):
-            when = f"Kafka {self.release} itself broke {violation.rule} at {seconds(violation.time_us)}"
-            first.setdefault(violation.rule, f"{when}, so the program cannot be judged: {violation.message}")
-        return list(first.values())
+        return doubts_about_kafka(self.release, check_events(header, events, NO_PROGRESS))
 
     def logs(self) -> dict[str, str]:
         """Return the logs of the servers, by the names of their files."""
         return logs_of(self._kafka)
+
+
+def doubts_about_kafka(release: str, results: list[Result]) -> list[str]:
+    """Return a sentence for each rule that the servers have broken, and for each of their checkers that has crashed."""
+    first: dict[str, str] = {}
+    for _, violation in earliest_first(results):
+        when = f"Kafka {release} itself broke {violation.rule} at {seconds(violation.time_us)}"
+        first.setdefault(violation.rule, f"{when}, so the program cannot be checked: {violation.message}")
+    crashes = (f"Kafka's own rules were not checked: {result.notes[0]}" for result in results if result.crashed)
+    return [*first.values(), *crashes]
 
 
 def _spec_of_servers(spec: WireSpec, kafka: WholeKafka) -> RunSpec:

@@ -160,7 +160,7 @@ class Relay:
                 )
 
     def _note_owner(self, group_partition: tuple[str, tuple[str, int]], reply: Reply) -> None:
-        """Note the new owner of a (group, partition). If the old one is away, report that its session has expired.
+        """Note the new owner of a (group, partition). If the old one is paused or dead, report its expiry.
 
         Real brokers do not announce that, but a paused or dead member loses a partition in no other way. `probes`
         triggers the faults that wait for it.
