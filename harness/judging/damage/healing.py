@@ -1,4 +1,8 @@
-"""For each kind of subject, the function that says when its damage has healed."""
+"""Says when the damage to a subject has healed, so that later violations on that subject count as new.
+
+Each kind of subject has one function, which returns the event that ends the damage. Example: a partition that a flaw
+has left without a leader has healed when the metadata gives the partition a leader.
+"""
 
 from collections.abc import Callable
 
@@ -11,7 +15,7 @@ from fencepost.model.migration.driver import DUAL_WRITE
 
 
 def _replica(history: History, sign: Sign) -> Event | None:
-    """It drops its log from the first wrong offset on, or it fetches the records of a gap at its end."""
+    """The replica drops its log from the first wrong offset on, or fetches the records of a gap at its end."""
     assert sign.offsets is not None
     name, offset = sign.subject, sign.offsets.start
     kinds = ev.LogTruncate, ev.LogReset, ev.ReplicaStopped, ev.DiskLost, ev.LogAppend
@@ -36,7 +40,7 @@ def _rewrites(event: ev.ReplicaEvent, offset: int) -> bool:
 
 
 def _candidate(history: History, sign: Sign) -> Event | None:
-    """It can no longer be elected, or it has caught up with its leader."""
+    """The replica can no longer be elected, or has caught up with its leader."""
     name, node, start = sign.subject, sign.node, sign.event
     assert node is not None
     end, leaders_end = history.until(name, start.index, lambda state: not state.may_elect(node)), 0
@@ -53,7 +57,8 @@ def _records(history: History, sign: Sign) -> Event | None:
     """The partition has committed a later write, or is deleted."""
     name, key = sign.subject, key_of(sign.subject)
     deletion = history.until(name, sign.event.index, lambda _: False)
-    write = next((one for one in history.later(sign.event.index, ev.LogAppend, key=key) if one.role == "leader"), None)
+    appends = history.later(sign.event.index, ev.LogAppend, key=key)
+    write = next((append for append in appends if append.role == "leader"), None)
     if write is None:
         return deletion
     marks = (mark for mark in history.later(write.index, ev.HighWatermark, key=key) if mark.node == write.node)
@@ -61,12 +66,12 @@ def _records(history: History, sign: Sign) -> Event | None:
 
 
 def _partition(history: History, sign: Sign) -> Event | None:
-    """It has a leader again, or is deleted."""
+    """The partition has a leader again, or is deleted."""
     return history.until(sign.subject, sign.event.index, lambda state: state.leader >= 0)
 
 
 def _broker(history: History, sign: Sign) -> Event | None:
-    """A new process of it registers."""
+    """A new process of the broker registers."""
     assert sign.node is not None
     return history.registration_after(sign.node, sign.event.index)
 
@@ -78,7 +83,7 @@ def _coordinator(history: History, sign: Sign) -> Event | None:
 
 
 def _group(history: History, sign: Sign) -> Event | None:
-    """It gets an assignment of a later epoch."""
+    """The group gets an assignment of a later epoch."""
     state = history.last(sign.event.index + 1, ev.ConsumerGroupChanged, key=sign.subject)
     epoch = -1 if state is None else state.group_epoch
     later = history.later(sign.event.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=sign.subject)
