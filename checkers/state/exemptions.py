@@ -219,8 +219,8 @@ def disordered_epochs(log: PartitionLedger) -> Exemptions:
             yield Exemption(causes.RESUMED_EPOCH, log.key, start.event.index, END_OF_RUN)
 
 
-def reported_loss(key: str, sent: Event) -> Exemptions:
-    """The clients of a partition that has lost an acknowledged record have seen two logs, not one."""
+def untraced_loss(key: str, sent: Event) -> Exemptions:
+    """A partition's clients have seen two logs, if it has lost a record and the history does not show which leader."""
     yield Exemption(causes.LOST_WITH_LOG, key, sent.index, END_OF_RUN)
 
 

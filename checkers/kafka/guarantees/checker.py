@@ -28,7 +28,7 @@ from fencepost.checkers.kafka.guarantees.losses import NOT_READ, Losses, Missing
 from fencepost.checkers.kafka.guarantees.order import find_reordered
 from fencepost.checkers.kafka.guarantees.real import RealReader
 from fencepost.checkers.kafka.guarantees.simulation import SimulationReader
-from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
+from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, PolledRecords, Reader, Send
 from fencepost.checkers.policy.causes import ALLOWED, DELETED_TOPIC, LOST_WITH_LOG
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
@@ -192,10 +192,8 @@ class ClientGuarantees(Guarantees):
         losses = self.check_writes(self.reader.finish())
         for partition, found in losses.items():
             # The simulation's reader leaves the reads of lost records out, so a weak write's loss hides no other.
-            loss = next((one for one in found.lost if self._is_real or one.send.acks == ACKS_ALL), None)
-            self._check_reads(partition, loss)
-            if loss:
-                self._check_later_records(partition, found)
+            has_loss = any(self._is_real or missing.send.acks == ACKS_ALL for missing in found.lost)
+            self._check_reads(partition, found.lost if has_loss else ())
         for _ in range(self._operations.lost_reads):
             self.skip(rules.LINEARIZABLE, LOST_WITH_LOG)
         self._note_unchecked(losses)
@@ -212,37 +210,43 @@ class ClientGuarantees(Guarantees):
         lacks = f"the final read of {key} lacks {count(len(records), 'acknowledged record')}, and nothing explains that"
         self.gap(lacks, GapKind.UNSETTLED, about=[key] if is_traced else ())
 
-    def _check_reads(self, partition: Partition, loss: Missing | None) -> None:
+    def _check_reads(self, partition: Partition, lost: Sequence[Missing]) -> None:
         self.compared(rules.REFUSED, len(partition.reads))
         for damage in reads.find_refused(partition):
             self.found(rules.REFUSED, damage)
-        of_one_log = rules.LINEARIZABLE, rules.POLL_SKIP, rules.POLL_ORDER
-        if loss is None or not self.is_exempt_in_advance(
-            of_one_log, exemptions.reported_loss(partition.key, loss.send.sent), loss.log.event, partition.key
-        ):
+        lost_records = [missing.send.records[missing.place] for missing in lost]
+        lacked = self._lacked_records(partition, lost_records)
+        # A loss by design gives its reason to each contradiction that it causes, so no record needs to be left out.
+        is_by_design = all(self.reader.why_replaced(partition, record).reason for record in lost_records)
+        unchecked = [rules.POLL_SKIP, rules.POLL_ORDER, *([] if is_by_design else [rules.LINEARIZABLE])]
+        is_untraced = lacked is None and self.is_exempt_in_advance(
+            unchecked, exemptions.untraced_loss(partition.key, lost[0].send.sent), lost[0].log.event, partition.key
+        )
+        left_out = lacked or frozenset()
+        if is_by_design or not is_untraced:
             self.compared(rules.LINEARIZABLE, len({record for read in partition.reads for record in read.records}))
-            self.compared(rules.POLL_SKIP, len(partition.reads))
-            self.compared(rules.POLL_ORDER, len(partition.reads))
-            self.found(rules.LINEARIZABLE, reads.find_contradiction(partition, self.reader))
-            for rule, damage in reads.find_poll_anomalies(partition):
-                self.found(rule, damage)
+            contradiction = reads.find_contradiction(partition, self.reader, () if is_by_design else left_out)
+            if not (lost and contradiction and contradiction.cause.reason):  # NoAckedRecordLost has counted that loss
+                self.found(rules.LINEARIZABLE, contradiction)
+        if not is_untraced:
+            # A read of a lacked record has seen another log, so it says nothing about what the other polls skip.
+            self._check_polls(partition.key, [read for read in partition.reads if left_out.isdisjoint(read.records)])
 
-    def _check_later_records(self, partition: Partition, losses: Losses) -> None:
-        """Check the offsets of a partition's acknowledgements and reads, although it has lost records.
+    def _check_polls(self, key: str, polls: Sequence[PolledRecords]) -> None:
+        self.compared(rules.POLL_SKIP, len(polls))
+        self.compared(rules.POLL_ORDER, len(polls))
+        for rule, damage in reads.find_poll_anomalies(key, polls):
+            self.found(rule, damage)
 
-        A loss by design gives each contradiction that it causes its reason. After any other loss, the records that
-        some leader has lacked are left out. That needs a history which shows such a leader for each lost record.
-        """
-        lost, lacked = [one.send.records[one.place] for one in losses.lost], set[str]()
-        if not all(self.reader.why_replaced(partition, record).reason for record in lost):
-            records = {record for send in partition.sends for record in send.records}
-            records |= {record for read in partition.reads for record in read.records}
-            lacked = {record for record in records if self._may_be_lacked(partition.key, record)}
-            if not all(self.state.ledger.written(partition.key, record) and record in lacked for record in lost):
-                return
-        damage = reads.find_contradiction(partition, self.reader, lacked)
-        if damage is not None and damage.cause.reason is None:
-            self.found(rules.LINEARIZABLE, damage)
+    def _lacked_records(self, partition: Partition, lost: Sequence[str]) -> frozenset[str] | None:
+        """Return the records that a loss may have taken. None if the history does not show how each was lost."""
+        if not lost:
+            return frozenset()
+        records = {record for send in partition.sends for record in send.records}
+        records |= {record for read in partition.reads for record in read.records}
+        lacked = frozenset(record for record in records if self._may_be_lacked(partition.key, record))
+        is_traced = all(self.state.ledger.written(partition.key, record) and record in lacked for record in lost)
+        return lacked if is_traced else None
 
     def _may_be_lacked(self, key: str, record: str) -> bool:
         """Whether a leader has begun without a copy of the record, or the history does not show its write."""

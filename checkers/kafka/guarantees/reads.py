@@ -17,7 +17,7 @@ needed.
 *RefusedRecordAbsent.* Example: "p1-7" fails with NOT_ENOUGH_REPLICAS, but the final read has it.
 """
 
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -159,14 +159,14 @@ def find_refused(partition: Partition) -> Iterator[Damage]:
                 )
 
 
-def find_poll_anomalies(partition: Partition) -> Iterator[tuple[Rule, Damage]]:
-    """Yield the polls that skip a record or go back, as Jepsen's analysis of Kafka finds them."""
-    if all(after == before + 1 for read in partition.reads for before, after in pairwise(read.offsets)):
+def find_poll_anomalies(key: str, polls: Sequence[PolledRecords]) -> Iterator[tuple[Rule, Damage]]:
+    """Yield the polls of a partition that skip a record or go back, as Jepsen's analysis of Kafka finds them."""
+    if all(after == before + 1 for read in polls for before, after in pairwise(read.offsets)):
         return
-    calls = [_call(partition.key, number, read) for number, read in enumerate(partition.reads)]
+    calls = [_call(key, number, read) for number, read in enumerate(polls)]
     for anomaly in analyse(calls, final_polls=False).anomalies:
         rule = _ANOMALIES.get(anomaly.kind)
-        reads = [partition.reads[number] for number in anomaly.operations]
+        reads = [polls[number] for number in anomaly.operations]
         if rule is not None and anomaly.allowed is None and not (rule is POLL_SKIP and reads[0].may_skip):
             yield (
                 rule,
@@ -175,7 +175,7 @@ def find_poll_anomalies(partition: Partition) -> Iterator[tuple[Rule, Damage]]:
                     Party.CLUSTER.blamed(),
                     reads[-1].answer,
                     [read.answer.index for read in reads],
-                    partition.key,
+                    key,
                 ),
             )
 

@@ -20,7 +20,8 @@ fail or wait only after a fault on a replica of one of its partitions, or after 
 member's requests may fail until the deadline of a rebalance (see GroupEventuallyConverges). While a broker is absent
 without having closed its connections, a client's requests may fail for as long as it needs to give up one connection.
 The failures of a transactional id are a loss by design if a log had lost that id's committed state, records or markers
-before they began, and the id has not committed in a new epoch since.
+before they began, and the id has not committed in a new epoch since. So are those of a share consumer, if
+`__share_group_state` had lost all records of one of its share-partitions.
 """
 
 from collections import defaultdict
@@ -40,6 +41,7 @@ from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.recovery.remaining_faults import loss_of_id
 from fencepost.checkers.kafka.refusals.allowed import MOVED, OF_STALE_MEMBERS, RETRIABLE, SILENCE
+from fencepost.checkers.kafka.share_groups.rules import loss_of_whole_state
 from fencepost.checkers.kafka.specification.checker import uses_specification
 from fencepost.checkers.kafka.specification.explanations import Call, Causes, Explanations
 from fencepost.checkers.kafka.specification.polls import Polls
@@ -143,7 +145,9 @@ class Failures(BaseChecker):
 
     def _loss_before(self, first: _Attempt, last: _Attempt) -> Cause:
         """A coordinator that has gone back to an old epoch writes markers that are fenced, so its id stays stuck."""
-        if not isinstance(failure := last.ended, ev.TransactionalOperation):
+        if isinstance(failure := last.ended, ev.SharePoll):
+            return loss_of_whole_state(self.state, failure)
+        if not isinstance(failure, ev.TransactionalOperation):
             return NO_CAUSE
         return loss_of_id(self.state, failure.key, self.state.needed_by(failure), last.began, first.ended.index)
 

@@ -19,8 +19,6 @@ from fencepost.checkers.kafka.transactions.fencing import ReplacedProducers
 from fencepost.checkers.kafka.transactions.markers import Markers
 from fencepost.checkers.kafka.transactions.reads import TransactionReads
 from fencepost.checkers.kafka.transactions.requests import TransactionRequests
-from fencepost.checkers.policy.policy import Policy
-from fencepost.checkers.state.shared import SharedState
 from fencepost.harness.engines.kafka.outages import Outages
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INFO, INVOKE, OK
@@ -394,10 +392,7 @@ def test_the_acknowledged_offset_shows_which_topic_of_a_name_has_taken_a_retried
     history.commit(("RemoveTopicRecord", {"topic_id": TOPIC_ID}))
     append = {"topic_id": "new", "base_offset": 0, "records": ["r3"], "role": "leader"}
     history.observe("log-append", 1, KEY, append, leader_epoch=0)
-    state = SharedState(history.header, Policy(history.header))
-    for event in history.events:
-        for _, take in state.updates(event):
-            take(event)
+    state = history.shared_state()
     assert is_in_lasting_log(state, KEY, "r3", offset) == is_lasting
 
 

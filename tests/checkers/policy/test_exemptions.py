@@ -40,7 +40,7 @@ UNTIL_THE_RUN_ENDS = {
     *("failed_node", "unregistered_broker", "no_majority", "missing_replica", "departed_member"),
     *("tight_timing", "left_to_other_rule", "suspended_rule"),
     *("forked_log", "lost_or_forked", "removed_record", "abandoned_log"),
-    *("blocked_migration", "forgotten_metadata", "disordered_epochs", "reported_loss"),
+    *("blocked_migration", "forgotten_metadata", "disordered_epochs", "untraced_loss"),
 }
 OF_THE_WHOLE_CLUSTER = {"tight_timing", "no_majority", "suspended_rule", "blocked_migration"}
 

@@ -3,6 +3,8 @@
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.registry import CHECKERS
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
@@ -308,6 +310,14 @@ class PartitionHistory:
         self.add(answer, f, process=process, key=key, value=result, **epochs)
 
     # --- the verdict ----------------------------------------------------------------------------------------------
+
+    def shared_state(self) -> SharedState:
+        """What the checkers know at the end of the history."""
+        state = SharedState(self.header, Policy(self.header))
+        for event in self.events:
+            for _, take in state.updates(event):
+                take(event)
+        return state
 
     def results(self) -> list[Result]:
         """The results of the checkers named here. For any other checker, use `checked_history.broken_rules`."""

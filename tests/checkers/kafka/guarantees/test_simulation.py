@@ -168,6 +168,23 @@ def test_a_poll_may_skip_only_what_was_compacted_before_it(before: list[int], af
     assert ("int-poll-skip" in history.found()) == skips
 
 
+@pytest.mark.parametrize("skips", [True, False])
+def test_the_polls_after_a_loss_are_checked(skips: bool) -> None:
+    history = Logs()
+    history.produces("a")
+    history.produces("lost")
+    history.polls((0, "a"), (1, "lost"))
+    history.dies(2, lost_from=1)
+    history.opened(2, 1)
+    history.commit(history.change((2,), 2))
+    history.leads(2, 1, (2,))
+    history.writes(2, 1, "b", "c", "d", role="leader")
+    history.reaches(2, 1, 4, (2,))
+    history.polls((0, "a"), (1, "b"), (2, "c"), (3, "d"))
+    history.polls((1, "b"), *([] if skips else [(2, "c")]), (3, "d"), process=3)
+    assert history.found() == {"NoAckedRecordLost": 1} | ({"int-poll-skip": 1} if skips else {})
+
+
 def test_one_poll_does_not_go_back() -> None:
     history = Logs()
     history.produces("a")

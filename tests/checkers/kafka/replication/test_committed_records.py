@@ -3,9 +3,6 @@
 import pytest
 from written.partition_history import FAIL, INFO, KEY, OK, TOPIC, TOPIC_ID, PartitionHistory
 
-from fencepost.checkers.policy.policy import Policy
-from fencepost.checkers.state.shared import SharedState
-
 
 def committed(**header: object) -> PartitionHistory:
     """Leader 1 commits r0 and r1 on all replicas in epoch 0, and acknowledges them."""
@@ -440,10 +437,7 @@ def test_a_leader_of_a_deleted_topic_that_reports_no_minimum_keeps_the_known_one
         "end_offset": history.ends[2],
     }
     history.about("leader-start", 2, start, leader_epoch=1, partition_epoch=1)
-    state = SharedState(history.header, Policy(history.header))
-    for event in history.events:
-        for _, take in state.updates(event):
-            take(event)
+    state = history.shared_state()
     assert [partition.min_isr for partition in state.ledger.partitions.values()] == [2]
 
 

@@ -4,10 +4,12 @@ from typing import Any
 
 import pytest
 from written.checked_history import result_of
-from written.partition_history import KEY, PartitionHistory
+from written.partition_history import KEY, TOPIC_ID, PartitionHistory
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.share_groups import rules
 from fencepost.checkers.kafka.share_groups.clients import ShareClients
+from fencepost.checkers.policy.causes import NO_CAUSE
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INVOKE, OK
 
@@ -173,6 +175,24 @@ def test_a_lost_initial_state_explains_a_share_partition_that_is_never_served_ag
     if other == "served again":
         history.sends(1, 1, broker=2, state_log=KEY)
     assert blames_loss(history.end(), DELIVERED) == (other is None)
+
+
+@pytest.mark.parametrize("other", [None, "a record is left", "another group", "initialized again", "earlier poll"])
+def test_only_the_loss_of_a_whole_state_explains_a_failed_poll(other: str | None, monkeypatch) -> None:
+    """Here orders-0 also stores the state."""
+    monkeypatch.setattr(rules, "SHARE_TOPIC", "orders")
+    history, owner = Sharing(), f"{'h' if other == 'another group' else 'g'}:{TOPIC_ID}:0"
+    history.everyone_writes(0, f"{owner}=snapshot", f"{owner}=update")
+    history.reaches(1, 0, 3, (1, 2, 3))
+    history.polls(0)
+    poll = history.events[-1]
+    history.loses_from(2 if other == "a record is left" else 1)
+    if other == "initialized again":
+        history.observe("share-state-changed", 2, KEY, {"share_partition": owner, "why": "initialize"})
+    if other != "earlier poll":
+        history.polls(0)
+        poll = history.events[-1]
+    assert (rules.loss_of_whole_state(history.shared_state(), poll) is not NO_CAUSE) == (other is None)
 
 
 def test_a_topic_that_is_created_again_leaves_a_gap() -> None:
