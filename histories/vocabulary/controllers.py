@@ -93,13 +93,15 @@ class RaftFetch(RaftEvent, f="raft-fetch"):
 class RaftSnapshotCreated(Observation, f="raft-snapshot-created", section=Section.RAFT):
     """A snapshot was written.
 
-    `digest` is a hash of the metadata image in the snapshot.
+    `digest` is a hash of the metadata image in the snapshot. On whole Kafka, `differences` lists where that image
+    differs from the committed records: the entry, its value in the snapshot, and its value by the records.
     """
 
     end_offset: int
     epoch: int
     digest: str
     log_start_offset: int
+    differences: Sequence[tuple[Sequence[str], str | None, str | None]] = ()
 
 
 class RaftSnapshotLoaded(RaftEvent, f="raft-snapshot-loaded"):

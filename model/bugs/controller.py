@@ -143,7 +143,7 @@ BUGS: tuple[KnownBug, ...] = (
         "LATE-FORWARDED-REQUEST",
         "kraft",
         "A delayed copy of a forwarded deletion deletes a re-created topic. The broker had timed out and retried the "
-        "request.",
+        "request. A delayed change of a setting brings back a value that was replaced.",
         "NodeToControllerRequestThread and ControllerApis.deleteTopics of 4.0.0, from reading the source",
         ("TopicLastsUntilDeleted", "NoAckedRecordLost", "MetadataWritesLinearizable"),
         (ExecutesLateRequests,),
@@ -153,7 +153,7 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="delete topics by id",
         stake=Stake.RECORDS,
         trigger="A controller removes a re-created topic just after it has read a forwarded request that a later one "
-        "had overtaken. It concerns that topic.",
+        "had overtaken, or writes an earlier value of a topic's setting again. It concerns that topic.",
         found_by=Origin.CAMPAIGN,
     ),
     KnownBug(

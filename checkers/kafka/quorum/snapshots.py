@@ -254,7 +254,8 @@ class RaftSnapshots(BaseChecker):
                 EQUIVALENCE,
                 f"At {seconds(event.time_us)} node {event.node} has a snapshot that ends at offset {end}, but "
                 f"node {first[1].node} had one of the same offset with another image (event "
-                f"{first[1].index}). Equal offsets must give equal images.",
+                f"{first[1].index}). Equal offsets must give equal images."
+                + (_difference_words(event) or _difference_words(first[1])),
                 event,
                 (first[1].index,),
                 details=Details(metadata_offsets=(end,), nodes=(first[1].node,)),  # either may be the wrong one
@@ -288,8 +289,18 @@ class RaftSnapshots(BaseChecker):
                     EQUIVALENCE,
                     f"At {seconds(event.time_us)} node {event.node} has a snapshot that ends at offset {end}, but "
                     f"the records below that offset give another image, which was reached at "
-                    f"offset {nearest} (event {index}). A snapshot and the log up to its offset must be the same.",
+                    f"offset {nearest} (event {index}). A snapshot and the log up to its offset must be the same."
+                    + _difference_words(event),
                     event,
                     (index,),
                     details=Details(metadata_offsets=(end,)),
                 )
+
+
+def _difference_words(snapshot: ev.RaftSnapshotCreated | ev.RaftSnapshotLoaded) -> str:
+    """Return a further sentence with the first wrong entry, if the history has it."""
+    if not isinstance(snapshot, ev.RaftSnapshotCreated) or not snapshot.differences:
+        return ""
+    entry, found, expected = snapshot.differences[0]
+    has = f"Node {snapshot.node} has {found or 'nothing'} for {' '.join(entry)}"
+    return f" {has}, and the records give {expected or 'nothing'}."

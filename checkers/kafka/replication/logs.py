@@ -395,6 +395,8 @@ class Replication(BaseChecker):
     def _report_candidate(self, partition: PartitionLedger, node: int, missing: list[LogEntry], event: Event) -> None:
         log, entry = partition.replica(node), missing[0]
         committed = partition.committed_by(entry)
+        # As in StrongIsr, a replica that has kept a lost record at this offset rests on that loss.
+        held = log.entries[entry.offset] if entry.offset < log.end else entry
         self.report(
             CANDIDATES,
             f"Replica {node} of {partition.key} can be elected at {seconds(event.time_us)}, because it is "
@@ -405,7 +407,7 @@ class Replication(BaseChecker):
             () if committed is None else (committed,),
             node,
             partition.key,
-            offsets=Offsets(entry.offset, entry.offset, entry.epoch),
+            offsets=Offsets(entry.offset, entry.offset, min(entry.epoch, held.epoch)),
         )
 
     def _lacks(self, partition: PartitionLedger, node: int, event: Event) -> bool:

@@ -23,7 +23,7 @@ def account_of(flaws: Collection[str], results: Sequence[Result], header: Header
     tolerated = [loss for result in results for loss in result.excused if loss.rule == _LOSS_RULE]
     if not tolerated and not any(flaws or violation.setting for violation in violations):
         return Account()
-    history = History(header, events, cited={index for violation in violations for index in violation.events})
+    history = History(header, events)
     findings = [(violation, _checked_by(violation, events)) for violation in violations]
     standings = _of_settings(history, findings)
     findings = [(violation, checked) for violation, checked in findings if violation.identity not in standings]

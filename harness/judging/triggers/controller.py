@@ -1,10 +1,13 @@
 """Finds the triggers of the flaws in how a controller registers brokers, elects leaders and reassigns replicas."""
 
+from collections import defaultdict
 from collections.abc import Iterator
 from functools import partial
 from itertools import takewhile
 
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.migration.tables import takes_over
+from fencepost.checkers.kafka.specification.settings import normalised
 from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.suite.damage import QUORUM, DamageKind
@@ -50,6 +53,34 @@ def _late_deletions(history: History) -> Iterator[Sign]:
             keys = [key_of(name) for name in history.metadata.updates if name.endswith(fields["topic_id"])]
             for key in (fields["topic_name"], *keys):
                 yield Sign(event, "LATE-FORWARDED-REQUEST", key, events=range(event.index + 1))
+
+
+@finds("LATE-FORWARDED-REQUEST")
+def _late_settings(history: History) -> Iterator[Sign]:
+    """The late copy writes a value again that its retry had written, and that a later request had replaced."""
+    flaw = "LATE-FORWARDED-REQUEST"
+    written = defaultdict[tuple[str, str], list[SeenMetadataRecord]](list)
+    for record in history.records("ConfigRecord"):
+        if record.fields["resource_type"] == "topic":
+            written[record.fields["resource_name"], record.fields["name"]].append(record)
+    for (topic, name), records in written.items():
+        values = [record.fields["value"] for record in records]
+        for place, (commit, value) in enumerate(zip((record.event for record in records), values, strict=True)):
+            if value not in values[:place] or not _late_request(history, "Envelope", commit, None):
+                continue
+            for call in history.earlier(commit.index, ev.AlterConfig, key=topic):
+                if (call.name, call.value_) == (name, value):
+                    yield Sign(commit, flaw, topic, rules=("MetadataWritesLinearizable",), events=only(call))
+            replaced = records[place + 1].event.time_us + HANDLING_US if records[place + 1 :] else NEVER
+            for read in history.later(commit.index, ev.DescribeConfig, key=topic):
+                if read.type == OK and read.time_us <= replaced and _shows(read, name, value):
+                    yield Sign(commit, flaw, topic, rules=_OF_READS, events=only(read))
+
+
+def _shows(read: ev.DescribeConfig, name: str, value: str | None) -> bool:
+    """Return whether a read has this value of a topic's own setting. None stands for a removed one."""
+    is_own = name in (read.entries if read.overrides is None else read.overrides)
+    return normalised(read.entries[name] if is_own else None) == normalised(value)
 
 
 @finds("LATE-ALTER-PARTITION")

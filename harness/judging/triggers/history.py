@@ -1,7 +1,7 @@
 """What the finders of triggers can ask of a history, and what they yield."""
 
 from collections import defaultdict
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -82,11 +82,11 @@ class _Metadata(NamedTuple):
 
 
 class History(EventIndex):
-    """A whole history, with its committed metadata. cited: the indexes of the events that violations cite."""
+    """A whole history, with its committed metadata."""
 
-    def __init__(self, header: Header, events: Sequence[Event], cited: Container[int] = ()) -> None:
+    def __init__(self, header: Header, events: Sequence[Event]) -> None:
         super().__init__()
-        self.header, self.events, self.cited = header, events, cited
+        self.header, self.events = header, events
         self.take_all(events)
 
     @cached_property

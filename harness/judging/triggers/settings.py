@@ -2,15 +2,13 @@
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator
-from copy import deepcopy
-from itertools import combinations, groupby
+from itertools import groupby
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.metadata.served_metadata import outdated
 from fencepost.checkers.kafka.specification.settings import normalised
 from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.state.admin_requests import AdminRequests
-from fencepost.harness.engines.kafka.evidence.images import Image
 from fencepost.harness.judging.triggers.history import (
     HANDLING_US,
     History,
@@ -33,8 +31,6 @@ _OF_DELETIONS = ("NoAckedRecordLost", "RetainedRecordsKept", "OnlyExpiredPrefixD
 _RETENTION = {
     prefix + name for prefix in ("", "log.") for name in ("retention.ms", "retention.bytes", "cleanup.policy")
 }
-#: Each choice among so many stale settings is compared with a snapshot.
-_MOST_STALE = 8
 
 
 class _Stale(NamedTuple):
@@ -61,8 +57,8 @@ class _Stale(NamedTuple):
 def _stale_settings(history: History) -> Iterator[Sign]:
     stale = [*_of_deleted_topics(history), *_revived(history)]
     for one in (one for one in stale if one.is_shown):
-        # Whole Kafka shows an image only in a snapshot, whose digest is predicted below.
-        is_proof = one.flaw == _REVIVED or not _has_digests(history)
+        # Whole Kafka shows an image only in a snapshot, whose differences are predicted below.
+        is_proof = one.flaw == _REVIVED or not _shows_differences(history)
         yield Sign(one.start, one.flaw, WHOLE_CLUSTER, None, time_of(one.end), one.node, _OF_IMAGES, is_proof=is_proof)
         raises = history.later(one.start.index, ev.LogStart, node=one.node) if one.name in _RETENTION else ()
         for raised in filter(one.lasts_at, raises):
@@ -73,7 +69,7 @@ def _stale_settings(history: History) -> Iterator[Sign]:
         for write in _dual_writes(history, one):
             yield Sign(write, one.flaw, one.topic or "", events=only(write), rules=("WrittenBehind",))
     for snapshot in history.all(ev.RaftSnapshotCreated):
-        if _has_digests(history) and snapshot.index in history.cited and _has_stale_settings(history, snapshot, stale):
+        if _has_stale_settings(snapshot, stale):
             yield Sign(snapshot, _DELETED, WHOLE_CLUSTER, rules=_OF_IMAGES, events=only(snapshot))
     for read in history.all(ev.DescribeConfig):
         if read.type == OK and _shows_only(history, read, [one for one in stale if one.lasts_at(read)]):
@@ -84,26 +80,26 @@ def _stale_settings(history: History) -> Iterator[Sign]:
             yield Sign(described, flaw, WHOLE_CLUSTER, events=only(described))
 
 
-def _has_digests(history: History) -> bool:
-    """Return whether the digest of a snapshot can be computed from the committed records."""
+def _shows_differences(history: History) -> bool:
+    """Return whether a snapshot's event lists where the snapshot differs from the committed records."""
     return history.header.is_tapped and history.header.mode == "kraft"
 
 
-def _has_stale_settings(history: History, snapshot: ev.RaftSnapshotCreated, stale: list[_Stale]) -> bool:
-    """Return whether a snapshot has exactly the committed metadata, and some of its node's stale settings."""
-    commits = history.all(ev.MetadataApplied)
-    log = [record for commit in commits for record in commit.records if record[0] < snapshot.end_offset]
-    written = {
-        (fields["resource_name"], fields["name"], fields["value"]): (offset, kind, fields)
-        for offset, kind, fields in log
-        if kind == "ConfigRecord" and fields["resource_type"] == "topic"
+def _entry(topic: str | None, name: str, value: str | None) -> tuple[str | None, ...]:
+    """Return a topic's setting in the form of `_wrong_entries`."""
+    return "config", "topic", topic, name, value
+
+
+def _wrong_entries(snapshot: ev.RaftSnapshotCreated) -> set[tuple[str | None, ...]]:
+    return {(*entry, value) for entry, value, _ in snapshot.differences}
+
+
+def _has_stale_settings(snapshot: ev.RaftSnapshotCreated, stale: list[_Stale]) -> bool:
+    """Return whether a snapshot differs from the committed metadata, and only by its node's stale settings."""
+    own = (setting for setting in stale if setting.node == snapshot.node and setting.start < snapshot)
+    return bool(snapshot.differences) and _wrong_entries(snapshot) <= {
+        _entry(kept.topic, kept.name, kept.value) for kept in own
     }
-    own = {(one.topic, one.name, one.value) for one in stale if one.node == snapshot.node and one.start < snapshot}
-    kept = [record for setting, record in written.items() if setting in own][-_MOST_STALE:]
-    committed = Image().take(log)
-    choices = (some for size in range(len(kept), 0, -1) for some in combinations(kept, size))
-    is_wrong = committed.digest != snapshot.digest
-    return is_wrong and any(deepcopy(committed).take(some).digest == snapshot.digest for some in choices)
 
 
 def _dual_writes(history: History, stale: _Stale) -> Iterator[ev.MetadataApplied]:
@@ -201,19 +197,21 @@ def _with_busy_loader(history: History, setting: SeenMetadataRecord) -> Iterator
 def _with_settings_in_snapshot(
     history: History, settings: Collection[SeenMetadataRecord], removal: SeenMetadataRecord
 ) -> Iterator[int]:
-    """Yield the nodes of whole Kafka whose next snapshot has the committed metadata, and else only these settings."""
-    if not history.header.is_tapped or any(removal.event.time_us - one.event.time_us > HANDLING_US for one in settings):
-        return
-    log = [record for commit in history.all(ev.MetadataApplied) for record in commit.records]
-    kept = [(one.offset, one.kind, one.fields) for one in settings]
-    for node in history.header.brokers:
-        later = history.later(removal.event.index, ev.RaftSnapshotCreated, node=node)
-        if snapshot := next((one for one in later if one.end_offset > removal.offset), None):
-            before = [one for one in log if one[0] <= removal.offset]
-            after = [one for one in log if removal.offset < one[0] < snapshot.end_offset]
-            stale, committed = (Image().take([*before, *added, *after]).digest for added in (kept, ()))
-            if snapshot.digest == stale != committed:
-                yield node
+    """Yield the brokers of whole Kafka whose next snapshot still has these settings, unlike that of another node.
+
+    Their metadata thread was busy since before the first setting, which the history does not show.
+    """
+    kept = {
+        _entry(removal.fields["topic_name"], setting.fields["name"], setting.fields["value"])
+        for setting in settings
+        if setting.fields["value"] is not None
+    }
+    has_kept: dict[int, bool] = {}
+    for snapshot in history.later(removal.event.index, ev.RaftSnapshotCreated):
+        if snapshot.end_offset > removal.offset:
+            has_kept.setdefault(snapshot.node, kept <= _wrong_entries(snapshot))
+    if not all(has_kept.values()):
+        yield from (node for node in history.header.brokers if has_kept.get(node))
 
 
 def _with_unseen_logs(history: History, removal: SeenMetadataRecord) -> list[int]:

@@ -1,4 +1,4 @@
-"""The metadata that some records give, as a digest. A snapshot must have that of the log at its position."""
+"""The metadata that some records give. A snapshot must have the same metadata as the log up to its end offset."""
 
 import zlib
 from collections.abc import Iterable, Sequence
@@ -24,6 +24,23 @@ class Image:
         partitions = ((place, astuple(state)) for place, state in self._partitions.items())
         tables = self._topics.items(), partitions, self._brokers.items(), self._rows.items()
         return f"{zlib.crc32(repr([sorted(map(repr, table)) for table in tables]).encode()):08x}"
+
+    def differences_from(self, expected: Image) -> list[list[Any]]:
+        """Return [entry, its value here, its expected value] of each differing entry. A missing value is None."""
+        found, wanted = self._entries(), expected._entries()
+        names = sorted({*found, *wanted})
+        return [
+            [list(name), found.get(name), wanted.get(name)] for name in names if found.get(name) != wanted.get(name)
+        ]
+
+    def _entries(self) -> dict[tuple[str, ...], str]:
+        entries: dict[tuple[Any, ...], object] = {
+            **{("topic", topic_id): name for topic_id, name in self._topics.items()},
+            **{("partition", *place): state for place, state in self._partitions.items()},
+            **{("broker", broker): registration for broker, registration in self._brokers.items()},
+            **self._rows,
+        }
+        return {tuple(map(str, name)): str(value) for name, value in entries.items()}
 
     def take(self, records: Iterable[Sequence[Any]]) -> Image:
         """Apply records in the history's form, and return this image."""

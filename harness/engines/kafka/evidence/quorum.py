@@ -201,6 +201,8 @@ class RaftReplica:
         self.snapshots[name] = end_offset
         image = Image().take(record for batch in batches_in(content) for record in self._quorum.records_of(batch))
         value = {"end_offset": end_offset, "epoch": epoch, "digest": image.digest}
+        if differences := self._quorum.differences_of(image, end_offset):
+            value["differences"] = differences
         self._journal.add(
             ev.RaftSnapshotCreated, self.node, None, {**value, "log_start_offset": self.files.start_offset}
         )
@@ -240,6 +242,9 @@ class Quorum:
         self.is_dynamic = False
         self._journal, self._schemas, self._voters, self._identity_of = journal, schemas, tuple(voters), identity_of
         self._committed_end, self._image = 0, Image()
+        self._committed_records: list[list[Any]] = []
+        #: (end offset, digest of the image) after each committed batch with records
+        self._digests: list[tuple[int, str]] = []
         self.last_committed_offset = -1
         self._of_migration = MigrationRecords(schemas) if is_migration else None
         #: (voter, epoch, candidate) of each vote that is an event
@@ -329,6 +334,17 @@ class Quorum:
                     self.last_committed_offset = records[-1][0]
                     digest, epoch = self._image.take(records).digest, batch.header.leader_epoch
                     self._journal.commit(leader.node, batch.end_offset, records, digest, leader_epoch=epoch)
+                    self._committed_records += records
+                    self._digests.append((batch.end_offset, digest))
+
+    def differences_of(self, snapshot: Image, end_offset: int) -> list[list[Any]]:
+        """Return the entries in which a snapshot differs from the committed records below its end offset."""
+        digest = next((digest for end, digest in reversed(self._digests) if end <= end_offset), None)
+        if end_offset > self._committed_end or digest in (None, snapshot.digest):
+            return []
+        return snapshot.differences_from(
+            Image().take(record for record in self._committed_records if record[0] < end_offset)
+        )
 
     def _take_high_watermark(self, leader: RaftReplica, epoch: int, high_watermark: int, read_index: int) -> None:
         if high_watermark < 0 or not leader.watermarks.is_news(high_watermark, read_index, self._journal.next_index):

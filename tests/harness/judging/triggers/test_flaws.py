@@ -1148,6 +1148,18 @@ def test_a_deletion_outside_the_transaction_does_not_explain_its_missing_offset(
     assert not is_accepted(*WRITTEN["GROUP-PENDING-DELETION"](True, **{change: True}))
 
 
+@pytest.mark.parametrize("other", [None, "is not late", "was never written", "another value is read"])
+def test_a_late_copy_of_a_setting_explains_only_a_read_of_its_value(other: str | None) -> None:
+    cluster, setting = Cluster(), {"resource_type": "topic", "resource_name": "t", "name": "retention.ms"}
+    for value in ("4" if other == "was never written" else "5", "6"):
+        cluster.commit(("ConfigRecord", {**setting, "value": value}))
+    cluster.late("AlterPartition" if other == "is not late" else "Envelope")
+    cluster.commit(("ConfigRecord", {**setting, "value": "5"}))
+    shown = {"entries": {"retention.ms": "7" if other == "another value is read" else "5"}}
+    read = cluster.client("ok", "describe-config", "t", shown)
+    assert is_accepted(cluster, at(read, "AcknowledgedMetadataWrite", "t")) == (other is None)
+
+
 def test_retention_in_another_log_of_share_states_explains_nothing() -> None:
     assert not is_accepted(*WRITTEN["SHARE-STATE-RETENTION"](True, log="__share_group_state-1"))
 
