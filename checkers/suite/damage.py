@@ -179,10 +179,13 @@ class Damage(NamedTuple):
         return records.first in self.offsets and records.last in self.offsets and records.epoch <= self.epoch
 
     def keeps_unread(self, subject: str) -> bool:
-        """Return whether it can keep the clients from reading a subject at the end of the run."""
+        """Return whether it can keep the clients from reading a subject at the end of the run.
+
+        `WHOLE_CLUSTER` stands for writes after the final reads. Those begin early if the cluster does not recover.
+        """
         is_lasting = self.until_us == NEVER and (self.events is None or NEVER in self.events)
         withholds = is_lasting and self.node is None and self.kind not in (None, *_OF_LOGS)
-        return withholds and self.subject in (WHOLE_CLUSTER, subject)
+        return withholds and (self.subject == subject or WHOLE_CLUSTER in (self.subject, subject))
 
 
 class Relation(Enum):

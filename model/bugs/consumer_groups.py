@@ -475,6 +475,27 @@ BUGS: tuple[KnownBug, ...] = (
         found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
+        "DELETION-BLOCKS-METADATA",
+        "kraft",
+        "After a topic's deletion, a group coordinator applies no metadata until its writes are committed. If a "
+        "follower of the offsets topic has failed, the smaller ISR that would commit them is in that metadata. So the "
+        "broker takes no new leadership until offsets.commit.timeout.ms has passed.",
+        "GroupCoordinatorService.handleTopicsDeletion; no fix was found in Kafka's history",
+        (),
+        (),
+        also=("IsrBoundedTime", "LeaderBoundedTime", "CommitBoundedTime", "NoLastingFailure"),
+        releases=Affected(
+            first="4.0", seen=("4.4.0",), read=("4.0.0", "4.1.0", "4.2.0"), caveat="only in virtual time"
+        ),
+        harm="for 5 s after a topic's deletion, a broker serves none of its new partitions",
+        workaround="delete no topic while a broker is failing",
+        stake=Stake.OTHER,
+        trigger="A coordinator's log stays uncommitted for over a second after a topic's deletion. It concerns the "
+        "partitions in which the metadata changes that broker's role, until the write commits or times out.",
+        report="deletion-blocks-metadata.md",
+        found_by=Origin.CAMPAIGN,
+    ),
+    KnownBug(
         "KAFKA-21645",
         "kraft",
         "A group's upgrade during a rebalance gives a partition to a second member. The rebalance has emptied the "

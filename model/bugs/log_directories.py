@@ -192,7 +192,9 @@ BUGS: tuple[KnownBug, ...] = (
         "UNREGISTERED-LEADER",
         "kraft",
         "A restarted broker takes the leaderships of its former process before it can register again. After a power "
-        "loss, its coordinators append to a shortened log in the old leader epoch, and no truncation removes that.",
+        "loss, its coordinators append to a shortened log in the old leader epoch, and no truncation removes that. "
+        "If another broker has led since, the old epoch also erases the newer ones from its leader epoch cache, so it "
+        "truncates their committed records while it is in the ISR.",
         "BrokerServer.startup and ReplicaManager.applyDelta in 4.3.0; no pull request found, JIRA was not searched",
         (),
         (),
@@ -216,7 +218,8 @@ BUGS: tuple[KnownBug, ...] = (
         stake=Stake.DELIVERY,
         trigger="A process that has not registered leads with a log that a power loss has shortened. In its "
         "predecessor's epoch, it concerns that replica until it drops those offsets, and the records that it "
-        "lacks if it leads before. In a new epoch, it concerns the records that it lacks.",
+        "lacks if it leads before. In a new epoch, it concerns the records that it lacks. Or a restarted "
+        "follower first truncates to the end of its own last leadership, which concerns it as a candidate.",
         report="unregistered-leader.md",
     ),
     KnownBug(

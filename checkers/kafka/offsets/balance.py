@@ -101,8 +101,8 @@ class CommitBalance:
         else:
             self._losses.setdefault(answer, reason.name)
 
-    def settle(self, claim: Claim, is_deleted: Callable[[str, int], bool]) -> Iterator[str]:
-        """Count each commit that is accounted for, and yield a sentence for each group that has others.
+    def settle(self, claim: Claim, is_deleted: Callable[[str, int], bool]) -> Iterator[tuple[str, str]]:
+        """Count each commit that is accounted for, and yield each group that has others, with a sentence.
 
         is_deleted: whether a partition's topic may have been deleted since the event with that index.
         """
@@ -127,7 +127,7 @@ class CommitBalance:
             else:
                 self._count_compared(claim, commit)
         for group, partition in unexplained.items():
-            yield f"no final read shows the offset that the group {group} has committed for {partition}"
+            yield group, f"no final read shows the offset that the group {group} has committed for {partition}"
 
     def _count_compared(self, claim: Claim, commit: _Commit) -> None:
         """Count a compared commit as read back, as expired, or as deleted with its topic.

@@ -279,6 +279,6 @@ class CommittedOffsets(BaseChecker):
         for commit in self._kafka.all_commits():
             if commit.ok is not None and (loss := commit.loss) is not None and loss.excused:
                 self._balance.lost(commit.ok, loss.cause.reason or LOST_WITH_LOG)
-        for sentence in self._balance.settle(self.claim_of(READABLE), is_deleted):
-            self.gap(sentence, GapKind.UNSETTLED)
+        for group, sentence in self._balance.settle(self.claim_of(READABLE), is_deleted):
+            self.gap(sentence, GapKind.UNSETTLED, [group])
         return super().finish()

@@ -346,8 +346,8 @@ class KeptOffsets(ObjectChecker):
                 self.gap(f"a write was not read back at the end: {subject}", about=[subject.group])
             elif kept and finals and self._may_have_expired(subject, kept[-1], finals[-1]):
                 self.gap(f"{subject} is {NO_OFFSET} at the end, and may have expired")
-        for sentence in self._balance.settle(self.claim_of(READABLE), self._may_be_deleted):
-            self.gap(sentence, GapKind.UNSETTLED)
+        for group, sentence in self._balance.settle(self.claim_of(READABLE), self._may_be_deleted):
+            self.gap(sentence, GapKind.UNSETTLED, [group])
 
     def _may_have_expired(self, subject: Offset, commit: Write, final: Sighting) -> bool:
         is_gone = final.argument[0] == NO_OFFSET != commit.argument.offset

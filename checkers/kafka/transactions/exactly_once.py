@@ -19,6 +19,7 @@ processed a record from after that loss. An input needs no output if a replica h
 passed it.
 """
 
+from collections.abc import Iterable
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -85,18 +86,19 @@ class ExactlyOnce(TransactionChecker):
             return super().finish()
         if groups:
             self._untested(
-                "no output of the pipeline was read at read_committed, so exactly-once processing was not tested"
+                "no output of the pipeline was read at read_committed, so exactly-once processing was not tested",
+                groups,
             )
         return self.not_applicable()
 
-    def _untested(self, reason: str) -> None:
+    def _untested(self, reason: str, about: Iterable[str]) -> None:
         """Record why exactly-once processing was not tested.
 
         A real run is UNKNOWN, unless a node that stays down explains it. A simulated run gets only a note, because it
-        has tested the other rules.
+        has tested the other rules. about: the groups or partitions that were not read.
         """
         if self.is_real and not any(why_offline(self.header, self.state, key) for key in self._needed()):
-            self.gap(reason, GapKind.IDLE_WORKLOAD)
+            self.gap(reason, GapKind.IDLE_WORKLOAD, about)
         else:
             self.notes.append(reason)
         self.skip(EXACTLY_ONCE, causes.NOT_OBSERVED)
@@ -128,7 +130,9 @@ class ExactlyOnce(TransactionChecker):
                 self._check_uncommitted_inputs(group, partition, outputs, final.completion)
                 self._check_skipped_inputs(group, partition, outputs, final.completion, transactions)
         elif outputs:
-            self._untested(f"the offsets and the outputs of group {group} were not all read after its last transaction")
+            self._untested(
+                f"the offsets and the outputs of group {group} were not all read after its last transaction", [group]
+            )
         return len(outputs)
 
     def _report_repeated(self, group: str, partition: str, offset: int, first: _Output, second: _Output) -> None:
@@ -204,7 +208,7 @@ class ExactlyOnce(TransactionChecker):
         inputs: FinalReadCommitted | None = self.state.transactions.final_reads.get(partition)
         if inputs is None:
             if committed:
-                self._untested(f"the input {partition} was not read back at read_committed")
+                self._untested(f"the input {partition} was not read back at read_committed", [partition])
             return
         skipped = [
             (offset, record)

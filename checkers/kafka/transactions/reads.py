@@ -37,6 +37,7 @@ from fencepost.checkers.kafka.final_reads import why_offline
 from fencepost.checkers.kafka.log_starts import LogStarts, has_expired, is_in_lasting_log, was_lost
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.policy.causes import DELETED_TOPIC, NOT_OBSERVED
+from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
@@ -238,7 +239,8 @@ class TransactionReads(TransactionChecker):
         if final is None and (reason := why_offline(self.header, self.state, partition)) is not None:
             self.withdraw(ATOMICITY, reason)
         else:
-            self._unchecked.append((partition, record))
+            is_late = final is not None and final.call.invocation.index < sent.index
+            self._unchecked.append((WHOLE_CLUSTER if is_late else partition, record))
         return False
 
     def _report_skip(

@@ -10,6 +10,7 @@ from fencepost.harness.java.kafka_code.choice import KafkaCode, Part
 from fencepost.harness.judging.triggers import (
     consumers,
     controller,
+    deletions,
     disks,
     groups,
     logs,
@@ -32,6 +33,7 @@ from fencepost.model.bugs.released import client_flaws_of, flaws_of
 _MODULES = (
     consumers,
     controller,
+    deletions,
     disks,
     groups,
     logs,

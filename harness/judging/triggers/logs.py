@@ -131,6 +131,26 @@ def _leaderships_from_metadata_log(history: History) -> Iterator[Sign]:
             yield Sign(append, "UNREGISTERED-LEADER", name, DamageKind.REPLICA, node=node, offsets=forked)
 
 
+@finds("UNREGISTERED-LEADER")
+def _truncations_to_own_epoch(history: History) -> Iterator[Sign]:
+    """Such a leadership sends no message. It shows when the follower reports that epoch as the last one of its log."""
+    for cut in history.all(ev.LogTruncate):
+        node, key, name = cut.node, cut.key, name_of(cut)
+        opened = history.last(cut.index, ev.LogOpened, ev.LogAppend, ev.LogTruncate, node=node, key=key)
+        start = history.last(cut.index, ev.NodeStarted, node=node)
+        if not isinstance(opened, ev.LogOpened) or start is None or not _is_in_kraft_mode(history, start):
+            continue
+        states = (update.after for update in history.metadata.updates[name] if update.event.index < start.index)
+        own_epoch = max((state.leader_epoch for state in states if state and state.leader == node), default=NEVER)
+        appends = (append for append in history.all(ev.LogAppend, node=node, key=key) if append.index < start.index)
+        later = [
+            append.base_offset for append in appends if name_of(append) == name and append.leader_epoch > own_epoch
+        ]
+        if later and min(later) == cut.end_offset:
+            dropped = range(cut.end_offset, cut.old_end_offset)
+            yield Sign(cut, "UNREGISTERED-LEADER", name, DamageKind.CANDIDATE, node=node, offsets=dropped)
+
+
 @finds("MIG-EARLY-OBEDIENCE")
 def _leaderships_from_late_requests(history: History) -> Iterator[Sign]:
     """Such a broker serves clients and followers, unlike one in KRaft mode."""

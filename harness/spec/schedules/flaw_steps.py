@@ -53,6 +53,12 @@ _TWO_DIRECTORIES = (
 
 FLAW_STEPS = {
     # KRaft
+    "DELETION-BLOCKS-METADATA": FlawSteps(
+        _KRAFT,
+        (r'.*"delete-topic".*', ""),
+        ("--controllers", "1", "--brokers", "3", "--clients", "2"),
+        remark="The schedule raises offsets.commit.timeout.ms. Its default of 5 s is within the time for a failover.",
+    ),
     "ELR-ENABLED-OFFLINE": FlawSteps(_ZOOKEEPER, ("14200ms for 4s", "17500ms for 2400ms"), ("--upgrade-to", _KRAFT)),
     "ERASED-CHECKPOINTS": FlawSteps(_KRAFT, (r', "isolate[^"]*"', "")),
     "GAP-AFTER-ROLL": FlawSteps(_KRAFT, ("syncing:log", "synced:log")),

@@ -167,6 +167,7 @@ HARMS: dict[str, str | Callable[[Report], bool]] = {
     "LATE-SYNC-GROUP": "NoSpuriousFatalError",
     "ZOOKEEPER-2332": "NoUnexplainedExit",
     "COMPACTED-TAIL": "OnlyInSyncReplicasJoin",
+    "DELETION-BLOCKS-METADATA": "NoLastingFailure",
     "ERASED-CHECKPOINTS": "DeletedRecordsStayDeleted",
     "MOVED-IN-SNAPSHOT": "NoSupersededRole",
     "REFUSED-JOIN-HIDES-OFFSETS": "CommittedOffsetReadable",

@@ -10,9 +10,11 @@ from fencepost.checkers.core.claims import Checks, Claim, ClaimKind, Count
 from fencepost.checkers.core.conclusion import AFTER_FLAW
 from fencepost.checkers.core.findings import KEPT_PER_RULE, LossByDesign, Offsets, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.plugin_claims import plugin_claims
 from fencepost.checkers.core.series import Series
-from fencepost.checkers.suite.damage import Checked, Damage, DamageKind, Relation
+from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
+from fencepost.checkers.suite.damage import Account, Checked, Damage, DamageKind, Relation
 from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.judging.damage import account as accounts
 from fencepost.harness.judging.damage.share import damaged_checks
@@ -195,3 +197,10 @@ def test_a_line_of_a_patch_counts_only_if_it_ran_before_any_damage(times_us, cou
     assert gaps == ([] if counts else ["the patch changes Log.java:7, which never ran before a run's first damage"])
     series.add("valid", [], lines)
     assert series.conclude().verdict == "valid"
+
+
+@pytest.mark.parametrize(("until_us", "is_covered"), [(NEVER, True), (9, False)])
+def test_only_lasting_damage_explains_a_write_after_the_final_reads(until_us, is_covered):
+    account = Account([Damage("GAP-AFTER-ROLL", DamageKind.PARTITION, KEY, 0, 0, until_us)])
+    assert any(account.flaws_behind_gap(WHOLE_CLUSTER)) == is_covered
+    assert not any(account.flaws_behind_gap("payments-0"))

@@ -128,6 +128,17 @@ def _unregistered_leader(has_trigger: bool) -> Failure:
     return cluster, at(cluster.of_replica("leader-start", 1), "LeaderCompleteness", "t-0", 1)
 
 
+@written("DELETION-BLOCKS-METADATA")
+def _uncommitted_tombstone(has_trigger: bool) -> Failure:
+    cluster, offsets = Cluster(), "__consumer_offsets-0"
+    cluster.commit(("TopicRecord", {"name": "old", "topic_id": "old"}))
+    cluster.commit(("RemoveTopicRecord", {"topic_id": "old"}))
+    cluster.observe("log-append", 2, {"topic_id": "o", "role": "leader", "base_offset": 0, "records": ["a"]}, offsets)
+    if not has_trigger:
+        cluster.observe("high-watermark", 2, {"topic_id": "o", "role": "leader", "high_watermark": 1}, offsets)
+    return cluster, at(cluster.change(leader=2), "NoLastingFailure", "t-0")
+
+
 @written("ELR-ENABLED-OFFLINE")
 def _offline_when_enabled(has_trigger: bool) -> Failure:
     cluster = Cluster(isr=(1,))
@@ -1158,6 +1169,21 @@ def test_a_late_copy_of_a_setting_explains_only_a_read_of_its_value(other: str |
     shown = {"entries": {"retention.ms": "7" if other == "another value is read" else "5"}}
     read = cluster.client("ok", "describe-config", "t", shown)
     assert is_accepted(cluster, at(read, "AcknowledgedMetadataWrite", "t")) == (other is None)
+
+
+@pytest.mark.parametrize("other", [None, "has not led", "cuts elsewhere", "has fetched since"])
+def test_a_restarted_follower_truncates_to_the_end_of_its_own_leadership(other: str | None) -> None:
+    cluster, node = Cluster(), 2 if other == "has not led" else 1
+    cluster.change(leader=3 if other == "has not led" else 2)
+    cluster.of_replica("log-append", node, 1, role="follower", base_offset=5, records=["a", "b"])
+    cluster.observe("node-started", node, {})
+    cluster.of_replica("log-opened", node, log_start_offset=0, end_offset=7)
+    if other == "has fetched since":
+        cluster.of_replica("log-append", node, 1, role="follower", base_offset=7, records=["c"])
+    cut = cluster.of_replica(
+        "log-truncate", node, 1, end_offset=4 if other == "cuts elsewhere" else 5, old_end_offset=7
+    )
+    assert is_accepted(cluster, at(cut, "LeaderCandidateCompleteness", "t-0", node)) == (other is None)
 
 
 def test_retention_in_another_log_of_share_states_explains_nothing() -> None:
