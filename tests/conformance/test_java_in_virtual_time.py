@@ -4,6 +4,7 @@ import json
 import shutil
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ from fencepost.harness.engines.kafka.jvm.virtual_jvm import StaticParts, Virtual
 
 pytestmark = [pytest.mark.conformance, pytest.mark.needs("java", "maven")]
 SMALL = ("--brokers", "1", "--controllers", "1", "--jobs", "1")
+_BOOT = "<groupId>org.springframework.boot</groupId>"
 
 
 def replace_in(file: Path, old: str, new: str) -> None:
@@ -24,12 +26,18 @@ def replace_in(file: Path, old: str, new: str) -> None:
     file.write_text(text.replace(old, new))
 
 
-def built(example: str, tmp_path: Path, streams: str | None = None) -> Path:
-    """Build a copy of an example. With a release of Kafka Streams, it also gets the programs of these tests."""
+def built(example: str, tmp_path: Path, streams: str | None = None, starters: Sequence[str] = ()) -> Path:
+    """Build a copy of an example. With a release of Kafka Streams, it also gets the programs of these tests.
+
+    starters: further ones of Spring Boot.
+    """
     folder = Path(shutil.copytree(ROOT / "examples" / example, tmp_path / example))
     if streams is not None:
         shutil.copytree(Path(__file__).with_name("java_programs"), folder / "src/main/java", dirs_exist_ok=True)
         replace_in(folder / "pom.xml", "<version>4.4.0</version>", f"<version>{streams}</version>")
+    if starters:
+        added = "".join(f"<dependency>{_BOOT}<artifactId>{name}</artifactId></dependency>" for name in starters)
+        replace_in(folder / "pom.xml", "<dependencies>", f"<dependencies>{added}")
     subprocess.run(["mvn", "-B", "-q", "--strict-checksums", "package"], cwd=folder, check=True, timeout=900)
     return folder
 
@@ -48,8 +56,9 @@ def assert_survives_a_crash(folder: Path) -> dict[str, Any]:
     return result
 
 
-def test_spring_boot_survives_a_crash(tmp_path: Path) -> None:
-    assert_survives_a_crash(built("spring_boot", tmp_path))
+def test_spring_boot_with_tomcat_and_metrics_survives_a_crash(tmp_path: Path) -> None:
+    starters = "spring-boot-starter-webmvc", "spring-boot-starter-actuator"
+    assert_survives_a_crash(built("spring_boot", tmp_path, starters=starters))
 
 
 @pytest.mark.parametrize(("protocol", "request_"), [("classic", "join_group"), ("streams", "streams_group_heartbeat")])

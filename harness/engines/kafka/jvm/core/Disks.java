@@ -29,7 +29,11 @@ public final class Disks {
 
     public static DirectoryStream<Path> sorted(DirectoryStream<Path> stream) throws IOException {
         if (!Simulation.isSimulated()) return stream;
-        TreeSet<Path> entries = new TreeSet<>();
+        return joined(stream, new TreeSet<>());
+    }
+
+    /** Adds the stream's entries to the set, closes the stream, and returns one of the whole set. */
+    static DirectoryStream<Path> joined(DirectoryStream<Path> stream, TreeSet<Path> entries) throws IOException {
         try (stream) {
             stream.forEach(entries::add);
         }

@@ -3,6 +3,7 @@ package fencepost.core;
 import java.lang.ref.Cleaner;
 import java.lang.ref.Reference;
 import java.lang.ref.ReferenceQueue;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import jdk.internal.ref.CleanerImpl;
 
@@ -21,6 +22,11 @@ public final class Garbage {
         return () -> {
             if (!hasRun.getAndSet(true)) action.run();
         };
+    }
+
+    /** Replaces the list of the collectors' MXBeans. A real thread would call their listeners, even those of a dead process. */
+    public static List<?> collectors() {
+        return List.of();
     }
 
     /** A weak, soft or phantom reference is not cleared while its process lives. The JDK's own kinds are its caches. */

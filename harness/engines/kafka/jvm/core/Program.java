@@ -1,6 +1,8 @@
 package fencepost.core;
 
 import java.io.File;
+import java.net.URLStreamHandlerFactory;
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 
@@ -19,8 +21,12 @@ public final class Program {
     public final ClassLoader loader;
     final Map<String, String> environment;
     final String directory;
+    /** As in a JVM, a later change of java.io.tmpdir has no effect on it. */
+    final String temporaryFolder;
     Properties properties;
     Thread.UncaughtExceptionHandler uncaughtExceptionHandler;
+    /** Null until the process sets it, which a JVM allows once. */
+    URLStreamHandlerFactory urlHandlers;
     private final String runDirectory;
     private final String ownRoot;
     /** Set while the hooks of paths must leave the runtime's own calls alone. */
@@ -35,6 +41,7 @@ public final class Program {
         this.properties = properties;
         this.environment = Map.copyOf(environment);
         this.directory = directory;
+        this.temporaryFolder = properties.getProperty("java.io.tmpdir");
         this.runDirectory = runDirectory;
         this.ownRoot = Folders.PREFIX.substring(1) + host.id + "/root";
     }
@@ -62,6 +69,13 @@ public final class Program {
         String real = realPath(path);
         if (!Folders.isReal(real) && !real.startsWith("/dev/")) Simulation.refuse("change " + real + ", which exists outside of the run");
         return real;
+    }
+
+    /** Returns the names of the files that this host has created in a folder of the machine. */
+    List<String> ownNamesIn(String folder) {
+        String real = realPath(folder);
+        String[] names = Folders.isReal(real) ? null : new File(ownRoot + real).list();
+        return names == null ? List.of() : List.of(names);
     }
 
     /** File.mkdirs would take the path to be one of the program's. */

@@ -1,20 +1,32 @@
 package fencepost.core;
 
 import java.io.File;
+import java.io.IOException;
 import java.io.InputStream;
 import java.lang.reflect.Constructor;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.net.URL;
+import java.net.URLStreamHandler;
+import java.net.URLStreamHandlerFactory;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.DirectoryStream;
+import java.nio.file.Path;
 import java.security.ProtectionDomain;
+import java.util.Enumeration;
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.TimeZone;
+import java.util.TreeSet;
+import jdk.internal.loader.NativeLibraries;
 import jdk.internal.misc.MethodFinder;
+import sun.nio.fs.UnixFileSystemProvider;
 
 /** The hooks that give a user's process its `Program` in place of the JVM's state. They change nothing for other processes. */
 public final class Programs {
+    private static final int PIDS_OF_HOST = 1_000;
+
     private Programs() {}
 
     /** Returns the program of the calling thread, or null. */
@@ -82,12 +94,28 @@ public final class Programs {
         current().uncaughtExceptionHandler = handler;
     }
 
+    /** Programs make unique names from their process id. */
+    public static long pid(long ofJvm) {
+        return isCurrent() ? (long) Simulation.process().host.id * PIDS_OF_HOST + Simulation.process().life : ofJvm;
+    }
+
+    /** Each Tomcat calls this. */
+    public static void setUrlHandlers(URLStreamHandlerFactory factory) {
+        if (current().urlHandlers != null) throw new Error("factory already defined");
+        current().urlHandlers = factory;
+    }
+
+    /** The JDK keeps its own protocols, because the runtime reads the program's classes through them. */
+    public static URLStreamHandler urlHandler(URLStreamHandler ofJdk, String protocol) {
+        return ofJdk == null && isCurrent() && current().urlHandlers != null ? current().urlHandlers.createURLStreamHandler(protocol) : ofJdk;
+    }
+
     /** All processes share the zone, which is UTC. */
     public static void beforeSetTimeZone(TimeZone zone) {
         if (zone != null && !zone.getID().equals("UTC")) refuse("set the default time zone to " + zone.getID() + ", in place of UTC");
     }
 
-    // --- the working directory ---
+    // --- folders ---
 
     public static byte[] directory(byte[] ofJvm) {
         return isCurrent() ? current().directory.getBytes(StandardCharsets.UTF_8) : ofJvm;
@@ -95,6 +123,32 @@ public final class Programs {
 
     public static String absolutePath(Object fileSystem, File file) {
         return (file.isAbsolute() ? file : new File(current().directory, file.getPath())).getPath();
+    }
+
+    /** That of the JVM has another name each time, which would reach the program's hash tables. */
+    public static File temporaryFolder() {
+        return new File(current().temporaryFolder);
+    }
+
+    public static Path orTemporaryFolder(Path folder) {
+        return folder == null && isCurrent() ? temporaryFolder().toPath() : folder;
+    }
+
+    public static String[] withOwnFiles(String[] names, File folder) {
+        if (names == null || !isCurrent()) return names;
+        TreeSet<String> all = new TreeSet<>(current().ownNamesIn(folder.getPath()));
+        all.addAll(List.of(names));
+        return all.toArray(String[]::new);
+    }
+
+    public static DirectoryStream<Path> withOwnFiles(
+            DirectoryStream<Path> stream, UnixFileSystemProvider provider, Path folder, DirectoryStream.Filter<Path> filter) throws IOException {
+        if (!isCurrent()) return stream;
+        TreeSet<Path> own = new TreeSet<>();
+        for (String name : current().ownNamesIn(folder.toString())) {
+            if (filter.accept(folder.resolve(name))) own.add(folder.resolve(name));
+        }
+        return Disks.joined(stream, own);
     }
 
     // --- code ---
@@ -107,13 +161,20 @@ public final class Programs {
         return systemClassLoader().getResource(name);
     }
 
+    public static Enumeration<URL> systemResources(String name) throws IOException {
+        return systemClassLoader().getResources(name);
+    }
+
     public static InputStream systemResourceAsStream(String name) {
         return systemClassLoader().getResourceAsStream(name);
     }
 
-    /** The native code of the JDK is covered by other hooks. That of `launcher/ProgramCode.java` is loaded before a process starts. */
-    public static void beforeLoadLibrary(Runtime runtime, Class<?> caller, String name) {
-        if (isCurrent() && caller.getClassLoader() != null && caller.getClassLoader() != ClassLoader.getPlatformClassLoader()) {
+    /**
+     * Is called only for a library that exists, so a program may look for an optional one, as Tomcat does. The native code of
+     * the JDK is covered by other hooks. That of `launcher/ProgramCode.java` is loaded before a process starts.
+     */
+    public static void beforeLoadLibrary(NativeLibraries libraries, Class<?> caller, String name, boolean isBuiltIn) {
+        if (isCurrent() && caller != null && caller.getClassLoader() != null && caller.getClassLoader() != ClassLoader.getPlatformClassLoader()) {
             Simulation.refuse("load the native code of " + caller.getName());
         }
     }

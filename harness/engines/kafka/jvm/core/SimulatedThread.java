@@ -50,6 +50,7 @@ final class SimulatedThread implements Executor {
         this.dice = new Dice(process.host.id, process.life, number);
         this.virtual = ThreadInternals.newVirtualThread(this, facade.getName(), this::runFacade);
         virtual.setContextClassLoader(facade.getContextClassLoader());
+        ThreadInternals.shareInheritable(facade, virtual);
     }
 
     /** All objects have the same identity hash. */

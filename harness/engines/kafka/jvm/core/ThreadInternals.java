@@ -15,6 +15,11 @@ public final class ThreadInternals {
         return new VirtualThread(scheduler, name, Thread.NO_INHERIT_THREAD_LOCALS, task);
     }
 
+    /** Gives a thread the very map of inheritable thread-local values that another one has. */
+    public static void shareInheritable(Thread from, Thread to) {
+        to.setInheritableThreadLocals(from.inheritableThreadLocals());
+    }
+
     public static void startPlatformThread(Thread thread) {
         thread.start0();
     }

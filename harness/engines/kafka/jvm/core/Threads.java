@@ -1,5 +1,6 @@
 package fencepost.core;
 
+import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.ForkJoinWorkerThread;
@@ -49,6 +50,12 @@ public final class Threads {
         return Simulation.isSimulated() ? Simulation.thread().facade : Thread.currentThread();
     }
 
+    /** Returns the thread from which a new one inherits. The thread-local values of a facade are in its virtual thread. */
+    public static Thread parent() {
+        if (Simulation.isSimulated()) ThreadInternals.shareInheritable(Thread.currentThread(), currentThread());
+        return currentThread();
+    }
+
     public static boolean isFacade(Thread thread) {
         return ThreadInternals.attachmentOf(thread) != null;
     }
@@ -64,6 +71,14 @@ public final class Threads {
 
     public static Thread.State stateOf(Thread facade) {
         return of(facade).hasEnded ? Thread.State.TERMINATED : behind(facade).getState();
+    }
+
+    /** As in the JDK, the caller's own stack begins with Thread.getStackTrace. Programs find their callers by position. */
+    public static StackTraceElement[] stackOf(Thread facade) {
+        if (of(facade).hasEnded) return new StackTraceElement[0];
+        if (behind(facade) != Thread.currentThread()) return ThreadInternals.stackOf(behind(facade));
+        StackTraceElement[] frames = new Exception().getStackTrace();
+        return Arrays.copyOfRange(frames, 1, frames.length);
     }
 
     public static void interrupt(Thread facade) {

@@ -2,10 +2,11 @@ package fencepost.launcher;
 
 import java.io.IOException;
 import java.net.URL;
+import java.security.SecureClassLoader;
 import java.util.Enumeration;
 
 /** The classes of one process of a user's program. They end with it, and so do their static fields. */
-final class ProcessLoader extends ClassLoader {
+final class ProcessLoader extends SecureClassLoader {
     final RocksDbHandles handles = new RocksDbHandles();
     private final ProgramCode code;
 
@@ -18,8 +19,8 @@ final class ProcessLoader extends ClassLoader {
     protected Class<?> findClass(String name) throws ClassNotFoundException {
         if (ProgramCode.isNative(name)) return code.loadClass(name);
         Watchdog.loadedClasses++;
-        byte[] bytes = code.bytesOf(name);
-        return defineClass(name, bytes, 0, bytes.length);
+        ProgramCode.Definition definition = code.definitionOf(name);
+        return defineClass(name, definition.bytes(), 0, definition.bytes().length, definition.source());
     }
 
     @Override

@@ -13,7 +13,9 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.logging.Handler;
 import java.util.logging.LogManager;
+import java.util.logging.Logger;
 
 /** Starts the processes of a user's programs. */
 final class UserPrograms {
@@ -39,11 +41,20 @@ final class UserPrograms {
         host.start(() -> callMain(loader, mainClass, arguments), code -> Driver.addMessage("exited", host, code));
         host.process().program = program;
         host.process().atDeath(loader.handles::abandon);
+        Logger root = Logger.getLogger("");
+        host.process().atDeath(() -> removeHandlers(root, loader));
     }
 
-    /** Removes the handlers that programs have given to the JDK's logging. They would keep their classes in memory. */
-    void end() {
-        if (!known.isEmpty()) LogManager.getLogManager().reset();
+    /** Undoes what programs have changed in the JDK's logging. */
+    void end() throws IOException {
+        if (!known.isEmpty()) LogManager.getLogManager().readConfiguration();
+    }
+
+    /** All processes share the JDK's root logger, so a living one would run a dead one's handler, such as SLF4J's bridge. */
+    private static void removeHandlers(Logger root, ClassLoader loader) {
+        for (Handler handler : root.getHandlers()) {
+            if (handler.getClass().getClassLoader() == loader) root.removeHandler(handler);
+        }
     }
 
     private static void callMain(ClassLoader loader, String mainClass, String[] arguments) {

@@ -78,7 +78,7 @@ class Endpoint extends Port {
         peer = new Endpoint(listener.process);
         peer.peer = this;
         peer.isOfServer = true;
-        if (network.tap != null) conversation = peer.conversation = network.tap.connected(process.host.id, there, remote.getPort());
+        if (network.tap != null && process.program == null) conversation = peer.conversation = network.tap.connected(process.host.id, there, remote.getPort());
         peer.local = listener.local;
         peer.remote = local;
         peer.isEstablished = peer.isConnected = true;

@@ -6,10 +6,14 @@ import java.net.InetSocketAddress;
 import java.net.SocketException;
 import java.nio.ByteBuffer;
 
-/** A socket of a user's program. Its peer is the driver, whatever the address. The driver's network has the latencies and the faults. */
+/**
+ * A socket of a user's program. Its peer is the driver, whose network has the latencies and the faults. Only a connection to
+ * the process's own port stays in the JVM: Tomcat makes one to wake its acceptor when it stops.
+ */
 final class ProgramEndpoint extends Endpoint implements Bridge.End {
     private final Bridge bridge = Network.current().bridge;
     private int number;
+    private boolean isToItself;
 
     ProgramEndpoint(SimulatedProcess process) {
         super(process);
@@ -17,6 +21,12 @@ final class ProgramEndpoint extends Endpoint implements Bridge.End {
 
     @Override
     void connect(InetSocketAddress to) {
+        boolean isOwnHost = to.getAddress().isLoopbackAddress() || to.getAddress().equals(process.host.address());
+        isToItself = isOwnHost && Network.current().listenerAt(process.host.id, to.getPort()) != null;
+        if (isToItself) {
+            super.connect(to);
+            return;
+        }
         remote = to;
         local = new InetSocketAddress(process.host.address(), Network.current().nextEphemeralPort());
         number = bridge.add(process.host, this, to, caller());
@@ -53,7 +63,7 @@ final class ProgramEndpoint extends Endpoint implements Bridge.End {
 
     @Override
     int room() {
-        return Integer.MAX_VALUE;
+        return isToItself ? super.room() : Integer.MAX_VALUE;
     }
 
     @Override
@@ -63,6 +73,7 @@ final class ProgramEndpoint extends Endpoint implements Bridge.End {
 
     @Override
     int write(ByteBuffer[] from, long mostBytes) throws IOException {
+        if (isToItself) return super.write(from, mostBytes);
         if (error != null) throw new SocketException("Broken pipe");
         byte[] bytes = gathered(from, (int) mostBytes);
         if (bytes.length > 0) bridge.reportData(process.host, number, bytes);
@@ -71,11 +82,19 @@ final class ProgramEndpoint extends Endpoint implements Bridge.End {
 
     @Override
     void finish() {
-        bridge.reportClose(process.host, number);
+        if (isToItself) {
+            super.finish();
+        } else {
+            bridge.reportClose(process.host, number);
+        }
     }
 
     @Override
     void onClose() {
-        finish();
+        if (isToItself) {
+            super.onClose();
+        } else {
+            finish();
+        }
     }
 }

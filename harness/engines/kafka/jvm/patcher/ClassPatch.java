@@ -208,7 +208,7 @@ final class ClassPatch {
         } else if (called.equals(THREAD + ".currentThread") && name.equals(THREAD) && methodName.equals("<init>")) {
             // A new thread inherits from the facade. Otherwise it would be a daemon, as every virtual thread is.
             applied.accept(PARENT);
-            call(code, "Threads.currentThread", call.typeSymbol());
+            call(code, "Threads.parent", call.typeSymbol());
         } else {
             return false;
         }

@@ -63,13 +63,46 @@ def test_a_file_of_the_machine_is_read_but_not_changed(processes: Processes, tmp
     assert (tmp_path / "settings").read_text() == "mine"
 
 
+def test_a_folder_of_the_machine_lists_the_files_that_the_host_has_created(
+    processes: Processes, tmp_path: Path
+) -> None:
+    (tmp_path / "spool").mkdir()
+    (tmp_path / "spool/old").touch()
+    assert processes.run(1, "lists") == "[new, old] [spool/new, spool/old]"
+
+
+def test_process_ids_and_temporary_folders_do_not_depend_on_the_jvm(processes: Processes) -> None:
+    names = [processes.run(host, "names-itself") for host in (1, 1, 2)]
+    assert names == [f"{pid} /fencepost-tmp /fencepost-tmp" for pid in (1001, 1002, 2001)]
+
+
+@pytest.mark.parametrize(
+    ("action", "printed"),
+    [
+        ("looks-for-native-code", "missing"),
+        ("finds-its-caller", "main"),
+        ("finds-its-code", "true"),
+        ("finds-resources", "true"),
+        ("inherits", "inherited"),
+        ("handles-urls", "war:a"),
+        ("handles-logs", "handled"),
+        ("lists-collectors", "[]"),
+        ("connects-to-itself", "7"),
+    ],
+)
+def test_what_libraries_ask_of_the_jdk_works_after_a_restart_too(
+    processes: Processes, action: str, printed: str
+) -> None:
+    assert ([processes.run(1, action) for _ in range(2)], processes.jvm.escape) == ([printed, printed], None)
+
+
 def test_a_kill_frees_the_locks_of_files(processes: Processes) -> None:
     assert processes.run(1, "locks") == "true"
     processes.jvm.kill(1)
     assert processes.run(1, "locks") == "true"
 
 
-def test_a_connection_goes_to_the_driver_whatever_its_address(processes: Processes) -> None:
+def test_a_connection_to_another_host_goes_to_the_driver(processes: Processes) -> None:
     processes.start(1, "connects")
     (report,) = processes.jvm.run_until(1_000_000)
     assert isinstance(report, Said)
