@@ -36,8 +36,8 @@ from fencepost.histories.vocabulary import NodeStopped
 #: The brokers see all requests of the programs come from this host.
 _RELAY_HOST = 65_005
 _LENGTH_BYTES = 4
-#: Each process of a program gets this much more heap.
-_PROCESS_HEAP_MB = 256
+#: Each process of a program gets this much more heap. Scenarios add instances, which must not need another JVM.
+_PROCESS_HEAP_MB, _LEAST_PROCESSES = 256, 4
 
 #: Lets so many seconds pass, or less if the condition holds.
 Wait = Callable[[float, Callable[[], bool]], None]
@@ -115,7 +115,8 @@ class WholeKafkaServers:
         self.receivers: dict[int, Callable[[bytes | None], None]] = {}
         self.on_program: Callable[[Said | Exited], object] = bool
         self._numbers, self._exits = count(-1, -1), list[str]()
-        agent, heap_mb = Agent(options, edition=edition), heap_mb_for(setup) + run.shape.clients * _PROCESS_HEAP_MB
+        agent = Agent(options, edition=edition)
+        heap_mb = heap_mb_for(setup) + max(run.shape.clients, _LEAST_PROCESSES) * _PROCESS_HEAP_MB
         may_cache = kafka.inspection.debug_port is None
         with ExitStack() as self._borrowed:
             self.jvm = self._borrowed.enter_context(borrowed_jvm(class_path, bool(options), agent, heap_mb, may_cache))

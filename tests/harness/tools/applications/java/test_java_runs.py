@@ -26,7 +26,7 @@ Exec = Callable[..., tuple[int, dict[str, Any]]]
 def class_path(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     classes, jars = tmp_path_factory.mktemp("classes"), kafka_artifacts(DEFAULT_RELEASES["kraft"])
     clients = ":".join(str(jar) for name in ("kafka-clients", "slf4j-api") for jar in jars.glob(f"{name}-*.jar"))
-    sources = [*(ROOT / "examples/java_pipeline").rglob("*.java"), Path(__file__).with_name("Idle.java")]
+    sources = [*(ROOT / "examples/java_pipeline").rglob("*.java"), *Path(__file__).parent.glob("*.java")]
     compile_java(sources, clients, classes, "the examples do not compile", javac=find_jdk().javac)
     yield f"{classes}:{clients}"
     jvms.close_kept_jvm()
@@ -61,6 +61,22 @@ def test_the_careful_example_survives_a_crash(run: Exec) -> None:
 def test_a_program_that_never_connects_is_unknown(run: Exec) -> None:
     code, result = run("Idle", "--timeout", "3s")
     assert (code, result["verdict"], result["application"]["requests_used"]) == (2, "unknown", [])
+
+
+def test_a_program_that_never_processes_a_record_is_unknown(run: Exec) -> None:
+    code, result = run("Stuck", "--recover-within", "5s")
+    assert (code, result["verdict"], result["application"]["fetched"]) == (2, "unknown", 0)
+    assert "join_group" in result["application"]["requests_used"]
+
+
+def test_a_rule_that_kafka_breaks_is_unknown_for_the_program(run: Exec, tmp_path: Path) -> None:
+    """The faults are those of the flaw LATE-HEARTBEAT: a delayed heartbeat unfences a broker that has shut down."""
+    hold = {"kind": "hold", "at": "1s", "duration": "2500ms", "others": "controllers", "direction": "out"}
+    faults = [fault | {"target": "node 1"} for fault in (hold, {"kind": "shutdown", "at": "2200ms", "duration": "2s"})]
+    (tmp_path / "faults.json").write_text(json.dumps({"faults": faults}))
+    code, result = run("example.Careful", "--schedule", "faults.json")
+    assert (code, result["verdict"], result["violations"]) == (2, "unknown", [])
+    assert "itself broke NoFencedBrokerInIsr" in str(result["gaps"])
 
 
 def test_a_connection_to_another_server_ends_the_run(run: Exec) -> None:
