@@ -1,9 +1,10 @@
-"""Measures the CPU time of the Kafka Streams example with `--virtual-time` and with `--skip-waits`.
+"""Measures the Kafka Streams example: its CPU time with `--virtual-time` and `--skip-waits`, or a campaign's memory.
 
     python -m benchmarks.java_programs [--scenarios NAME...]
+    python -m benchmarks.java_programs --runs N [--protocol streams]
 
-It needs JDK 25 and Maven. Each figure is that of a whole command, with its JVMs. The one with virtual time includes the
-start of its only JVM, so use several scenarios.
+It needs Linux, JDK 25 and Maven. Each figure is that of a whole command, with its JVMs and its two runs without faults.
+The one with virtual time includes the start of its only JVM, so use several scenarios.
 """
 
 import argparse
@@ -12,11 +13,15 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Sequence
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 _EXAMPLE = Path(__file__).parents[1] / "examples" / "kafka_streams"
 _SCENARIOS = ("lost-ack", "leader-crash", "crash-before-commit", "crash-after-commit", "zombie")
+_EXEC = (sys.executable, "-m", "fencepost", "exec", "--jobs=1", "--no-shrink")
+_SAMPLE_S, _PARTS = 1, 4
 
 
 def cpu_of_children_s() -> float:
@@ -25,19 +30,59 @@ def cpu_of_children_s() -> float:
     return usage.ru_utime + usage.ru_stime
 
 
+def family_of(pid: int) -> Iterator[int]:
+    """Yield a process and its descendants. Raises OSError if one ends meanwhile."""
+    yield pid
+    for children in Path(f"/proc/{pid}/task").glob("*/children"):
+        for child in children.read_text().split():
+            yield from family_of(int(child))
+
+
+def resident_mb(pid: int) -> int:
+    """Return the resident memory of a process and its descendants. Raises OSError if one ends meanwhile."""
+    pages = sum(int(Path(f"/proc/{member}/statm").read_text().split()[1]) for member in family_of(pid))
+    return pages * resource.getpagesize() >> 20
+
+
+def compare_clocks(folder: Path, scenarios: Sequence[str]) -> None:
+    """Print the CPU time of the scenarios with each clock."""
+    for clock in ("--virtual-time", "--skip-waits"):
+        before_s = cpu_of_children_s()
+        command = [*_EXEC, clock, *(f"--schedule={name}" for name in scenarios)]
+        done = subprocess.run(command, cwd=folder, capture_output=True, text=True)
+        verdict = (done.stdout or done.stderr).partition("\n")[0]
+        print(f"{clock:15} {cpu_of_children_s() - before_s:6.0f} CPU-seconds   {verdict}")
+
+
+def watch_memory(folder: Path, runs: int) -> None:
+    """Print a campaign's result, its CPU time, and its highest memory in each quarter of its time."""
+    before_s, samples = cpu_of_children_s(), list[int]()
+    with subprocess.Popen([*_EXEC, "--virtual-time", f"--runs={runs}"], cwd=folder) as campaign:
+        while campaign.poll() is None:
+            with suppress(OSError):
+                samples.append(resident_mb(campaign.pid))
+            time.sleep(_SAMPLE_S)
+    quarters = (samples[part * len(samples) // _PARTS : (part + 1) * len(samples) // _PARTS] for part in range(_PARTS))
+    highest = ", ".join(str(max(quarter, default=0)) for quarter in quarters)
+    print(f"{cpu_of_children_s() - before_s:.0f} CPU-seconds; MB in each quarter: {highest}")
+
+
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Print a line for each clock."""
+    """Build a copy of the example, and measure it."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--scenarios", nargs="+", default=_SCENARIOS)
-    schedules = [f"--schedule={name}" for name in parser.parse_args(arguments).scenarios]
+    parser.add_argument("--runs", type=int, help="measure the memory of so many seeds")
+    parser.add_argument("--protocol", choices=("classic", "streams"), default="classic")
+    options = parser.parse_args(arguments)
     with tempfile.TemporaryDirectory() as temporary:
-        folder = shutil.copytree(_EXAMPLE, Path(temporary, "example"))
+        folder = Path(shutil.copytree(_EXAMPLE, Path(temporary, "example")))
+        settings = folder / "fencepost.toml"
+        settings.write_text(settings.read_text().replace('"classic"', f'"{options.protocol}"'))
         subprocess.run(["mvn", "-B", "-q", "--strict-checksums", "package"], cwd=folder, check=True)
-        for clock in ("--virtual-time", "--skip-waits"):
-            before_s = cpu_of_children_s()
-            command = [sys.executable, "-m", "fencepost", "exec", clock, "--jobs=1", *schedules]
-            code = subprocess.run(command, cwd=folder, capture_output=True).returncode
-            print(f"{clock:15} {cpu_of_children_s() - before_s:6.0f} CPU-seconds, exit code {code}")
+        if options.runs:
+            watch_memory(folder, options.runs)
+        else:
+            compare_clocks(folder, options.scenarios)
 
 
 if __name__ == "__main__":
