@@ -113,6 +113,14 @@ class DiskFault:
         return self._refetched <= position < len(self.entries) and self.entries[position] is entry
 
 
+class LogCopy(NamedTuple):
+    """The content of one of a replica's folders, with the meanings that it has in `ReplicaLog`."""
+
+    entries: tuple[LogEntry, ...] = ()
+    absent: frozenset[int] = frozenset()
+    start: int = 0
+
+
 @dataclass(slots=True, eq=False)
 class ReplicaLog:
     """One replica's log.
@@ -132,6 +140,7 @@ class ReplicaLog:
     cuts: the log's end offset after each truncation or loss of entries.
     removals: how many times an offset was added to `absent`.
     durable: what a power loss must not take (see `syncs`).
+    other_copy: what the broker had when it began the log again without deleting it, as in a second log directory.
     """
 
     node: int
@@ -150,6 +159,7 @@ class ReplicaLog:
     cuts: list[int] = field(default_factory=list)
     removals: int = 0
     durable: Durable = NOTHING_DURABLE
+    other_copy: LogCopy | None = None
 
     @property
     def end(self) -> int:
@@ -193,6 +203,15 @@ class ReplicaLog:
         """Raise the log start offset."""
         self.removed.update((entry.offset, entry) for entry in self.entries[self.start : start])
         self.start = max(self.start, start)
+
+    def switch_to(self, copy: LogCopy) -> None:
+        """Continue with another copy of the log. The present one becomes `other_copy`."""
+        self.other_copy = LogCopy(tuple(self.entries), frozenset(self.absent), self.start)
+        self.cut(0)
+        self.entries += copy.entries
+        self.start = copy.start
+        for offset in sorted(copy.absent):
+            self.note_absent(offset)
 
     def cut(self, end: int) -> list[LogEntry]:
         """Remove and return the entries at or above `end`."""

@@ -24,7 +24,7 @@ from fencepost.checkers.state.loss_causes import LossCauses
 from fencepost.checkers.state.metadata_view import MetadataView, identity
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger, RemoteCopy
 from fencepost.checkers.state.preconditions import Preconditions
-from fencepost.checkers.state.replica_logs import NOTHING_DURABLE, DiskFault, LogEntry, ReplicaLog
+from fencepost.checkers.state.replica_logs import NOTHING_DURABLE, DiskFault, LogCopy, LogEntry, ReplicaLog
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
@@ -194,6 +194,8 @@ class ReplicaState(EventRouter):
     def _log_opened(self, event: ev.LogOpened) -> None:
         partition, log = self._replica(event)
         log.hosted = True
+        if not _resume_other_copy(log, event.end_offset) and log.entries and not event.end_offset:
+            log.switch_to(LogCopy())  # The former files may still be in a log directory that has failed.
         if self._hides_restores and not log.entries:
             former = (fault.entries for fault in reversed(log.faults) if fault.from_offset == 0)
             log.entries += next((entries for entries in former if len(entries) >= event.end_offset), ())[
@@ -219,6 +221,8 @@ class ReplicaState(EventRouter):
     def _log_append(self, event: ev.LogAppend) -> None:
         partition, log = self._replica(event)
         base, epoch, entries = event.base_offset, event.leader_epoch, log.entries
+        if base > len(entries):
+            _resume_other_copy(log, base)
         # A follower jumps over the offsets that its leader (`compacted_by`) has removed.
         if base > len(entries) and event.compacted_by is not None:
             leader = partition.replica(event.compacted_by)
@@ -324,6 +328,7 @@ class ReplicaState(EventRouter):
             log.cut(0)
             log.hosted = False
             log.deleted = True
+            log.other_copy = None
             log.high_watermark = None
             log.outstanding = []
 
@@ -379,6 +384,15 @@ class ReplicaState(EventRouter):
             self._hosted[node] = {}
         self._hosted[node][partition.name] = partition
         return partition, partition.replicas.get(node) or partition.replica(node)
+
+
+def _resume_other_copy(log: ReplicaLog, end_offset: int) -> bool:
+    """Switch to a replica's other copy if only that ends at this offset. Return whether it does."""
+    copy = log.other_copy
+    if copy is None or not len(copy.entries) == end_offset != log.end:
+        return False
+    log.switch_to(copy)
+    return True
 
 
 def _note_refetched(log: ReplicaLog) -> None:

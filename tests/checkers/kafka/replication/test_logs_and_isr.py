@@ -618,3 +618,17 @@ def test_a_follower_may_have_diverged_only_in_what_it_and_its_leader_have_delete
         history.expires(node, start)
     history.commit(history.change((1, 2, 3)))
     assert ("LeaderCandidateCompleteness" in history.rules()) == differs
+
+
+@pytest.mark.parametrize(("reopened_end", "is_followed"), [(2, True), (3, False)])
+def test_ledger_follows_a_replica_that_opens_its_copy_in_another_log_directory(
+    reopened_end: int, is_followed: bool
+) -> None:
+    history = led()
+    history.reaches(1, 0, 2, (1, 2, 3))
+    for end_offset in (0, reopened_end, 0, reopened_end):
+        history.about("log-opened", 3, {"end_offset": end_offset, "high_watermark": 0})
+    history.everyone_writes(0, "r2")
+    verdicts = {result.checker: result.verdict for result in history.results()}
+    assert (verdicts["committed-records"] != "unknown" and verdicts["replication"] != "unknown") == is_followed
+    assert "LeaderCandidateCompleteness" in history.rules()
