@@ -57,6 +57,11 @@ class Trait(Flag):
     FILLS_DISK = auto()
     #: The target's writes fail, so its process may exit.
     FAILS_WRITES = auto()
+    #: The target's reads fail, so its process may exit.
+    FAILS_READS = auto()
+    DELAYS_READS = auto()
+    #: Acts on a server's machine, so a written fault also hits one whose process is down.
+    HITS_MACHINE = auto()
     #: Destroys all data of the target. Skipped if that is the last copy, unless the fault is `asked` or `beyond`.
     WIPES_DISK = auto()
     #: Fails one of a broker's `log.dirs`.
@@ -77,8 +82,14 @@ class Trait(Flag):
     SIMULATION_ONLY = auto()
     #: On a real server it needs Fencepost's LD_PRELOAD library.
     NEEDS_PRELOAD = auto()
+    #: Hits single reads or writes of files, which only whole Kafka has. It is injected when it first meets one.
+    MEETS_ACCESSES = auto()
 
 
+#: Why other clusters lack the kinds that have `MEETS_ACCESSES`.
+NEEDS_WHOLE_KAFKA = "only whole Kafka can inject this fault"
+#: With either, a server takes a log directory offline, or exits.
+FAILS_IO = Trait.FAILS_READS | Trait.FAILS_WRITES
 #: The kinds with their traits, by the part of a cluster that they affect, the mildest first.
 TRAITS_BY_PLANE: dict[str, dict[str, Trait]] = {
     "network": {
@@ -104,7 +115,7 @@ TRAITS_BY_PLANE: dict[str, dict[str, Trait]] = {
     "process": {
         "pause": Trait.PAUSES_PROCESS,
         "kill": Trait.KILLS_PROCESS,
-        "power-loss": Trait.KILLS_PROCESS | Trait.NEEDS_PRELOAD,
+        "power-loss": Trait.KILLS_PROCESS | Trait.HITS_MACHINE | Trait.NEEDS_PRELOAD,
         "shutdown": Trait.SHUTS_DOWN_PROCESS,
         "controller-exception": Trait.HITS_CONTROLLER | Trait.INSTANT | Trait.SIMULATION_ONLY,
         "late-timers": Trait.DELAYS_TIMERS | Trait.SIMULATION_ONLY,
@@ -123,15 +134,18 @@ TRAITS_BY_PLANE: dict[str, dict[str, Trait]] = {
         "clock-drift": Trait.MOVES_CLOCK | Trait.NEEDS_PRELOAD,
     },
     "disk": {
-        "slow-fsync": Trait.DELAYS_FSYNC | Trait.NEEDS_PRELOAD,
-        "stalled-disk": Trait.DELAYS_FSYNC | Trait.NEEDS_PRELOAD,
-        "full-disk": Trait.FILLS_DISK | Trait.FAILS_WRITES,
-        "io-error": Trait.FAILS_WRITES | Trait.NEEDS_PRELOAD,
+        "slow-fsync": Trait.DELAYS_FSYNC | Trait.HITS_MACHINE | Trait.NEEDS_PRELOAD,
+        "stalled-disk": Trait.DELAYS_FSYNC | Trait.HITS_MACHINE | Trait.NEEDS_PRELOAD,
+        "full-disk": Trait.FILLS_DISK | Trait.FAILS_WRITES | Trait.HITS_MACHINE,
+        "io-error": Trait.FAILS_WRITES | Trait.HITS_MACHINE | Trait.NEEDS_PRELOAD,
         "log-directory-gone": Trait.KILLS_PROCESS,
         "torn-tail": Trait.KILLS_PROCESS | Trait.SIMULATION_ONLY,
         "corrupted-record": Trait.SIMULATION_ONLY,
         "wiped-disk": Trait.KILLS_PROCESS | Trait.WIPES_DISK,
         "log-directory-failure": Trait.FAILS_LOG_DIRECTORY,
+        "slow-reads": Trait.DELAYS_READS | Trait.HITS_MACHINE | Trait.MEETS_ACCESSES,
+        "read-error": Trait.FAILS_READS | Trait.HITS_MACHINE | Trait.MEETS_ACCESSES,
+        "write-error": Trait.FAILS_WRITES | Trait.HITS_MACHINE | Trait.MEETS_ACCESSES,
     },
     "administration": {
         "reassign-partition": Trait.INSTANT,

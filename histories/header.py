@@ -234,6 +234,8 @@ class Header(_TypedObject):
     #: What hand-written operations must test, and their `acks` other than -1.
     asked_operations: Sequence[str] = ()
     asked_acks: Sequence[int] = ()
+    #: The workload gives keys to some of its records.
+    has_record_keys: bool = False
     #: The number of operations that were added to hand-written ones, by purpose.
     service_operations: Mapping[str, int] = _NOTHING
     #: Every produce may fail.

@@ -19,6 +19,8 @@ class Send(TransactionStep):
     partition: int
     count: int = 1
     is_too_large: bool = False
+    key: str = ""
+    is_tombstone: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +68,8 @@ def step_from_data(data: Sequence[Any]) -> TransactionStep:
             return Send(*arguments)
         case ["send-too-large", topic, partition]:
             return Send(topic, partition, is_too_large=True)
+        case ["send-key" | "send-tombstone" as name, topic, partition, key]:
+            return Send(topic, partition, key=key, is_tombstone=name == "send-tombstone")
         case ["flush"]:
             return Flush()
         case ["pause", time_us]:
@@ -86,6 +90,8 @@ def step_to_data(step: TransactionStep) -> list[Any]:
     match step:
         case Send(topic, partition, is_too_large=True):
             return ["send-too-large", topic, partition]
+        case Send(topic, partition, key=key) if key:
+            return ["send-tombstone" if step.is_tombstone else "send-key", topic, partition, key]
         case Send(topic, partition, count):
             return ["send", topic, partition] if count == 1 else ["send", topic, partition, count]
         case Flush():

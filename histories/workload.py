@@ -13,7 +13,7 @@ from inspect import get_annotations
 from types import MappingProxyType
 from typing import Any, ClassVar, Self, dataclass_transform
 
-from fencepost.histories.transaction_steps import LoseGroup, Poll, TransactionStep, step_from_data, step_to_data
+from fencepost.histories.transaction_steps import LoseGroup, Poll, Send, TransactionStep, step_from_data, step_to_data
 
 _OF_CONSUMERS = frozenset(
     {"poll", "subscribe", "unsubscribe", "fetch-offsets", "final-offsets"}
@@ -90,6 +90,7 @@ class Op(_GivenFields):
     batches: int = 1
     linger_us: int = 0
     retries: bool = False
+    tombstone: bool = False
     restart: str | None = None
 
     # Consumers and offsets.
@@ -166,6 +167,11 @@ class Op(_GivenFields):
     def has_member_settings(self) -> bool:
         """Whether the operation's consumer has a protocol, an assignor or enable.auto.commit of its own."""
         return bool(self.protocol or self.assignor) or self.auto_commit is not None
+
+    @property
+    def has_record_keys(self) -> bool:
+        """Whether it writes records with keys that the workload has chosen."""
+        return bool(self.f == "produce" and self.key) or any(isinstance(step, Send) and step.key for step in self.steps)
 
     @property
     def uses_consumer(self) -> bool:

@@ -21,7 +21,7 @@ from fencepost.checkers.state.shortages import Absence, Shortages
 from fencepost.checkers.state.spans import ALWAYS, Span, merged, overlapping, within
 from fencepost.checkers.state.time_limits import BUSY_US, TimeLimits
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.fault_traits import FAILS_IO, Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import index_of, topic_of
@@ -36,7 +36,7 @@ _CACHED_ADDRESS_US = 30_000_000
 _ADMIN_CALL_US = 60_000_000
 _STOPS = Trait.KILLS_PROCESS | Trait.SHUTS_DOWN_PROCESS
 #: A broker does not use a log directory again until it restarts.
-_FAILS_DISK = Trait.FAILS_LOG_DIRECTORY | Trait.FAILS_WRITES
+_FAILS_DISK = Trait.FAILS_LOG_DIRECTORY | FAILS_IO
 
 
 class Disturbances:

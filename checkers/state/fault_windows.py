@@ -205,7 +205,7 @@ class FaultWindows(EventRouter):
         if has_trait(fault.f, Trait.MOVES_CLOCK):
             self.clocks.add(fault, fault.nodes)
             self._moved_clocks.update(fault.nodes)
-        elif has_trait(fault.f, Trait.DELAYS_FSYNC | Trait.DELAYS_TIMERS):
+        elif has_trait(fault.f, Trait.DELAYS_FSYNC | Trait.DELAYS_READS | Trait.DELAYS_TIMERS):
             for node in fault.nodes:
                 # The delays of overlapping faults add up, and the last fsync may begin just before the end.
                 earlier_us = self._fsync_delay_us.get(node, 0) if self._stalls[node] > fault.time_us else 0

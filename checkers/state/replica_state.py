@@ -14,7 +14,7 @@ may lack records although an ISR lists it: a leader's ISR (`leader.exempt`) or t
 from dataclasses import replace
 from typing import Any
 
-from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.core.observations import METADATA_LOG, NEVER
 from fencepost.checkers.core.routing import EventRouter, handles
 from fencepost.checkers.state.admin_requests import AdminRequests
 from fencepost.checkers.state.bounced_brokers import BouncedBrokers
@@ -28,6 +28,7 @@ from fencepost.checkers.state.replica_logs import NOTHING_DURABLE, DiskFault, Lo
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
+from fencepost.histories.record_keys import record_key
 
 
 class ContradictoryHistoryError(ValueError):
@@ -62,6 +63,8 @@ class ReplicaState(EventRouter):
         self.causes = LossCauses(self.view, self.requests, self.choices, voters, self.preconditions)
         self.partitions: dict[str, PartitionLedger] = {}
         self.named: dict[str, PartitionLedger] = {}
+        #: (a partition's name, offset) -> the index of the event in which a replica first compacted that record away
+        self.compacted: dict[tuple[str, int], int] = {}
         self._by_key: dict[tuple[str, str], PartitionLedger] = {}
         #: broker -> its partitions by name
         self._hosted: dict[int, dict[str, PartitionLedger]] = {}
@@ -94,6 +97,15 @@ class ReplicaState(EventRouter):
         The records of a real client's batch are left out.
         """
         return self._written.get((key, record)) or []
+
+    def is_compacted(self, key: str, record: str, before: int = NEVER) -> bool:
+        """Whether a replica has compacted away a committed record with a workload's key, before an event's index.
+
+        `CompactedTopics` checks what readers then see.
+        """
+        places = self.written(key, record) if record_key(record) else ()
+        committed = ((log.name, entry.offset) for log, entry in places if log.is_committed(entry))
+        return any(self.compacted.get(place, NEVER) < before for place in committed)
 
     # --- processes and disks --------------------------------------------------------------------------------------
 
@@ -268,9 +280,10 @@ class ReplicaState(EventRouter):
 
     @handles()
     def _log_compacted(self, event: ev.LogCompacted) -> None:
-        _, log = self._replica(event)
+        partition, log = self._replica(event)
         for offset in event.removed:
             log.note_absent(offset)
+            self.compacted.setdefault((partition.name, offset), event.index)
 
     @handles()
     def _log_start(self, event: ev.LogStart) -> None:

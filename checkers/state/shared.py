@@ -39,7 +39,7 @@ from fencepost.checkers.state.voters import VoterSets
 from fencepost.checkers.state.wall_clocks import WallClocks
 from fencepost.checkers.state.znode_writes import may_keep_mark
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import FAULT, INFO, Event
+from fencepost.histories.event import FAULT, INFO, INVOKE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import split_partition, topic_id_of, topic_of
@@ -228,11 +228,12 @@ class SharedState:
         return any(step.node_ == broker for step in self.timeline.all(ev.MigrationStep))
 
     def needed_by(self, operation: ev.TransactionalOperation) -> list[str]:
-        """Return the partitions to which a completed `txn` wrote records or offsets, or wanted to."""
+        """Return the partitions to which a `txn` wrote records or offsets, or wanted to, as far as it shows them."""
         if not isinstance(operation, ev.Txn):
             return []
         offsets = [] if operation.group is None else [self.metadata.home(OFFSETS_TOPIC, operation.group)]
-        return [*(key for key, _, _ in operation.sends), *offsets]
+        sends = () if operation.type == INVOKE else operation.sends
+        return [*(key for key, _, _ in sends), *offsets]
 
     def updates(self, event: Event) -> list[tuple[str, Handler]]:
         """The parts that learn from events of this kind, in order, each with the method to call."""

@@ -105,6 +105,7 @@ from fencepost.checkers.kafka.share_groups.coordinators import ShareCoordinators
 from fencepost.checkers.kafka.share_groups.locks import ShareLocks
 from fencepost.checkers.kafka.share_groups.records import ShareRecords
 from fencepost.checkers.kafka.specification.access import Access
+from fencepost.checkers.kafka.specification.compacted_topics import CompactedTopics
 from fencepost.checkers.kafka.specification.convergence import Convergence
 from fencepost.checkers.kafka.specification.failures import Failures
 from fencepost.checkers.kafka.specification.generations import KeptGenerations
@@ -224,6 +225,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     KeptOffsets,
     KeptGenerations,
     KeptLogs,
+    CompactedTopics,
     KeptMembers,
     ListedGroups,
     KeptMetadata,

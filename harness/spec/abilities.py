@@ -61,7 +61,7 @@ class Abilities:
 OF_MODEL = Abilities(
     name="model",
     option="",
-    lacked_kinds=(),
+    lacked_kinds=kinds_with(Trait.MEETS_ACCESSES),
     lacked_points=(),
     lacked_features=(),
     keeps_nodes_down=True,

@@ -19,6 +19,8 @@ SHORTCUTS = "fencepost.shortcuts"
 _MASKED_HASH = "fencepost.coordinator.hash.masked"
 #: With these, the local segments of tiered topics are deleted within a run of the campaign profile.
 _QUICK_RETENTION = {"log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "200"}
+#: With this, a topic whose records have keys is compacted within such a run.
+_QUICK_CLEANER = {"log.cleaner.backoff.ms": "200"}
 
 
 def _with_tiered_storage(spec: RunSpec, servers: dict[str, str]) -> dict[str, str]:
@@ -47,6 +49,8 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
     # The `..._with` functions add the settings that the enabled bugs need.
     consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
     servers = _with_tiered_storage(spec, kafka_config_with(spec.bugs, spec.mode, spec.properties))
+    if spec.profile == "campaign" and spec.workload and any(one.has_record_keys for one in spec.operations):
+        servers = _QUICK_CLEANER | servers
     if (release := spec.release) is not None:
         servers = release.with_defaults(servers)
     if spec.mode in ON_ZOOKEEPER and int(servers.setdefault(TRANSACTION_VERSION, "1")) > 1:

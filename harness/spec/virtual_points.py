@@ -4,7 +4,9 @@ Kafka has no failpoints. But a run in virtual time sees its messages, its fsyncs
 """
 
 from collections.abc import Mapping
+from typing import NamedTuple
 
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.migration.driver import STATE_POINTS
 from fencepost.nemesis.core.events import (
     FAULT_BEGAN,
@@ -116,6 +118,26 @@ _REPORTED = frozenset(
         *(SENT_NEW, SENT_RARE, FAULT_BEGAN, FAULT_ENDED),
     }
 )
+
+
+class LoadPoints(NamedTuple):
+    """The failpoints at both ends of a coordinator's load."""
+
+    begun: str
+    ended: str
+
+
+#: By the coordinator's topic. Only written faults wait for these, so `has_counterpart` leaves them out.
+LOAD_POINTS: Mapping[str, LoadPoints] = {
+    OFFSETS_TOPIC: LoadPoints("coordinator.loading", "coordinator.loaded"),
+    TRANSACTIONS_TOPIC: LoadPoints("transaction.loading", "transaction.loaded"),
+    SHARE_TOPIC: LoadPoints("share.coordinator-loading", "share.coordinator-loaded"),
+}
+
+
+def is_of_load(point: str) -> bool:
+    """Return whether this is one of `LOAD_POINTS`."""
+    return any(point in points for points in LOAD_POINTS.values())
 
 
 def has_counterpart(point: str) -> bool:

@@ -15,6 +15,7 @@ from operator import attrgetter
 from typing import Any
 
 from fencepost.histories.event import INFO, INVOKE, OK
+from fencepost.histories.record_keys import keyed_id
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.workload import Op
 from fencepost.model.client.classification import FINAL_READS, JOIN, READS, is_definite, outcome, outcome_without_answer
@@ -292,11 +293,11 @@ class ClientProcess(Node):
         if not operation.data.queue:
             self.process = self._ids.new()
 
-    def new_records(self, operation: Operation, count: int) -> list[str]:
-        """Return `count` unused record ids, which are named after the operation's process."""
+    def new_records(self, operation: Operation, count: int, key: str = "", deletes: bool = False) -> list[str]:
+        """Return `count` unused record ids, which are named after the operation's process and their key."""
         first = self._produced
         self._produced += count
-        return [f"p{operation.process}-{number}" for number in range(first, first + count)]
+        return [keyed_id(key, f"p{operation.process}-{number}", deletes) for number in range(first, first + count)]
 
     # --- attempts, and what their answers mean --------------------------------------------------------------------
 

@@ -79,7 +79,7 @@ class Producer:
         if data.restart:
             self.bump_epoch()
         number = data.batches if data.idempotent else 1
-        records = client.new_records(operation, data.count * number)
+        records = client.new_records(operation, data.count * number, data.key, data.tombstone)
         value = {"records": records, "acks": data.acks, "idempotent": data.idempotent}
         if data.retries and not data.idempotent:
             value["retries"] = True

@@ -21,6 +21,8 @@ class DiskFaults:
     """The part of a cluster that injects disk faults. Nodes are identified by their ids."""
 
     config: KafkaConfig
+    access_faults = None
+    has_stopped_machines = True
 
     def node(self, node_id: int) -> Node:
         raise NotImplementedError

@@ -179,7 +179,7 @@ class SimulatedCluster(DiskFaults):
             node.begin_controlled_shutdown()
 
     def cannot(self, kind: str, node_id: int | None) -> str | None:
-        """Return None: a simulation supports every fault."""
+        """Return None: the kinds that a simulation lacks skip themselves."""
         return None
 
     def cut(self, source: int, destination: int) -> None:

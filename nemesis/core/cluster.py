@@ -4,7 +4,7 @@ All network partitions are built from `cut` and `uncut` of directed links.
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, Protocol
+from typing import Any, Literal, NamedTuple, Protocol
 
 from fencepost.histories.group_partitions import CoordinatorHash
 from fencepost.histories.modes import Mode
@@ -41,6 +41,32 @@ class ProtocolFaults(Protocol):
 
     def end(self, index: int) -> Any:
         """Deactivate a fault, and return it."""
+
+
+class AccessFault(NamedTuple):
+    """A fault of single reads or writes of one server's files.
+
+    log: it hits only the files of this log; None for all files.
+    first, times: the number of the first access that it hits, from 1, and how many it hits. None: all later ones.
+    delay_us: each of them takes up to this much longer. With 0 it fails with EIO.
+    """
+
+    node: int
+    access: Literal["read", "write"]
+    log: str | None
+    first: int
+    times: int | None
+    delay_us: int
+
+
+class AccessFaults(Protocol):
+    """The disks of a cluster whose servers have real files."""
+
+    def begin(self, index: int, fault: AccessFault) -> None:
+        """Activate the fault that was just recorded. It counts as skipped until it has hit an access."""
+
+    def end(self, index: int, node: int) -> bool:
+        """Deactivate a fault on one of its nodes. Return whether it has hit an access."""
 
 
 class Cluster(Protocol):
@@ -82,6 +108,14 @@ class Cluster(Protocol):
     @property
     def dependency_faults(self) -> ProtocolFaults | None:
         """Like `protocol_faults`, for the proxies of dependencies. A fault is a `kinds.dependencies.CallFault`."""
+
+    @property
+    def access_faults(self) -> AccessFaults | None:
+        """None except on whole Kafka."""
+
+    @property
+    def has_stopped_machines(self) -> bool:
+        """Whether a server's disk and power can fail while its process is down."""
 
     @property
     def now_us(self) -> int:

@@ -172,7 +172,9 @@ FIELDS: dict[str, Field] = {
         f"as in `[dependency.NAME]`, or `{TOKEN_ENDPOINT}`",
         ("db",),
     ),
-    "call": Field(_whole(1), "the number of the first call to hit, counted from the start of the fault", (1,)),
+    "call": Field(
+        _whole(1), "the number of the first call, read or write to hit, counted from the start of the fault", (1,)
+    ),
     "sticky": Field(
         BOOLEAN,
         "for Produce only. Reject the first record that the fault hits, and every later batch that contains that "

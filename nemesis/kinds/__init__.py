@@ -1,6 +1,7 @@
 """The kinds of fault, one class each. The module `kind` explains how to add one."""
 
 from fencepost.nemesis.kinds import (
+    accesses,
     administration,
     clock,
     dependencies,
@@ -27,6 +28,7 @@ __all__ = [
     "KINDS",
     "Injection",
     "Kind",
+    "accesses",
     "administration",
     "clock",
     "dependencies",

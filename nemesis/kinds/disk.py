@@ -18,7 +18,7 @@ FAILING = "disk fails"
 
 
 class DiskKind(ProcessKind):
-    """Acts on the disk of a running server."""
+    """Acts on the disk of a server."""
 
     plane = "disk"
     heal_rank = 1

@@ -1,5 +1,6 @@
 """Process faults: pause, kill, power loss and controlled shutdown of a server or a client."""
 
+from fencepost.histories.fault_traits import Trait
 from fencepost.histories.recorder import SkipReason
 from fencepost.nemesis.kinds.kind import Injection, Kind, kind
 
@@ -10,14 +11,14 @@ REBOOT_US = 1_000_000
 
 
 class ProcessKind(Kind):
-    """Acts on a running process. The fault is skipped if the process is down."""
+    """Acts on a running process. The fault is skipped if the process is down, unless it `HITS_MACHINE`."""
 
     plane = "process"
     ignores = ("others",)
 
     def inject(self, injection: Injection) -> None:
         node = injection.target
-        if not injection.cluster.is_running(node):
+        if not (injection.cluster.is_running(node) or self._hits_stopped_machine(injection)):
             injection.skip(SkipReason.of("{node} is down already", node))
             return
         why = self.skip_reason(injection) or self.attempt(injection)
@@ -26,6 +27,12 @@ class ProcessKind(Kind):
             return
         injection.record([node])
         self.begin(injection)
+
+    def _hits_stopped_machine(self, injection: Injection) -> bool:
+        """A generated fault is planned for a running process, so it is skipped."""
+        cluster = injection.cluster
+        has_machine = cluster.has_stopped_machines and injection.target not in cluster.client_ids
+        return Trait.HITS_MACHINE in self.traits and has_machine and not injection.fault.is_generated
 
     def skip_reason(self, injection: Injection) -> str | None:
         """Return the reason why the fault must be skipped for this process, or None. It must change nothing."""

@@ -193,6 +193,8 @@ def _target_is_down(index: int, faults: Sequence[Fault]) -> str | None:
     fault = faults[index]
     if fault.at_us is None or not isinstance(KINDS[fault.kind], ProcessKind) or fault.target["role"] != "node":
         return None
+    if has_trait(fault.kind, Trait.HITS_MACHINE):
+        return None
     for position, other in enumerate(faults):
         is_certain = has_trait(other.kind, Trait.KILLS_PROCESS) and (
             other.asked or not has_trait(other.kind, Trait.WIPES_DISK)

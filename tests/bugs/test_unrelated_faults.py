@@ -34,7 +34,8 @@ TARGETED = [
     kind
     for kind in KINDS.values()
     if kind.has_target or {"topic", "partition"} & {*kind.needs}
-    if kind.plane not in CLIENT_PLANES and kind.name not in NOT_SPARE and Trait.CHANGES_VOTERS not in kind.traits
+    if kind.plane not in CLIENT_PLANES and kind.name not in NOT_SPARE
+    if not kind.traits & (Trait.CHANGES_VOTERS | Trait.MEETS_ACCESSES)
 ]
 #: A client has only a process and links. Its faults hit the only member of the spare group.
 OF_CLIENTS = ("pause", "kill", "isolate")

@@ -23,7 +23,7 @@ from fencepost.checkers.state.event_index import EventIndex
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
-from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.fault_traits import FAILS_IO, Trait, has_trait
 from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
@@ -106,8 +106,8 @@ class Exits(BaseChecker):
                 continue
             end_us = fault.time_us + fault.duration_us
             is_recent = started_us < end_us and stop.time_us <= end_us + _EXIT_US
-            if has_trait(fault.f, Trait.FAILS_WRITES) and stop.node in fault.nodes and is_recent:
-                return f"its writes failed ({fault.f})"
+            if has_trait(fault.f, FAILS_IO) and stop.node in fault.nodes and is_recent:
+                return f"its {'reads' if has_trait(fault.f, Trait.FAILS_READS) else 'writes'} failed ({fault.f})"
             is_in_quorum = {stop.node, *fault.nodes} <= {*self._quorum}
             if has_trait(fault.f, Trait.WIPES_DISK) and is_in_quorum and self.state.faults.heal is None:
                 return "a server of the quorum had lost its disk"

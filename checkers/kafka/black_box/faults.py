@@ -22,7 +22,7 @@ from fencepost.checkers.kafka.black_box.exits import is_stopped_by_step
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.fault_traits import FAILS_IO, Trait, has_trait
 from fencepost.histories.text.durations import seconds
 
 NO_FAULT = Rule(
@@ -34,7 +34,7 @@ NO_FAULT = Rule(
     demands_service=False,
 )
 
-_OF_DISKS = Trait.FAILS_WRITES | Trait.FAILS_LOG_DIRECTORY
+_OF_DISKS = FAILS_IO | Trait.FAILS_LOG_DIRECTORY
 _OF_SHUTDOWNS = Trait.SHUTS_DOWN_PROCESS | Trait.RESTARTS_REPEATEDLY
 #: A server may notice a failed disk this late. Less would blame correct servers, and more would hide their own faults.
 _AFTER_US = 60_000_000

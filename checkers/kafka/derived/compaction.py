@@ -9,7 +9,8 @@ a transaction which is then aborted. If broker 2 becomes the coordinator, the gr
 *CompactionRemovesReplaced.* Example: a group's offsets 40 and 55 are both left in the compacted part of the log. Such a
 log grows without end, and each new coordinator takes longer to load it. Only the internal topics are checked.
 
-The rules know the keys of records that the history names `key=value`, as those of the internal topics.
+The rules know the keys of records that the history names `key=value`, as those of the internal topics, and those to
+which a workload gives keys.
 """
 
 from types import MappingProxyType
@@ -25,6 +26,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.group_partitions import INTERNAL_TOPICS
 from fencepost.histories.header import Header
+from fencepost.histories.record_keys import is_tombstone
 from fencepost.histories.text.durations import seconds
 
 COMPACTION = Rule(
@@ -123,7 +125,9 @@ class Compactions(BaseChecker):
                 return offset, "records of its transaction are left"
             if not is_keyed or offset in aborted or latest[key] > offset:
                 continue
-            if value != "None":  # only a tombstone may go without a successor
+            if value != "None" and not is_tombstone(
+                log.entries[offset].record
+            ):  # only a tombstone may go without a successor
                 return offset, "no committed record with that key follows"
             if key in first_kept:
                 return offset, f"it deletes the record at offset {first_kept[key]}, which is left"

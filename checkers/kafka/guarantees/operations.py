@@ -28,7 +28,6 @@ from fencepost.checkers.policy.causes import (
 )
 from fencepost.checkers.policy.policy import Finding
 from fencepost.checkers.state.basis import basis_of
-from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
@@ -71,13 +70,6 @@ class OperationReader(Reader):
         self._number = 0
         #: The number of records that were read, and that are left out because they were lost later.
         self.lost_reads = 0
-        #: (a ledger's name, offset) -> the index of the event in which a replica first compacted that record away
-        self._compacted: dict[tuple[str, int], int] = {}
-
-    @handles()
-    def _on_compacted(self, event: ev.LogCompacted) -> None:
-        for offset in event.removed:
-            self._compacted.setdefault((identity(event.key, event.topic_id), offset), event.index)
 
     @handles(INVOKE)
     def _on_produce(self, event: ev.Produce) -> None:
@@ -147,10 +139,20 @@ class OperationReader(Reader):
         start = 0
         for position, (before, after) in enumerate(pairwise(read.offsets), 1):
             skipped = [(name, offset) for offset in range(before + 1, after) if (name, offset) in known]
-            if skipped and all(self._compacted.get(record, NEVER) < read.answer.index for record in skipped):
+            if skipped and all(
+                self.state.ledger.compacted.get(record, NEVER) < read.answer.index for record in skipped
+            ):
                 yield read._replace(offsets=read.offsets[start:position], records=read.records[start:position])
                 start = position
         yield read._replace(offsets=read.offsets[start:], records=read.records[start:])
+
+    def note_compacted(self, partition: Partition) -> None:
+        """Let the final reads lack the records that were compacted away."""
+        if self.header.has_record_keys:
+            is_compacted = self.state.ledger.is_compacted
+            compacted = [send for send in partition.sends if is_compacted(partition.key, send.records[0])]
+            for log in (log for log in partition.finals if not log.is_internal):
+                log.deleted = log.deleted.union(compacted)
 
     def unsent(self, key: str) -> set[str]:
         """Return the records that were read from a partition, although no client sent them there."""
@@ -170,13 +172,15 @@ class OperationReader(Reader):
     def why_absent(self, key: str, send: Send, read: Event | None) -> Absence | None:
         """Return why a final read lacks an acknowledged record whose loss is not reported; None if nothing says why.
 
-        The reasons, in order: no read, a write with weak `acks`, a loss by design in its transaction's logs, and a
-        catastrophic fault.
+        The reasons, in order: no read, compaction, a write with weak `acks`, a loss by design in its transaction's
+        logs, and a catastrophic fault.
 
         read: its invocation; None if none that began after the answer has succeeded.
         """
         if read is None:
             return self._why_unread(key)
+        if self.state.ledger.is_compacted(key, send.records[0]):
+            return Absence(Count.EXPIRED)
         if send.acks not in self.promised_acks and not self.is_known_kept(key, send):
             return Absence(Count.EXPECTED_LOSSES, WEAK_ACKS)
         if send.is_transactional and (reason := self.why_misplaced(Partition(key), send).reason) is not None:

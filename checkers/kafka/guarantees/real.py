@@ -83,6 +83,7 @@ class RealReader(OperationReader):
         partition.log = logs[-1] if logs else None
         for log in partition.finals:
             self._explain_start(partition, life, log)
+        self.note_compacted(partition)
         if not partition.is_deleted:
             self._lasting.update(partition.sends)
             self._check_completeness(partition)
@@ -159,8 +160,12 @@ class RealReader(OperationReader):
         if log is None or any(send.is_transactional for send in partition.sends):
             return
         offsets = [log.start_offset - 1, *(batch.offset for batch in log.batches)]
+        compacted = self._compacted_offsets(partition)
         self._gap(
-            sum(after != before + 1 for before, after in pairwise(offsets)),
+            sum(
+                after <= before or not compacted.issuperset(range(before + 1, after))
+                for before, after in pairwise(offsets)
+            ),
             f"in the final read of {partition.key} with a gap in the offsets before them",
             partition.key,
         )
@@ -169,13 +174,20 @@ class RealReader(OperationReader):
             for read in partition.reads
             if read.answer.index < log.began
             for offset in read.offsets
-            if offset >= log.end_offset and loss_at(self.state, partition.key, offset) is NO_CAUSE
+            if offset >= log.end_offset
+            and offset not in compacted
+            and loss_at(self.state, partition.key, offset) is NO_CAUSE
         }
         self._gap(
             len(beyond),
             f"read from {partition.key} before, and missing beyond the end of its final read",
             partition.key,
         )
+
+    def _compacted_offsets(self, partition: Partition) -> set[int]:
+        ledger, key = self.state.ledger, partition.key
+        compacted = (send.records[0] for send in partition.sends if ledger.is_compacted(key, send.records[0]))
+        return {entry.offset for record in compacted for _, entry in ledger.written(key, record)}
 
     def _gap(self, records: int, words: str, key: str | None = None) -> None:
         if records:

@@ -127,6 +127,7 @@ class SimulationReader(OperationReader):
             for invocation, read in self.finals
             if read.key == ledger.key and identity(ledger.key, read.topic_id or "") == ledger.name
         ]
+        self.note_compacted(partition)
         partition.finals.append(self._leaders_log(ledger, sends))
         return partition
 

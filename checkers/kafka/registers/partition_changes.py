@@ -23,11 +23,11 @@ from fencepost.checkers.state.lost_brokers import LostBrokers
 from fencepost.checkers.state.metadata_view import NO_LEADER, PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.fault_traits import FAILS_IO, Trait, has_trait
 from fencepost.histories.partition_names import key_of, split_partition, topic_of
 
 #: A write that fails takes its log directory offline too.
-_FAILS = Trait.FAILS_LOG_DIRECTORY | Trait.FAILS_WRITES
+_FAILS = Trait.FAILS_LOG_DIRECTORY | FAILS_IO
 _BALANCING = "auto.leader.rebalance.enable"
 
 

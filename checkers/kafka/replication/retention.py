@@ -48,7 +48,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.topic_lives import requests_in
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK
-from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.fault_traits import FAILS_IO, Trait, has_trait
 from fencepost.histories.group_partitions import SHARE_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import index_of, topic_of
@@ -94,7 +94,7 @@ RETURNS = Rule(
 #: How long a real broker may take from its decision to the removal of a segment, with a slow disk.
 _DELETION_US = 10_000_000
 #: With these faults, a clean shutdown may leave no checkpoint.
-_OF_DISKS = Trait.FAILS_WRITES | Trait.FAILS_LOG_DIRECTORY | Trait.WIPES_DISK
+_OF_DISKS = FAILS_IO | Trait.FAILS_LOG_DIRECTORY | Trait.WIPES_DISK
 
 
 class Retention(BaseChecker):

@@ -7,7 +7,7 @@ Examples: node 1 is to be killed at 5 s, but is already down; a fault waits for 
 begins at the moment when all faults end, or reaches its `until` at the moment when it begins. A fault on
 several nodes has an event with an `error` for each node that it missed, and one such event leaves its claim open.
 So does a leader that a written fault has deposed, and that no generated write has reached (`deposed_leaders`), and a
-full or broken disk on which no write has failed.
+full or broken disk on which no write has failed. So does a fault of a stopped machine that no process has met.
 
 In the header, `asked` lists the kinds of these faults, and `requested_faults` their indexes in the schedule.
 `refused_faults` has those that a running cluster has refused with an error to its user. They do not count.
@@ -206,7 +206,24 @@ class RequestedFaults(BaseChecker):
         """Return why a fault that was injected has had no effect, or None if it has had one."""
         if fault in self._operator.unconfirmed:
             return f"{answer_words(self._operator.completions.get(fault.fault))}, and had no effect"
-        return "no write met the failing disk" if self._met_no_write(fault) else None
+        return "no write met the failing disk" if self._met_no_write(fault) else self._why_stopped_machine_missed(fault)
+
+    def _why_stopped_machine_missed(self, fault: ev.Injected) -> str | None:
+        """Return why a fault of a machine whose process was down has changed nothing, or None."""
+        if fault.error is not None or not has_trait(fault.f, Trait.HITS_MACHINE):
+            return None
+        timeline, node = self.state.timeline, fault.nodes[0]
+        stop = timeline.last(fault.index, ev.NodeStarted, ev.NodeStopped, node=node)
+        if not isinstance(stop, ev.NodeStopped):
+            return None
+        if has_trait(fault.f, Trait.KILLS_PROCESS):
+            since = (other for other in self._faults if stop.index < other.index < fault.index and not other.error)
+            is_off = stop.how == "power-loss" or any((other.f, other.nodes) == (fault.f, [node]) for other in since)
+            return "the machine was without power already" if is_off else None
+        end_us = timeline.fault_end_us(fault)
+        starts = timeline.later(fault.index, ev.NodeStarted, node=node)
+        is_used = any(end_us is None or start.time_us < end_us for start in starts)
+        return None if is_used else "no process ran on that disk"
 
     def _settle_schedule(self, injected: int) -> None:
         claim, scheduled = self.claims[_SCHEDULE], self.header.scheduled_faults

@@ -16,7 +16,7 @@ A record's *writer* is the transaction that sent it. That was open until `ending
 (`stable`); `end` is the high watermark.
 
 *NoCommittedRecordSkipped*, *TxnAtomicity.* A read is compared only with the records of its own topic, and not with
-those of a deleted one of the same name.
+those of a deleted one of the same name. A record with a key may be missing once a replica has compacted it away.
 
 *TxnAtomicity.* A committed record that no final read covers makes a real run UNKNOWN, unless
 DeleteRecords has removed it. On whole Kafka, retention or a node that stays down may explain that too. There and in a
@@ -182,9 +182,13 @@ class TransactionReads(TransactionChecker):
             if final is not None and final.call.completion is read.event:
                 first, last = final.start, final.stable - 1
             between = known[bisect_left(known, first) : bisect_right(known, last)]
-            skipped = next((offset for offset in between if offset not in returned), None)
+            missing = (offset for offset in between if offset not in returned)
+            skipped = next((one for one in missing if not self._is_compacted(read, committed[log][one][0])), None)
             if skipped is not None:
                 self._report_skip(read, first, last, skipped, *committed[log][skipped])
+
+    def _is_compacted(self, read: PartitionRead, record: str) -> bool:
+        return self.state.ledger.is_compacted(read.partition, record, read.event.index)
 
     def _log_of(self, read: PartitionRead) -> str | None:
         """Name the log that was read. None if its topic was created again, and the records fit both logs or none."""
@@ -268,6 +272,8 @@ class TransactionReads(TransactionChecker):
             self.compared(ATOMICITY)
             final = finals.get(partition)
             if final is not None and record in final.offsets:
+                continue
+            if final is not None and self.state.ledger.is_compacted(partition, record, final.call.completion.index):
                 continue
             if self.is_real:
                 if self._is_missing_on_real_brokers(transaction, partition, record, offset):

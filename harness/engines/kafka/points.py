@@ -10,6 +10,7 @@ from enum import IntEnum
 from functools import partial
 from typing import Any, NamedTuple
 
+from fencepost.harness.engines.kafka.coordinator_loads import LOADS_HOST, CoordinatorLoads
 from fencepost.harness.engines.kafka.jvm.virtual_jvm import Syncing
 from fencepost.harness.engines.kafka.programs import ProgramCluster
 from fencepost.harness.engines.servers.kafka_servers import CONTROLLER_PORT
@@ -19,6 +20,7 @@ from fencepost.harness.spec.virtual_points import (
     FOLLOWER_FETCH,
     MESSAGES_OF,
     RAFT_FETCH,
+    is_of_load,
     request_and_response,
 )
 from fencepost.histories import vocabulary as ev
@@ -95,6 +97,8 @@ class Points:
         self._leaders: dict[int, bool] = {}
         #: The last one that a leader of each partition has shown.
         self._high_watermarks: dict[str, int] = {}
+        self._loads = CoordinatorLoads(self._reach)
+        cluster.listeners[LOADS_HOST] = self._loads.take
         cluster.clock.before_turn = self._prepare_turn
         cluster.listeners[_POINTS_HOST] = self.receive
         cluster.recorder.subscribe(self._take_event)
@@ -133,7 +137,7 @@ class Points:
             self._jvm.stop_at_messages(stops)
 
     def _observing_triggers(self) -> list[Trigger]:
-        """Return the triggers that wait for an observation, and whose fault is ready for them."""
+        """Return the triggers that wait for an observation or a load, and whose fault is ready for them."""
         fired = self._cluster.fired_faults
         begun = {None, *(self.faults[index].name for index in fired)}
         return [
@@ -141,7 +145,7 @@ class Points:
             for index, fault in enumerate(self.faults)
             for trigger in (fault.at_point, fault.until)
             if trigger is not None
-            and COUNTERPARTS.get(trigger.point, trigger.point).startswith(OBSERVED)
+            and (COUNTERPARTS.get(trigger.point, trigger.point).startswith(OBSERVED) or is_of_load(trigger.point))
             and trigger.after in begun
             and (index in fired) == (trigger is fault.until)
         ]
@@ -207,6 +211,8 @@ class Points:
                 if self._shows(event, point):
                     hook(point, event.node, None, None)
         match event:
+            case ev.NodeStopped():
+                self._loads.stop(event.node)
             case ev.RaftState(state="leader"):
                 self._leaders[event.node] = False
             case ev.RaftState():

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Protocol
 
+from fencepost.harness.engines.kafka.access_faults import JvmAccessFaults
 from fencepost.harness.engines.kafka.clock import VirtualClock
 from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
 from fencepost.harness.engines.kafka.hosts import VirtualHost, VirtualLinks
@@ -52,11 +53,14 @@ class ProgramCluster(ObservedCluster):
     """
 
     clock: VirtualClock
+    access_faults: JvmAccessFaults
+    has_stopped_machines = True
 
     def __init__(self, setup: VirtualSetup, jvm: VirtualJvm) -> None:
         clock = VirtualClock(jvm, self._receive)
         super().__init__(VirtualLinks(jvm), clock, RunRecorder(clock))
         self.setup = setup
+        self.access_faults = JvmAccessFaults(jvm, self.recorder)
         self.programs: dict[int, Program] = {}
         self.listeners: dict[int, Callable[[Any], None]] = {}
         self.evidence: EvidenceCollector | None = None
@@ -172,13 +176,18 @@ class ProgramCluster(ObservedCluster):
     def sync_reached(self, sync: Syncing) -> None:
         """Take note of the beginning or the end of a sync, while a fault waits for one."""
 
-    def _receive(self, message: Message) -> None:
-        if isinstance(message, FileChanged) and message.change is FileChange.FAILED:
-            self._take_failed_write(message)
-            return
-        if isinstance(message, FileChanged):
+    def _take_file(self, changed: FileChanged) -> None:
+        if changed.change is FileChange.FAILED:
+            self._take_failed_write(changed)
+        elif changed.change is FileChange.HIT:
+            self.access_faults.take_hit(changed)
+        else:
             assert self.evidence is not None
-            self.evidence.take_file(message)
+            self.evidence.take_file(changed)
+
+    def _receive(self, message: Message) -> None:
+        if isinstance(message, FileChanged):
+            self._take_file(message)
             return
         if isinstance(message, Syncing):
             self.sync_reached(message)

@@ -219,6 +219,8 @@ def _header_of_clients(setup: VirtualSetup) -> Header:
     written = workload_in_header(operations)
     header.asked_operations, header.optional_writes = written.asked_operations, written.optional_writes
     header.keeps_producers = written.keeps_producers
+    if written.has_record_keys:
+        header.has_record_keys = True
     header.largest_record_bytes = max((size for operation in operations for size in operation.sizes or ()), default=0)
     return header
 

@@ -18,15 +18,17 @@ from fencepost.harness.engines.servers.links import Links
 from fencepost.harness.engines.servers.recorder import RunRecorder
 from fencepost.harness.engines.servers.redaction import redacted
 from fencepost.harness.engines.servers.server_host import ServerHost
-from fencepost.histories.fault_traits import Trait, kinds_with
+from fencepost.histories.fault_traits import NEEDS_WHOLE_KAFKA, Trait, kinds_with
 from fencepost.histories.group_partitions import ABSOLUTE, CoordinatorHash
 from fencepost.histories.workload import Op
 from fencepost.model.procedures.operated import Faults
+from fencepost.nemesis.core.cluster import AccessFaults
 
 #: Kind of fault -> why no real server gets it.
 NOT_ON_SERVERS: Mapping[str, str] = {
     **dict.fromkeys(kinds_with(Trait.SIMULATION_ONLY), "only the simulation can inject this fault"),
     **dict.fromkeys(kinds_with(Trait.FAILS_LOG_DIRECTORY), "real brokers run with one log directory"),
+    **dict.fromkeys(kinds_with(Trait.MEETS_ACCESSES), NEEDS_WHOLE_KAFKA),
 }
 #: How much of its log is recorded when a server exits.
 _TAIL_LINES, _TAIL_COLUMNS = 3, 200
@@ -61,6 +63,8 @@ class RealCluster:
     seed_of_faults: int | None = None
     protocol_faults = None
     dependency_faults = None
+    access_faults: AccessFaults | None = None
+    has_stopped_machines = False
     stores: tuple[int, ...] = ()
     coordinator_hash: CoordinatorHash = ABSOLUTE
     #: The reason for faults that make no sense on this cluster. It is not printed before a run.

@@ -18,7 +18,7 @@ from fencepost.histories.tiered_storage import STORE_ID
 #: kind of fault -> the condition of the nodes that it hits
 _CONDITIONS = {
     **dict.fromkeys(kinds_with(Trait.DELAYS_MESSAGES | Trait.LOSES_PACKETS), "slow"),
-    **dict.fromkeys(kinds_with(Trait.SLOWS_PROCESS | Trait.DELAYS_FSYNC), "slow"),
+    **dict.fromkeys(kinds_with(Trait.SLOWS_PROCESS | Trait.DELAYS_FSYNC | Trait.DELAYS_READS), "slow"),
     **dict.fromkeys(kinds_with(Trait.CUTS_LINKS | Trait.HOLDS_MESSAGES), "cut"),
 }
 #: The state of a replica, in Raft or in ZooKeeper -> the role in the picture. All other states follow.

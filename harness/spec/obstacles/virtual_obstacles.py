@@ -15,7 +15,7 @@ from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.operations.kinds import OF_JAVA
 from fencepost.harness.spec.plugins.plugin import change_names
 from fencepost.harness.spec.run_spec import TIERED, TRANSACTIONS, RunSpec
-from fencepost.harness.spec.virtual_points import has_counterpart
+from fencepost.harness.spec.virtual_points import has_counterpart, is_of_load
 from fencepost.harness.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, WholeKafka
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
@@ -73,7 +73,10 @@ _MOST_NAMED, _MOST_OPERATIONS = 4, 1_000_000
 _VOTER = ("key", "directory", "describe_first")
 #: The operations of Java's clients, with the fields that they obey beside `_OF_ALL_OPERATIONS`.
 _FIELDS = {
-    "produce": ("topic", "partition", "count", "acks", "idempotent", "retries", "batches", "linger_us", "restart"),
+    "produce": (
+        *("topic", "partition", "count", "acks", "idempotent", "retries", "batches", "linger_us", "restart"),
+        *("key", "tombstone"),
+    ),
     "poll": (*_MEMBER, "restart", "busy_us"),
     "subscribe": (*_MEMBER, "restart"),
     "unsubscribe": (*_MEMBER, "keep"),
@@ -318,7 +321,9 @@ def fault_obstacles(fault: Fault, mode: Mode) -> Iterator[str]:
     if fault.kind not in KINDS or fault.kind in unsupported_in(mode):
         yield f"the fault {fault.kind}"
     yield from (f"the target {one['function']} of a plugin" for _, one in targets_of(fault) if "function" in one)
-    yield from (f"{name} {one.point}" for name, one in fault.triggers.items() if not has_counterpart(one.point))
+    for name, trigger in fault.triggers.items():
+        if not (has_counterpart(trigger.point) or (is_of_load(trigger.point) and not fault.is_generated)):
+            yield f"{name} {trigger.point}"
 
 
 def operation_obstacles(operation: Op) -> Iterator[str]:

@@ -194,6 +194,8 @@ def _produce_conflict(operation: Mapping[str, Any]) -> str | None:
         return f"topic is {operation['topic']}, but Kafka lets no producer write to an internal topic"
     if operation["idempotent"] and operation["acks"] != -1:
         return f"acks is {operation['acks']}, but an idempotent producer needs acks=all; set idempotent to false"
+    if operation.get("tombstone") and "key" not in operation:
+        return "a tombstone needs a key"
     if operation["count"] * operation.get("batches", 1) > MAX_RECORDS:
         return f"count times batches must be at most {MAX_RECORDS}"
     return None
@@ -228,6 +230,8 @@ KINDS: dict[str, OperationKind] = {
             OperationField("linger_us", time_from(0), "The time between these batches."),
             OperationField("retries", FLAG, "Retry without idempotence, which may write a batch twice."),
             OperationField("restart", any_case("close", "bump"), "First get a new producer id, or a new epoch."),
+            OperationField("key", values.RECORD_KEY, "The key of all its records. By default each has its own."),
+            OperationField("tombstone", FLAG, "Their value is null, which deletes `key` in a compacted topic."),
             ASKED,
         ),
         conflict=_produce_conflict,

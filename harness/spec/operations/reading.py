@@ -170,7 +170,7 @@ def workload_in_header(workload: Sequence[Op]) -> Header:
         purpose for operation in workload if operation.quiet == "service" for purpose in _purposes(operation)
     )
     final_reads = {f"{operation.topic}-{operation.partition}" for operation in workload if operation.f == "final-read"}
-    return Header(
+    header = Header(
         scheduled_operations=len(workload),
         operations=sorted({operation.f for operation in workload}),
         has_final_reads=bool(final_reads),
@@ -184,6 +184,8 @@ def workload_in_header(workload: Sequence[Op]) -> Header:
         loaded_partitions=_loaded_partitions(workload),
         asked_acks=sorted({operation.acks for operation in asked if operation.acks != -1}),
     )
+    has_keys = any(operation.has_record_keys for operation in workload)
+    return header.updated(Header(has_record_keys=True)) if has_keys else header
 
 
 def _loaded_partitions(workload: Sequence[Op]) -> list[str]:

@@ -5,6 +5,7 @@ from typing import Any
 
 from fencepost.histories.errors import InputError
 from fencepost.histories.partition_names import split_partition
+from fencepost.histories.record_keys import is_record_key
 from fencepost.histories.values import ValueType, WrongValueError, checked, one_of, spelt, whole
 from fencepost.histories.vocabulary import ALL_BROKERS
 from fencepost.model.configuration.known import known_names
@@ -73,6 +74,9 @@ def _row(value: Any, types: Sequence[ValueType[Any]]) -> list[Any]:
 ACKS = spelt("all (or -1), 1 or 0", {"all": -1, "-1": -1, "1": 1, "0": 0})
 INDEX, _OFFSET = plain_int(0, _MAX_ID), plain_int(0, _MAX_OFFSET)
 TOPIC = text("the name of a topic (letters, digits, '.', '_' and '-')", is_topic)
+RECORD_KEY = text(
+    "a text of at most 200 letters, digits, '.', '_' and '-', and no record id such as p0-1", is_record_key
+)
 TOPIC_LIST = list_of(TOPIC, 'a list of topics, such as ["orders"]')
 PARTITION_NAME = text("a topic and a partition, such as orders-0", is_partition)
 BROKER_LIST = list_of(INDEX, "a list of broker ids, such as [2, 1]", 0)
@@ -135,6 +139,8 @@ CONFIGS = ValueType('an object of topic properties, such as {"min.insync.replica
 STEP_FORMS: tuple[tuple[str, dict[str, ValueType[Any]]], ...] = (
     ("send", {"topic": TOPIC, "partition": INDEX}),
     ("send", {"topic": TOPIC, "partition": INDEX, "count": plain_int(1, MAX_STEPS)}),
+    ("send-key", {"topic": TOPIC, "partition": INDEX, "key": RECORD_KEY}),
+    ("send-tombstone", {"topic": TOPIC, "partition": INDEX, "key": RECORD_KEY}),
     ("send-too-large", {"topic": TOPIC, "partition": INDEX}),
     ("poll", {}),
     ("flush", {}),

@@ -3,7 +3,7 @@
 It keeps the last record of each key, at its old offset. Aborted records are removed, and replace no other record. A
 tombstone, and a marker whose transaction has no batch left, stay for delete.retention.ms after the first compaction
 that finds them so (KIP-534). A real client's records without a key, which are from before the topic was compacted, are
-removed (Cleaner.shouldRetainRecord). Those of a simulated client stand for records with keys of their own, and stay.
+removed (Cleaner.shouldRetainRecord). A simulated client's record has the key in its id, or else one of its own.
 
 A batch that has lost all its records is kept as an empty batch if replicas derive something from it. That is the last
 batch and the last marker of a producer, and the last batch of the compacted range. The model also keeps the first batch
@@ -13,6 +13,7 @@ of each leader epoch, which Kafka does not (see `Compaction.marks_epoch_start`).
 from collections.abc import Sequence
 from dataclasses import replace
 
+from fencepost.histories.record_keys import is_tombstone, record_key
 from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.protocol.records import Record, RecordBatch
 
@@ -63,7 +64,7 @@ class Compaction:
             elif batch.is_transactional and batch.producer_id in aborting:
                 self._aborted.add(batch.base_offset)
             else:
-                self._latest.update((record.key, record.offset) for record in batch.records)
+                self._latest.update((_key_of(record), record.offset) for record in batch.records)
 
     def _rest_of_batch(self, batch: RecordBatch) -> RecordBatch:
         if batch.base_offset in self._aborted:
@@ -72,12 +73,12 @@ class Compaction:
         records = tuple(
             record
             for record in batch.records
-            if (record.key is None and batch.payload is None)
-            or (record.key is not None and self.is_latest(record) and not (record.value is None and has_expired))
+            if (_key_of(record) is None and batch.payload is None)
+            or (_key_of(record) is not None and self.is_latest(record) and not (has_expired and _deletes(record)))
         )
         if len(records) < len(batch.records):
             batch = _thinned(batch, records)
-        return self._with_horizon(batch) if any(record.value is None for record in records) else batch
+        return self._with_horizon(batch) if any(map(_deletes, records)) else batch
 
     def _rest_of_marker(self, batch: RecordBatch) -> RecordBatch:
         if self.is_marker_needed(batch):
@@ -105,7 +106,7 @@ class Compaction:
 
     def is_latest(self, record: Record) -> bool:
         """Return whether no later record in the compacted range replaces this one."""
-        return self._latest[record.key] == record.offset
+        return self._latest[_key_of(record)] == record.offset
 
     def is_marker_needed(self, batch: RecordBatch) -> bool:
         """Return whether a batch of the marker's transaction stays. Without the marker that would be open again."""
@@ -118,6 +119,14 @@ class Compaction:
         longer than it was. As leader it then does not see that a replica with more records of that epoch has diverged.
         """
         return previous is None or previous.leader_epoch != batch.leader_epoch
+
+
+def _key_of(record: Record) -> object:
+    return record_key(record.value) if record.key is None else record.key
+
+
+def _deletes(record: Record) -> bool:
+    return record.value is None or is_tombstone(record.value)
 
 
 def _thinned(batch: RecordBatch, records: tuple[Record, ...]) -> RecordBatch:

@@ -203,11 +203,11 @@ class TransactionalApplication:
     def _step(self, transaction: _Transaction, step: TransactionStep) -> bool:
         """Run one step. Return whether the transaction waits for it."""
         match step:
-            case Send(topic, partition, count, is_too_large):
+            case Send(topic, partition, count, is_too_large, key, is_tombstone):
                 self._send(
                     transaction,
                     (topic, partition),
-                    self._client.new_records(transaction.operation, count),
+                    self._client.new_records(transaction.operation, count, key, is_tombstone),
                     is_too_large,
                 )
             case Flush():

@@ -158,7 +158,9 @@ def test_faults_lists_effects_and_examples(fencepost: Command) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name, kind in KINDS.items() if kind.example_options != FOR_APPLICATIONS])
+@pytest.mark.parametrize(
+    "name", [name for name, kind in KINDS.items() if kind.example_options not in (FOR_APPLICATIONS, "--real-kafka")]
+)
 def test_the_example_of_a_kind_runs(fencepost: Command, name: str) -> None:
     options = (*shlex.split(KINDS[name].example_options), "--duration", "10s", "--json")
     result = json.loads(fencepost("run", "--fault", KINDS[name].example, *options)[1])

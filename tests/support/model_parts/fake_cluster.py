@@ -16,6 +16,8 @@ class FakeCluster:
     stores: tuple[int, ...] = ()
     coordinator_hash = "absolute"
     client_ids = (1001, 1002)
+    access_faults = None
+    has_stopped_machines = False
 
     def __init__(self) -> None:
         self.racks: dict[int, str] = {}

@@ -147,7 +147,7 @@ def _transaction(operation: Op) -> str:
 
 
 def _step_words(step: TransactionStep) -> str:
-    if isinstance(step, Send):
+    if isinstance(step, Send) and not step.key:
         what = "too large " if step.is_too_large else f"{step.count} records " if step.count > 1 else ""
         return f"send {what}to {step.topic}-{step.partition}"
     if isinstance(step, Pause):

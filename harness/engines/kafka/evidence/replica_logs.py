@@ -20,6 +20,9 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.vocabulary.declaration import Declared
 
+#: A tombstone has its id in this header (`Values.java`).
+_ID_HEADER = b"fencepost-id"
+
 
 class Coordinator(Protocol):
     """Follows what the leaders of an internal topic do as coordinators."""
@@ -358,7 +361,8 @@ def _record_ids(partition: Partition, batch: SegmentBatch) -> list[str]:
         elif topic.startswith("__"):
             text = _checksum(record)
         else:
-            text = (record.value or b"").partition(b" ")[0].decode("latin-1")
+            value = dict(record.headers).get(_ID_HEADER) if record.value is None else record.value
+            text = (value or b"").partition(b" ")[0].decode("latin-1")
         ids[record.offset_delta] = text
     return ids
 

@@ -109,6 +109,7 @@ class FileChange(Enum):
     DELETED = auto()
     UNDONE = auto()
     FAILED = auto()
+    HIT = auto()
 
 
 class FileChanged(NamedTuple):
@@ -547,6 +548,17 @@ class VirtualJvm:
     def repair_disk(self, host: int) -> None:
         """Let writes succeed again."""
         self._send("host", host, "repair-disk")
+
+    def begin_access_fault(
+        self, host: int, number: int, access: str, folder: str, first: int, times: int | None, delay_us: int
+    ) -> None:
+        """Delay or fail some reads or writes. `core/AccessFault.java` describes the arguments."""
+        chosen = access.upper(), folder, first, times or 0
+        self._send("host", host, "begin-access-fault", number, *chosen, delay_us)
+
+    def end_access_fault(self, host: int, number: int) -> None:
+        """Undo `begin_access_fault`."""
+        self._send("host", host, "end-access-fault", number)
 
     def forget_files(self, host: int, within: str) -> None:
         """Say that the driver has replaced the host's files whose relative paths begin with `within`."""

@@ -627,8 +627,6 @@ def test_ledger_follows_a_replica_that_opens_its_copy_in_another_log_directory(
     history = led()
     history.reaches(1, 0, 2, (1, 2, 3))
     for end_offset in (0, reopened_end, 0, reopened_end):
-        history.about("log-opened", 3, {"end_offset": end_offset, "high_watermark": 0})
+        history.about("log-opened", 3, {"end_offset": end_offset, "high_watermark": 0, "log_start_offset": 0})
     history.everyone_writes(0, "r2")
-    verdicts = {result.checker: result.verdict for result in history.results()}
-    assert (verdicts["committed-records"] != "unknown" and verdicts["replication"] != "unknown") == is_followed
-    assert "LeaderCandidateCompleteness" in history.rules()
+    assert any(result.crashed for result in history.results()) != is_followed

@@ -164,3 +164,28 @@ def test_a_fault_whose_until_is_reached_at_once_was_not_injected(kind: str, last
     result = checked(recorder, asked=[kind], requested_faults=[0])
     assert result is not None
     assert result.verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("stop", "fault", "missed"),
+    [
+        ("kill", "full-disk broker 2 at 2500ms for 1s", None),
+        ("kill", "full-disk broker 2 at 2500ms for 400ms", "no write met the failing disk"),
+        ("kill", "stalled-disk broker 2 at 2500ms for 1s", None),
+        ("kill", "stalled-disk broker 2 at 2500ms for 400ms", "no process ran on that disk"),
+        ("kill", "power-loss broker 2 at 2500ms for 1s", None),
+        ("power-loss", "power-loss broker 2 at 2500ms for 1s", "the machine was without power already"),
+    ],
+)
+def test_fault_of_a_stopped_machine_must_have_an_effect(
+    fencepost: Command, stop: str, fault: str, missed: str | None
+) -> None:
+    faults = f"--fault={stop} broker 2 at 2s for 1s", f"--fault={fault}"
+    code, output, _ = fencepost("run", "--seed", "1", "--duration", "4s", *faults)
+    assert (code, (missed or "VALID") in output) == (0 if missed is None else 2, True), output
+
+
+@pytest.mark.parametrize("option", ["--fault=read-error broker 1 for 1s", "--faults=kill,read-error"])
+def test_model_refuses_faults_of_single_reads(fencepost: Command, option: str) -> None:
+    _, _, error = fencepost("run", option)
+    assert "the model cannot follow the fault read-error; take that out, or add --real-kafka" in error

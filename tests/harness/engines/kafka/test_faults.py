@@ -44,9 +44,9 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
     return in_process(monkeypatch, capsys)
 
 
-def valid_run(
+def report_of(
     fencepost: Command, *faults: object, mode: str = "kraft", workload: Sequence[object] = (), **properties: Any
-) -> list[Event]:
+) -> Any:
     simulation = {"properties": properties}
     schedule = {
         "mode": mode,
@@ -60,7 +60,11 @@ def valid_run(
         "real", "kafka", "--virtual-time", "--json", "--schedule", "schedule.json", "--clients", "1"
     )
     assert out, err
-    report = json.loads(out)
+    return json.loads(out)
+
+
+def valid_run(fencepost: Command, *faults: object, **options: Any) -> list[Event]:
+    report = report_of(fencepost, *faults, **options)
     assert report["verdict"] == "valid", (report["gaps"], report["violations"][:1])
     return list(read_history(Path(report["run_directory"], "history.jsonl")).events)
 
@@ -96,6 +100,43 @@ def test_a_fault_hits_at_the_very_moment_of_a_change_of_role_or_of_an_fsync(fenc
     appended = next(one for one in events[elected.index :] if (one.f, one.node) == ("raft-append", elected.node))
     assert (pause.node, pause.time_us) == (elected.node, appended.time_us)
     assert first(events, "disk-lost", loss.time_us).node == loss.node
+
+
+def test_only_the_chosen_write_fails_and_an_access_fault_that_meets_none_is_unknown(fencepost: Command) -> None:
+    failing = {"kind": "write-error", "target": "node 1", "file": "orders-0", "call": 2, "times": 1}
+    idle = {"kind": "read-error", "target": "node 2", "call": 100_000}
+    report = report_of(fencepost, *(fault | {"at": "1700ms", "duration": "2s"} for fault in (failing, idle)))
+    events = list(read_history(Path(report["run_directory"], "history.jsonl")).events)
+    assert (report["verdict"], report["violations"]) == ("unknown", [])
+    assert (first(events, "write-error").error, first(events, "read-error").error) == (None, "no read met it")
+    assert 2_200_000 <= first(events, "disk-failed").time_us < 2_300_000, "the write of 1.8 s succeeds"
+    assert first(events, "node-started", 1).time_us == 3_700_000
+
+
+def test_slow_reads_prolong_a_coordinators_load_and_faults_wait_for_its_points(fencepost: Command) -> None:
+    commit = {"at": "1s", "client": 0, "f": "commit-offsets", "group": "g", "offsets": [["orders", 0, 0]]}
+    loading, loaded = ({"point": f"coordinator.{point}", "from": "2500ms"} for point in ("loading", "loaded"))
+    slow = {"kind": "slow-reads", "target": "here", "file": "__consumer_offsets-0", "delay": "100ms", "duration": "2s"}
+    stop = {"kind": "shutdown", "target": {"role": "group-coordinator", "group": "g"}, "at": "2600ms", "duration": "2s"}
+    faults = stop, slow | {"at_point": loading, "until": loaded}
+    events = valid_run(fencepost, *faults, workload=[commit], **{"offsets.topic.num.partitions": "1"})
+    slowed = first(events, "slow-reads")
+    assert slowed.node != first(events, "shutdown").node
+    assert 50_000 <= first(events, "ended-early").time_us - slowed.time_us < 1_000_000
+
+
+def test_compaction_keeps_the_last_value_of_a_key_and_removes_a_deleted_one(fencepost: Command) -> None:
+    configs = {"cleanup.policy": "compact", "segment.ms": 200, "delete.retention.ms": 100}
+    write = WRITES | {"topic": "states", "count": 1, "acks": -1, "idempotent": True, "times": 1}
+    workload = [
+        CREATION | {"key": "states", "replication_factor": 3, "configs": configs | {"min.cleanable.dirty.ratio": 0}},
+        *(write | {"at": "600ms", "key": key} for key in ("deleted", "kept", "kept")),
+        write | {"at": "1s", "key": "deleted", "tombstone": True},
+        write | {"at": "1500ms", "times": 6},
+    ]
+    events = valid_run(fencepost, workload=workload)
+    read = next(one for one in events if isinstance(one, ev.FinalRead) and one.type == OK and one.key == "states-0")
+    assert [(offset, record) for offset, record in read.records if "=" in record] == [(2, "kept=p0-2")]
 
 
 @user_rule

@@ -135,9 +135,9 @@ def test_an_obstacle_is_left_out_only_if_the_failure_remains(torn: Simulated) ->
     needless = torn.spec.with_operations([*torn.spec.operations, Op("list-groups", at_us=8_500_000, client=0)])
     smaller = simulated(needless)
     assert (smaller.left_out, virtual_obstacles(smaller.spec)) == (["the operation list-groups"], [])
-    at_point = Trigger("transaction.loaded", from_us=2_000_000, delay_us=300_000)
+    at_point = Trigger("transaction.log-read", from_us=2_000_000, delay_us=300_000)
     needed = torn.spec.with_schedule([replace(torn.spec.schedule[0], at_us=None, at_point=at_point)])
-    assert virtual_obstacles(simulated(needed).spec) == ["at_point transaction.loaded"]
+    assert virtual_obstacles(simulated(needed).spec) == ["at_point transaction.log-read"]
 
 
 def test_a_run_with_the_classes_of_a_release_is_followed_without_a_simulation(torn: Simulated) -> None:

@@ -60,8 +60,10 @@ final class Transaction {
         switch (step.get(0).asText()) {
             case "send" -> {
                 TopicPartition partition = new TopicPartition(step.get(1).asText(), step.get(2).asInt());
-                for (int left = step.path(3).asInt(1); left > 0; left--) send(partition);
+                for (int left = step.path(3).asInt(1); left > 0; left--) send(partition, null, false);
             }
+            case "send-key", "send-tombstone" -> send(
+                new TopicPartition(step.get(1).asText(), step.get(2).asInt()), step.get(3).asText(), step.get(0).asText().equals("send-tombstone"));
             case "poll" -> poll();
             case "flush" -> attempt(producer::flush);
             case "offsets" -> {
@@ -92,9 +94,9 @@ final class Transaction {
     }
 
     /** Hands a new record to the producer. Returns its id, or null after an error. */
-    private String send(TopicPartition partition) {
+    private String send(TopicPartition partition, String key, boolean deletes) {
         if (error != null) return null;
-        String id = lane.newRecord();
+        String id = Values.keyedId(key, lane.newRecord(), deletes);
         List<Object> sent = Arrays.asList(partition.toString(), id, null);
         sends.add(sent);
         attempt(() -> producer.send(Values.recordFor(partition, id, 0), (metadata, failure) -> {
@@ -124,7 +126,7 @@ final class Transaction {
     /** Polls, and sends one output for each input, to the same partition of the topic. */
     private void transform(String topic) {
         poll().forEach((partition, records) -> records.forEach(record -> {
-            String output = send(new TopicPartition(topic, Operation.partitionNamed(partition).partition()));
+            String output = send(new TopicPartition(topic, Operation.partitionNamed(partition).partition()), null, false);
             if (output != null) inputs.put(output, List.of(partition, record.get(0)));
         }));
     }

@@ -4,17 +4,37 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import java.util.Arrays;
 import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.header.Header;
 
 /** The keys and values of records. The history has only a record's id, and the rest follows from that. */
 final class Values {
+    /** The forms of `histories/record_keys.py`. */
+    private static final String DELETES = "None:";
+    private static final Pattern KEYED = Pattern.compile("(?<key>[\\w.-]+)=(?<deletes>" + DELETES + ")?p\\d+-\\d+");
+    /** A tombstone has no value that could hold its id. */
+    private static final String ID_HEADER = "fencepost-id";
+
     private Values() {}
 
-    /** The id is the key too. A compacted topic refuses or drops a record without one, and keeps each with its own. */
+    /** Returns the id that a new record gets with this key. Without a key, it keeps its own. */
+    static String keyedId(String key, String record, boolean deletes) {
+        return key == null ? record : key + "=" + (deletes ? DELETES : "") + record;
+    }
+
+    /** An id without a key is the key too. A compacted topic refuses or drops a record without one, and keeps each with its own. */
     static ProducerRecord<byte[], byte[]> recordFor(TopicPartition partition, String record, int fillerBytes) {
-        return new ProducerRecord<>(partition.topic(), partition.partition(), of(record, 0), of(record, fillerBytes));
+        Matcher keyed = KEYED.matcher(record);
+        boolean hasKey = keyed.matches();
+        boolean deletes = hasKey && keyed.group("deletes") != null;
+        ProducerRecord<byte[], byte[]> made = new ProducerRecord<>(
+            partition.topic(), partition.partition(), of(hasKey ? keyed.group("key") : record, 0), deletes ? null : of(record, fillerBytes));
+        if (deletes) made.headers().add(ID_HEADER, of(record, 0));
+        return made;
     }
 
     /** Returns the id, and then a filler that compresses to about half. */
@@ -29,13 +49,18 @@ final class Values {
         return value;
     }
 
-    /** Returns [offset, id] of a record that was read. A value that has changed gives an id that nobody has sent. */
+    /** Returns [offset, id] of a record that was read. A key or value that has changed gives an id that nobody has sent. */
     static List<Object> entryOf(ConsumerRecord<byte[], byte[]> read) {
-        byte[] value = read.value() == null ? new byte[0] : read.value();
+        Header id = read.headers().lastHeader(ID_HEADER);
+        byte[] value = read.value() != null ? read.value() : id == null ? new byte[0] : id.value();
         int end = 0;
         while (end < value.length && value[end] != ' ') end++;
         String record = new String(value, 0, end, ISO_8859_1);
         boolean isIntact = Arrays.equals(value, of(record, Math.max(0, value.length - end - 1)));
+        Matcher keyed = KEYED.matcher(record);
+        if (keyed.matches()) {
+            isIntact &= Arrays.equals(read.key(), of(keyed.group("key"), 0)) && (read.value() == null) == (keyed.group("deletes") != null);
+        }
         return List.of(read.offset(), isIntact ? record : record + " (changed)");
     }
 }

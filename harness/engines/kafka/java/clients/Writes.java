@@ -22,7 +22,7 @@ final class Writes {
         List<Integer> sizes = operation.has("sizes")
             ? Operation.numbers(operation.fields().get("sizes"))
             : Collections.nCopies((int) (operation.number("count", 1) * operation.number("batches", 1)), 0);
-        List<String> records = sizes.stream().map(size -> lane.newRecord()).toList();
+        List<String> records = sizes.stream().map(size -> Values.keyedId(operation.key(), lane.newRecord(), operation.flag("tombstone"))).toList();
         lane.record(Map.of("records", records), () -> send(lane.client, operation, records, sizes));
     }
 

@@ -45,6 +45,7 @@ public final class HostLogger extends MarkerIgnoringBase {
         if (!has(level)) return;
         FormattingTuple formatted = MessageFormatter.arrayFormat(text, arguments);
         System.out.println(level + " " + formatted.getMessage() + " (" + shortName + ")");
+        if (CoordinatorLoads.LOGGERS.contains(shortName)) CoordinatorLoads.take(formatted.getMessage());
         Throwable cause = formatted.getThrowable();
         if (cause == null) return;
         // Under faults, warnings are too many for their stacks.

@@ -10,6 +10,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -43,6 +44,8 @@ public final class Disk {
     public Failure failure;
     /** The absolute paths of the folders whose open files fail, each with a slash at its end. */
     public final Set<String> failedFolders = new TreeSet<>();
+    /** By their numbers. */
+    public final TreeMap<Integer, AccessFault> accessFaults = new TreeMap<>();
     final FileSystemKind kind = Simulation.fileSystem;
     final Journal journal = new Journal();
     private final String prefix;
@@ -93,6 +96,22 @@ public final class Disk {
     void requireSpace(String path) throws IOException {
         requireWorking(path);
         if (failure == Failure.FULL) throw failed(path, "No space left on device");
+    }
+
+    /** Lets the `accessFaults` delay or fail one read or write of the calling thread. */
+    void beforeAccess(AccessFault.Access access, String path) throws IOException {
+        if (accessFaults.isEmpty()) return;
+        long delayNs = 0;
+        boolean fails = false;
+        for (Map.Entry<Integer, AccessFault> numbered : accessFaults.entrySet()) {
+            AccessFault fault = numbered.getValue();
+            if (!path.startsWith(prefix) || !fault.hits(access, path)) continue;
+            if (fault.isFirstHit()) report(Change.HIT, path, numbered.getKey(), null);
+            fails |= fault.fails();
+            delayNs += fault.fails() ? 0 : fault.nextDelayNs();
+        }
+        if (delayNs > 0) Threads.work(delayNs);
+        if (fails) throw new IOException(EIO);
     }
 
     private IOException failed(String path, String error) {

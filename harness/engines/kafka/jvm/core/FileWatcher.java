@@ -20,10 +20,12 @@ public interface FileWatcher {
         /** A power loss has undone a change of this file or folder. The bytes say which, in words. */
         UNDONE,
         /** A write has failed, because the disk is full or broken. */
-        FAILED;
+        FAILED,
+        /** The `AccessFault` with this number has hit its first read or write. */
+        HIT;
 
         public boolean isAlwaysReported() {
-            return this == MOVED || this == DELETED || this == LOST || this == UNDONE || this == FAILED;
+            return this == MOVED || this == DELETED || this == LOST || this == UNDONE || this == FAILED || this == HIT;
         }
     }
 

@@ -24,5 +24,6 @@ public final class Reads {
         thread.readNs += READ_NS + into.remaining() * BYTE_NS;
         if (thread.readNs >= CHARGE_NS) thread.work(thread.readNs * (thread.busySteps > STEPS_OF_BUSY_LOOP ? SLOWDOWN : 1));
         thread.process.host.disk.requireFolder(channel.path);
+        thread.process.host.disk.beforeAccess(AccessFault.Access.READ, channel.path);
     }
 }

@@ -61,6 +61,7 @@ final class SimulatedFile {
         long end = position + bytes.length;
         disk.requireWorking(path);
         if (end > dataEnd) disk.requireSpace(path);
+        disk.beforeAccess(AccessFault.Access.WRITE, path);
         add(disk.journal.nextNumber(), Simulation.nowNs(), false, position, end, read(position, Math.min(end, dataEnd)));
         if (position > dataEnd && isZero(bytes)) return; // ZooKeeper preallocates its log in this way
         dataEnd = Math.max(dataEnd, end);

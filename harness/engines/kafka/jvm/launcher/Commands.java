@@ -1,5 +1,6 @@
 package fencepost.launcher;
 
+import fencepost.core.AccessFault;
 import fencepost.core.Disk;
 import fencepost.core.FileSystemKind;
 import fencepost.core.Host;
@@ -147,12 +148,19 @@ final class Commands {
             case "lose-unsynced" -> host.disk.loseUnsynced();
             case "fail-disk" -> host.disk.failure = Disk.Failure.valueOf(arguments[0]);
             case "repair-disk" -> host.disk.failure = null;
+            case "begin-access-fault" -> beginAccessFault(host, Integer.parseInt(arguments[0]), arguments);
+            case "end-access-fault" -> host.disk.accessFaults.remove(Integer.parseInt(arguments[0]));
             case "forget-files" -> host.disk.forgetFiles(arguments[0]);
             case "fail-folder" -> host.disk.failFolder(arguments[0]);
             case "repair-folder" -> host.disk.failedFolders.remove(arguments[0]);
             case "stall-disk" -> host.disk.stalls += Integer.parseInt(arguments[0]);
             default -> throw new IllegalArgumentException(change);
         }
+    }
+
+    private static void beginAccessFault(Host host, int number, String[] arguments) {
+        host.disk.accessFaults.put(number, new AccessFault(host, number, AccessFault.Access.valueOf(arguments[1]), arguments[2],
+            Long.parseLong(arguments[3]), Long.parseLong(arguments[4]), nanoseconds(arguments[5])));
     }
 
     private void start(Host host, String mainClass, String[] arguments) {
