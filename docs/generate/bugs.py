@@ -1,6 +1,6 @@
 """Generates `bugs.md`: the known bugs."""
 
-from docs.generate.flaws import current, whole_table
+from docs.generate.flaws import current, runs_table, whole_table
 from docs.generate.markdown import page
 from fencepost.model.bugs.affected import COMPARED_ON
 from fencepost.model.bugs.catalogue import all_entries
@@ -26,7 +26,25 @@ The readings of source code are model-labelled, and most workarounds follow from
 [Flaws found in Kafka](../findings/flaws-found-in-kafka.md) has the steps on real servers."""
 _MERGED = f"""\
 A fix that is *merged* is in those branches of Kafka as of {COMPARED_ON}, and in none of their releases. We have read
-each such fix, and run none. A flaw whose id is no ticket has its ticket in that column, if we know one."""
+each such fix. "Gone with the fix" means that the flaw's failure on 4.4.0 does not occur with the fixed classes.
+A flaw whose id is no ticket has its ticket in that column, if we know one."""
+_RUNS = """\
+`python -m benchmarks.flaw_ranges` has run these schedules on whole Kafka. {} of the {} flaws above are not measured,
+and have no row. If a schedule does not fail on the newest release with its flaw, its other runs are left out.
+
+| Result | Meaning |
+| --- | --- |
+| **fails** | The run is INVALID, and names the flaw. |
+| same rule | It breaks a rule of the flaw, but does not name the flaw. No run names a flaw outside its range. |
+| other rule | It breaks only other rules. |
+| passes | It breaks no rule. Another timing may still show the flaw. |
+| incomplete | It breaks no rule, but a fault was skipped or a check is missing. |
+| cannot run | Whole Kafka refuses the schedule for this release. |
+
+Parentheses say why a release is in the flaw's range anyway: other runs on its branch have shown the flaw (*seen*), we
+have only *read* its code there, or the flaw is *assumed*. The run with Kafka's timeouts is on the newest release
+with the flaw, and keeps the schedule's settings and the lengths of its faults. If it does not fail, "Needs" has "short
+timeouts in our schedule"; longer faults may still show the flaw."""
 
 
 def render() -> str:
@@ -40,4 +58,5 @@ def render() -> str:
         others += [f"### {heading}", "\n".join(lines)]
     order = f"The worst come first. In this order, users can lose: {'; '.join(Stake)}. That order is model-labelled."
     flaws_part = "## Flaws of current releases", _FLAWS, _MERGED, order, whole_table()
-    return page("Known bugs", _INTRODUCTION, *flaws_part, "## Other bugs", *others)
+    runs_part = "## Runs on each release", _RUNS.format(sum(not bug.runs for bug in flaws), len(flaws)), runs_table()
+    return page("Known bugs", _INTRODUCTION, *flaws_part, *runs_part, "## Other bugs", *others)

@@ -5,7 +5,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from docs.generate.markdown import table
+from fencepost.harness.spec.schedules.flaw_steps import schedule_settings
+from fencepost.model.bugs.affected import KNOWN_RELEASES, Affected, numbers_of
 from fencepost.model.bugs.catalogue import all_entries
+from fencepost.model.bugs.flaw_runs import Outcome
 from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.bugs.released import flaws_of
 from fencepost.model.configuration.releases import TABLE
@@ -16,6 +19,7 @@ _TABLE = re.compile(r"(?<=<!-- `make docs` writes this table. -->\n\n)(?:\|.*\n)
 _CONFIRMED = re.compile(r"(?<=own fixes confirm )\d+")
 _COMMANDS = "Commands for the other flaws"
 _MODES = {"any": "", "kraft": "KRaft", "zk": "ZooKeeper mode", "migration": "a migration"}
+_NOT_MEASURED = "not measured"
 _COLUMNS = ("Flaw", "Harm", "Needs", "Releases", "Ticket", "Evidence", "Workaround")
 
 
@@ -37,6 +41,43 @@ def confirmed_by_fixes() -> list[KnownBug]:
 def whole_table() -> str:
     """Return the table for a page of the reference."""
     return table(_COLUMNS, [_row(bug, "../findings/") for bug in current()])
+
+
+def runs_table() -> str:
+    """Return the table of the recorded runs, with a row for each flaw that has any."""
+    rows = [
+        (bug.bug_id, *(_cell(bug, release) for release in KNOWN_RELEASES), _timeouts_cell(bug), _settings_cell(bug))
+        for bug in current()
+        if bug.runs
+    ]
+    return table(("Flaw", *KNOWN_RELEASES, "Kafka's timeouts", "The schedule sets"), rows)
+
+
+def _cell(bug: KnownBug, release: str) -> str:
+    if release not in bug.runnable_releases:
+        return ""
+    own = (run.outcome for run in bug.runs if run.release == release and not run.has_kafka_timeouts)
+    if (outcome := next(own, None)) is Outcome.SHOWN:
+        return f"**{outcome}**"
+    if not bug.releases.includes(release):
+        return outcome or _NOT_MEASURED
+    return f"{outcome or _NOT_MEASURED} ({_basis(bug.releases, release)})"
+
+
+def _basis(affected: Affected, release: str) -> str:
+    """Return why a release is in the range, if no recorded run shows that."""
+    if affected.is_seen_on_branch(release):
+        return "seen"
+    own = affected.branch_of(release)
+    return "read" if any(numbers_of(name)[:2] == own for name in affected.read) else "assumed"
+
+
+def _timeouts_cell(bug: KnownBug) -> str:
+    return next((run.outcome for run in bug.runs if run.has_kafka_timeouts), _NOT_MEASURED)
+
+
+def _settings_cell(bug: KnownBug) -> str:
+    return ", ".join(f"`{setting}`" for setting in schedule_settings(bug.bug_id))
 
 
 def current() -> list[KnownBug]:
@@ -75,6 +116,8 @@ def _row(bug: KnownBug, folder: str) -> Sequence[str]:
     links = (folder + PAGE.name * link.startswith("#") + link for link in descriptions(bug))
     name = next((f"[{bug.bug_id}]({link})" for link in links), bug.bug_id)
     releases, evidence = bug.releases.range_words(), bug.releases.evidence_words()
+    if bug.releases.fix_tried_on:
+        evidence += "; gone with the fix"
     if bug.on_zookeeper is not None:
         releases += f"; on ZooKeeper {other}" if (other := bug.on_zookeeper.range_words()) != releases else ""
         evidence += f"; on ZooKeeper {bug.on_zookeeper.evidence_words()}"
@@ -83,7 +126,7 @@ def _row(bug: KnownBug, folder: str) -> Sequence[str]:
     return (
         name,
         bug.harm_words,
-        ", ".join(filter(None, (_MODES[bug.mode], bug.preconditions))),
+        ", ".join(filter(None, (_MODES[bug.mode], bug.measured_preconditions))),
         releases,
         bug.releases.ticket,
         evidence,

@@ -117,11 +117,13 @@ class Affected:
     fixed: the first release with the fix on each branch, in ascending order. Without any, all later ones count.
     backported: patch releases of older branches with a fix that the newest release still lacks.
     seen: those in which real servers have shown it, in ascending order.
+    measured: those in which a recorded run of its schedule has shown it. The catalogue takes them from `flaw_runs`.
     caveat: a clause with what limits that evidence, such as a step that was done by hand.
     read: those whose source has it, or for which it was reported, in ascending order.
     earlier: former intervals of releases, if the bug was fixed and came back in `first`.
     ticket: Kafka's ticket or pull request, if the bug has another id.
-    merged: the branches of Kafka with a fix that is not released, as of `COMPARED_ON`. The fix was read, and not run.
+    merged: the branches of Kafka with a fix that is not released, as of `COMPARED_ON`.
+    fix_tried_on: a release on which that fix ends the failure of its schedule. Empty if no run has shown that.
     remains: a clause with the part of the bug that this fix leaves.
     is_reported: the catalogue has it from a report to its developers, and no fix is released.
     is_always_on: the repaired model has it too, as that release.
@@ -132,11 +134,13 @@ class Affected:
     fixed: tuple[str, ...] = ()
     backported: tuple[str, ...] = ()
     seen: tuple[str, ...] = ()
+    measured: tuple[str, ...] = ()
     caveat: str = ""
     read: tuple[str, ...] = ()
     earlier: tuple[Affected, ...] = ()
     ticket: str = ""
     merged: tuple[str, ...] = ()
+    fix_tried_on: str = ""
     remains: str = ""
     is_reported: bool = False
     is_always_on: bool = False
@@ -179,7 +183,7 @@ class Affected:
 
         A fix in a patch release shows that its branch had the bug.
         """
-        checked, release = list(map(numbers_of, self.seen + self.read)), self._own(kafka)
+        checked, release = list(map(numbers_of, self.seen + self.measured + self.read)), self._own(kafka)
         if self.fixed:
             patched = [fix for fix in map(numbers_of, self.fixed) if fix[-1]]
             return not self.first and not any(other[:2] <= release[:2] for other in checked + patched)
@@ -189,7 +193,15 @@ class Affected:
     def is_confirmed(self, kafka: str) -> bool:
         """Return whether its developers know the bug in this release, or real servers of its branch have shown it."""
         is_published = bool(self.first) and (self.is_reported or bool(self.fixed))
-        return is_published or any(numbers_of(other)[:2] == self._own(kafka)[:2] for other in self.seen)
+        return is_published or self.is_seen_on_branch(kafka)
+
+    def branch_of(self, kafka: str) -> Numbers:
+        """Return the branch of the bug's product that a release of Kafka has, such as (4, 3)."""
+        return self._own(kafka)[:2]
+
+    def is_seen_on_branch(self, kafka: str) -> bool:
+        """Return whether real servers of the release's branch have shown it."""
+        return any(numbers_of(other)[:2] == self.branch_of(kafka) for other in self.seen + self.measured)
 
     def next_fix(self, kafka: str) -> str | None:
         """Return the nearest later release with the fix, such as "4.3.1" or "ZooKeeper 3.8.5", or None."""
@@ -229,11 +241,15 @@ class Affected:
         if self.was_released:
             assumed = "" if self.fixed else "; assumed for the other releases"
             assumed += "; the first release is unknown" if self.fixed and not self.first else ""
-            sentences.append(f"Evidence: {self.evidence_words()}{assumed}.")
+            measured = f"; its schedule fails on {', '.join(self.measured)}" if self.measured else ""
+            sentences.append(f"Evidence: {self.evidence_words()}{measured}{assumed}.")
         if self.merged:
             confirmed = "Confirmed in part" if self.remains else "Confirmed"
             fix = f"Kafka's fix ({self.ticket})" if self.ticket else "Kafka's fix"
-            sentences.append(f"{confirmed} by {fix}, which was read and not run.")
+            tried = f": with it, the schedule's failure on {self.fix_tried_on} is gone"
+            sentences.append(
+                f"{confirmed} by {fix}{tried if self.fix_tried_on else ', which was read, but not shown to end the failure'}."
+            )
             sentences += [f"With it, {self.remains}."] if self.remains else []
         return " ".join([*sentences, self.note]).strip()
 

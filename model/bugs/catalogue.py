@@ -1,6 +1,7 @@
 """The catalogue: the one table of known bugs and differences between releases, and what switches them on."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import cache
 from importlib import import_module
 from typing import Literal
@@ -8,6 +9,8 @@ from typing import Literal
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
 from fencepost.histories.text.suggestions import did_you_mean
+from fencepost.model.bugs.affected import Product
+from fencepost.model.bugs.flaw_runs import Outcome
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.kernel.composition import Composer
@@ -49,7 +52,15 @@ AREAS = (
 def all_entries() -> dict[str, KnownBug]:
     """Every entry of the catalogue by its id, sorted by id."""
     bugs = [bug for area in AREAS for bug in import_module(f"fencepost.model.bugs.{area}").BUGS]
-    return {bug.bug_id: bug for bug in sorted(bugs, key=lambda bug: str(bug.bug_id))}
+    return {bug.bug_id: _with_measured(bug) for bug in sorted(bugs, key=lambda bug: str(bug.bug_id))}
+
+
+def _with_measured(bug: KnownBug) -> KnownBug:
+    """The runs name releases of Kafka, so they do not fit the range of a flaw in ZooKeeper."""
+    shown = tuple(run.release for run in bug.runs if run.outcome is Outcome.SHOWN and not run.has_kafka_timeouts)
+    if not shown or bug.releases.product is Product.ZOOKEEPER:
+        return bug
+    return replace(bug, releases=replace(bug.releases, measured=shown))
 
 
 @cache

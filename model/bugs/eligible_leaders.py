@@ -186,6 +186,7 @@ BUGS: tuple[KnownBug, ...] = (
             read=("4.0",),
             ticket="KAFKA-21266",
             merged=("trunk",),
+            fix_tried_on="4.4.0",
         ),
         condition=Condition.ELIGIBLE_LEADERS,
         harm="acknowledged records can be lost in a topic whose partitions have different numbers of replicas",

@@ -59,7 +59,7 @@ BUGS: tuple[KnownBug, ...] = (
         also=("LeaderCandidateCompleteness", "UncleanReplicaExcluded"),
         kafka_config=(("eligible.leader.replicas.enable", "true"), ("fencepost.log.directories", "2")),
         faults=("log-directory-failure",),
-        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.3.0",)),
+        releases=Affected(first="4.0", seen=("4.4.0",), read=("4.0.2", "4.1.2", "4.2.2", "4.3.0")),
         condition=Condition.ELIGIBLE_LEADERS_ON_JBOD,
         harm="a broker that has lost a disk is elected, and the partition loses all its records",
         workaround="replace the disk, or delete the files .kafka_cleanshutdown before that restart",
@@ -122,10 +122,11 @@ BUGS: tuple[KnownBug, ...] = (
             first="4.0",
             seen=("4.4.0",),
             caveat="only in virtual time",
-            read=("4.0.0", "4.1.0"),
+            read=("4.0.0", "4.1.0", "4.2.2"),
             merged=("4.2", "4.3", "4.4", "trunk"),
+            fix_tried_on="4.4.0",
             is_reported=True,
-            note="Earlier releases were only read. The run is INVALID if acknowledged records are lost.",
+            note="The run is INVALID if acknowledged records are lost.",
         ),
         circumstances="a full disk at an unclean start",
         harm="a failed write during log recovery erases synced records",
@@ -144,7 +145,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         also=("NoUnexplainedExit", "NoServerFault", "LeaderCandidateCompleteness"),
         releases=Affected(
-            first="4.4", seen=("4.4.0",), caveat="only in virtual time", note="Earlier releases were not tried."
+            first="3.9", seen=("4.4.0",), caveat="only in virtual time", note="Earlier releases were not tried."
         ),
         feature="several log.dirs",
         found_by=Origin.CAMPAIGN,

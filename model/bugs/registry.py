@@ -6,7 +6,8 @@ from enum import StrEnum
 from typing import Literal, NamedTuple
 
 from fencepost.histories.modes import Mode
-from fencepost.model.bugs.affected import NO_RELEASE, Affected, Condition
+from fencepost.model.bugs.affected import KNOWN_RELEASES, NO_RELEASE, Affected, Condition, Evidence, numbers_of
+from fencepost.model.bugs.flaw_runs import FlawRun, Outcome, recorded_runs
 
 
 class Stake(StrEnum):
@@ -37,7 +38,7 @@ class KnownBug:
     mode: "kraft", "zk", "migration" or "any".
     what_went_wrong: a few sentences. The first is short and stands alone in docs/reference/bugs.md.
     source: the commit, KIP or file that shows the bug.
-    rules: one of these rules must catch it. A hunt continues until one does. None if no failing run is known.
+    rules: one of these rules must catch it. A hunt continues until one does. Empty if the model has no schedule.
     patches: subclasses of the components that it breaks (see `fencepost.model.kernel.composition`).
     also: other rules that it is known to violate.
     consumer_config: (property, value) pairs of the old consumer, if the bug is a setting. It then has no patches.
@@ -117,6 +118,31 @@ class KnownBug:
     def preconditions(self) -> str:
         """All that a cluster must have and meet for it to do harm; empty if nothing is known."""
         return ", ".join(filter(None, (self.condition, self.feature, self.circumstances)))
+
+    @property
+    def no_schedule_words(self) -> str:
+        """A clause for an entry without a schedule, with how it is known instead."""
+        if self.releases.seen:
+            return "real servers have shown it, but Fencepost has no schedule that repeats it"
+        is_read = self.releases.evidence is Evidence.SOURCE
+        return "Fencepost has no schedule for it" + "; it is known from the source or a report" * is_read
+
+    @property
+    def runnable_releases(self) -> list[str]:
+        """The newest release of each branch that has its mode, in ascending order."""
+        return [name for name in KNOWN_RELEASES if self.mode in ("any", "kraft") or numbers_of(name) < (4,)]
+
+    @property
+    def runs(self) -> list[FlawRun]:
+        """The recorded runs of its schedule on whole Kafka."""
+        return recorded_runs().get(self.bug_id, [])
+
+    @property
+    def measured_preconditions(self) -> str:
+        """Its preconditions, and whether its schedule has not failed with Kafka's own timeouts."""
+        outcomes = (run.outcome for run in self.runs if run.has_kafka_timeouts)
+        is_scaled = any(not outcome.is_failure and outcome is not Outcome.REFUSED for outcome in outcomes)
+        return ", ".join(filter(None, (self.preconditions, "short timeouts in our schedule" * is_scaled)))
 
     @property
     def versions(self) -> str:

@@ -436,7 +436,12 @@ BUGS: tuple[KnownBug, ...] = (
         (_ATOMICITY, "NoAbortedRead", _HANGING, "MarkerEndsItsOwnTxn", "DecisionIsFinal"),
         (SkipsLeaderlessPartitions,),
         releases=Affected(
-            first="4.3", seen=("4.4.0",), read=("4.3.0", "4.3.1"), is_reported=True, merged=("4.3", "4.4", "trunk")
+            first="4.3",
+            seen=("4.4.0",),
+            read=("4.3.0", "4.3.1"),
+            is_reported=True,
+            merged=("4.3", "4.4", "trunk"),
+            fix_tried_on="4.4.0",
         ),
         condition=Condition.TRANSACTIONS,
         harm="a transaction that ends while a partition is offline loses its records there, or shows aborted ones",

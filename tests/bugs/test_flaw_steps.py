@@ -70,7 +70,8 @@ def test_whole_kafka_follows_the_models_schedule_of_a_flaw_without_steps(
     ("arguments", "words"),
     [
         ("KAFKA-20734 --real-kafka --without", "to run the model's control"),
-        ("GROUP-KEPT-CACHE --real-kafka", "no failing run is known"),
+        ("GROUP-KEPT-CACHE --real-kafka", "no schedule for it; it is known from the source"),
+        ("TXN-LOAD-WITHOUT-LOG", "real servers have shown it, but Fencepost has no schedule"),
         ("REFUSED-SNAPSHOT --without", "no control run"),
         ("GAP-AFTER-ROLL --kafka-code 4.4.0", "leave it out"),
     ],
@@ -85,4 +86,4 @@ def test_what_whole_kafka_cannot_replay_is_refused(
 def test_show_names_the_command_for_whole_kafka(fencepost: Command) -> None:
     out = fencepost("bugs", "show", "GAP-AFTER-ROLL")[1]
     assert "fencepost bugs replay GAP-AFTER-ROLL --real-kafka" in out
-    assert "no failing run is known" not in out
+    assert "no schedule" not in out

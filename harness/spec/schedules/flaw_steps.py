@@ -3,8 +3,10 @@
 A flaw's schedule is `flaws/<id>.json`, in lower case. Without such a file, it is the one of the model in `bugs`.
 """
 
+import json
 import re
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 
 from fencepost.harness.spec.schedules.bug_reproductions import FOLDER
@@ -20,6 +22,7 @@ class FlawSteps:
     control: a pattern, and the replacement that takes the triggering step out of the schedule. None if none is known.
     options: further options of `fencepost run`.
     remark: a sentence on what to look for, if the run is not simply INVALID and its control VALID.
+    breaks_rule: False if only the remark tells the flaw from a correct run.
     """
 
     release: str
@@ -27,6 +30,7 @@ class FlawSteps:
     options: tuple[str, ...] = ()
     seed: int = 1
     remark: str = ""
+    breaks_rule: bool = True
 
     @property
     def arguments(self) -> tuple[str, ...]:
@@ -73,11 +77,13 @@ FLAW_STEPS = {
         ('"move-controller"', '"kill", "duration": "100ms"'),
         ("--controllers", "2", "--brokers", "1", "--clients", "1", "--profile", "kafka-timeouts"),
         remark="The flaw shows in the events controller-claimed: no controller is active for over 30 s.",
+        breaks_rule=False,
     ),
     "OBSERVER-BUSY-LOOP": FlawSteps(
         _KRAFT,
         ('"remains": true', '"duration": "100ms"'),
         remark="The flaw shows as a Raft thread that has not blocked.",
+        breaks_rule=False,
     ),
     "REFUSED-JOIN-HIDES-OFFSETS": FlawSteps(_KRAFT, ('"2500ms"', '"100ms"')),
     "REFUSED-SNAPSHOT": FlawSteps(_KRAFT, None, ("--controllers", "1")),
@@ -127,10 +133,24 @@ FLAW_STEPS = {
         "",
         (r',\n.*"shutdown".*', ""),
         remark="No rule sees this flaw. The last write fails, and broker 2 logs that a topic ID does not match.",
+        breaks_rule=False,
     ),
     "MIG-UNRECORDED-COPY": FlawSteps("", ('"controller.appended".*?}', '"migration.dual-write"}')),
     "MIG-UNSEEN-RESTART": FlawSteps("", _WITHOUT_SLOW_NODE),
 }
+
+
+def _schedule_text(flaw: str) -> str:
+    own = _OWN_FOLDER / f"{flaw.lower()}.json"
+    return (own if own.exists() else FOLDER / f"{flaw}.json").read_text(encoding="utf-8")
+
+
+def schedule_settings(flaw: str) -> list[str]:
+    """Return the properties of servers that a flaw's schedule for whole Kafka sets, as `name=value`."""
+    properties = json.loads(_schedule_text(flaw)).get("properties", {})
+    options = pairwise(FLAW_STEPS[flaw].options if flaw in FLAW_STEPS else ())
+    given = [value for option, value in options if option == "--broker-property"]
+    return [*(f"{name}={value}" for name, value in properties.items()), *given]
 
 
 def flaw_schedule(flaw: str, is_control: bool = False) -> str:
@@ -138,11 +158,22 @@ def flaw_schedule(flaw: str, is_control: bool = False) -> str:
 
     Raises KeyError if the flaw has no steps, and ValueError if it has no control.
     """
-    own = _OWN_FOLDER / f"{flaw.lower()}.json"
-    control = FLAW_STEPS[flaw].control
-    schedule = (own if own.exists() else FOLDER / f"{flaw}.json").read_text(encoding="utf-8")
+    control, schedule = FLAW_STEPS[flaw].control, _schedule_text(flaw)
     if not is_control:
         return schedule
     if control is None:
         raise ValueError(f"{flaw} has no control")
     return re.sub(*control, schedule)
+
+
+def run_arguments(flaw: str, folder: Path, is_control: bool = False) -> list[str]:
+    """Return the options of `fencepost run` for a flaw on whole Kafka. Its own schedule is written into the folder.
+
+    Without steps of its own, whole Kafka follows the model's schedule.
+    """
+    if flaw not in FLAW_STEPS:
+        return ["--real-kafka", "--schedule", flaw]
+    # A file that is named exactly like a bug would switch that bug on in the model.
+    schedule = folder / f"{flaw.lower()}{'-control' * is_control}.json"
+    schedule.write_text(flaw_schedule(flaw, is_control), encoding="utf-8")
+    return [*FLAW_STEPS[flaw].arguments, "--schedule", str(schedule)]

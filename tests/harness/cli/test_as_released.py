@@ -172,7 +172,7 @@ def test_bugs_lists_the_flaws_of_a_release(fencepost: Command) -> None:
     flaws = {flaw["id"]: flaw for flaw in result_of(fencepost, "bugs", "--kafka-version", "3.9.1", "--mode", "zk")}
     assert flaws["ZOOKEEPER-3911"]["fixed_in"] == "ZooKeeper 3.8.5"
     assert flaws["LATE-ALTER-PARTITION"]["evidence"] == "model only"
-    assert "no failing run is known" in fencepost("bugs", "show", "GROUP-KEPT-CACHE")[1]
+    assert "Fencepost has no schedule for it" in fencepost("bugs", "show", "GROUP-KEPT-CACHE")[1]
 
 
 def test_bugs_begins_with_the_worst_flaws_that_need_no_setting(fencepost: Command) -> None:

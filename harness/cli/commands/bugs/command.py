@@ -121,16 +121,14 @@ def replay_bug(options: BugOptions) -> int:
     from fencepost.harness.spec.schedules.flaw_steps import FLAW_STEPS
 
     bug = _known(options.bug_id)
-    if options.real_kafka or (not bug.rules and bug.bug_id in FLAW_STEPS):
+    if not bug.rules and bug.bug_id not in FLAW_STEPS:
+        raise InputError(f"{bug.bug_id}: {bug.no_schedule_words}; `fencepost bugs show {bug.bug_id}` describes it")
+    if options.real_kafka or not bug.rules:
         from fencepost.harness.cli.commands.bugs.whole_kafka import replay_on_whole_kafka
 
         if options.kafka_code is not None:
             raise InputError(f"--kafka-code: the steps of {bug.bug_id} for whole Kafka run a release; leave it out")
         return replay_on_whole_kafka(bug, options.without, options)
-    if not bug.rules:
-        raise InputError(
-            f"{bug.bug_id}: no failing run is known; `fencepost bugs show {bug.bug_id}` describes the flaw"
-        )
     reproduction = bug_reproduction(bug.bug_id)
     spec = reproduction.run_without_bug if options.without else reproduction.run
     if options.kafka_code is not None:

@@ -6,6 +6,7 @@ runs campaigns until a rule catches the bug, and may shrink the failure. `BugSea
 
 import shlex
 from collections.abc import Callable, Sequence
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -18,9 +19,10 @@ from fencepost.harness.runtime.text.words import joined, workers_words
 from fencepost.harness.search.campaign import CampaignListener
 from fencepost.harness.search.hunt import BugSearchResult, medians
 from fencepost.harness.spec.schedules.bug_reproductions import BugReproduction
-from fencepost.harness.spec.schedules.flaw_steps import FLAW_STEPS
+from fencepost.harness.spec.schedules.flaw_steps import FLAW_STEPS, schedule_settings
 from fencepost.histories.text.plurals import count
 from fencepost.model.bugs.affected import COMPARED_ON
+from fencepost.model.bugs.flaw_runs import Outcome
 from fencepost.model.bugs.registry import KnownBug, guards_of
 
 _COLUMNS = ("bug", "mode", "rule", "runs to find", "CPU s")
@@ -29,6 +31,7 @@ _SIZES = ("faults", "operations", "nodes")
 
 def bug_data(bug: KnownBug, reproduction: BugReproduction | None) -> dict[str, Any]:
     """Return the JSON of `bugs show`."""
+    fails_on_kafka = bug.bug_id in FLAW_STEPS or any(run.outcome is Outcome.SHOWN for run in bug.runs)
     return {
         "bug_id": bug.bug_id,
         "mode": bug.mode,
@@ -38,7 +41,7 @@ def bug_data(bug: KnownBug, reproduction: BugReproduction | None) -> dict[str, A
         "ticket": bug.ticket or None,
         "compared_on": COMPARED_ON,
         "found_by": str(bug.origin) if bug.releases.was_released else None,
-        "needs": bug.preconditions or None,
+        "needs": bug.measured_preconditions or None,
         "symptom": bug.symptom,
         "trigger": reproduction and reproduction.trigger,
         "recognised_by": bug.trigger or None,
@@ -51,7 +54,10 @@ def bug_data(bug: KnownBug, reproduction: BugReproduction | None) -> dict[str, A
         "source": bug.source,
         "report": f"docs/findings/{bug.report}" if bug.report else None,
         "replay": reproduction and f"fencepost bugs replay {bug.bug_id}",
-        "replay_on_kafka": f"fencepost bugs replay {bug.bug_id} --real-kafka" if bug.bug_id in FLAW_STEPS else None,
+        "replay_on_kafka": f"fencepost bugs replay {bug.bug_id} --real-kafka" if fails_on_kafka else None,
+        "no_schedule": None if bug.rules or fails_on_kafka else bug.no_schedule_words,
+        "runs": [asdict(run) for run in bug.runs],
+        "schedule_settings": schedule_settings(bug.bug_id) if bug.runs else [],
     }
 
 
@@ -70,8 +76,13 @@ def print_bug(data: dict[str, Any]) -> None:
         kinds = ",".join(data["faults"])
         page.listed("faults   ", [f"not in the default campaign; it needs --faults all,{kinds}"], 2)
     also = f"; breaks {joined(data['also'])} too" if data["also"] else ""
-    uncaught = "only whole Kafka shows it" if data["replay_on_kafka"] else "no failing run is known"
-    page.listed("caught by", [joined(data["rules"]) + also if data["rules"] else uncaught], 2)
+    if data["no_schedule"]:
+        page.listed("schedule ", [data["no_schedule"]], 2)
+    else:
+        page.listed("caught by", [joined(data["rules"]) + also if data["rules"] else "only whole Kafka shows it"], 2)
+    if data["runs"]:
+        settings = [f"its schedule sets {', '.join(data['schedule_settings'])}"] if data["schedule_settings"] else []
+        page.listed("measured ", ["; ".join(map(_run_words, data["runs"])), *settings], 2)
     page.listed("source   ", [data["source"]], 2)
     page.listed("report   ", [data["report"]] if data["report"] else [], 2)
     if data["found_by"]:
@@ -83,6 +94,11 @@ def print_bug(data: dict[str, Any]) -> None:
         page.command("fixed    ", f"{data['replay']} --without", 2)
     if data["replay_on_kafka"]:
         page.command("on Kafka ", data["replay_on_kafka"], 2)
+
+
+def _run_words(run: dict[str, Any]) -> str:
+    timeouts = " with Kafka's timeouts" if run["has_kafka_timeouts"] else ""
+    return f"{run['release']}{timeouts}: {run['outcome']}"
 
 
 def progress_callback(
