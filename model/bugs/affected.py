@@ -246,10 +246,10 @@ class Affected:
         if self.merged:
             confirmed = "Confirmed in part" if self.remains else "Confirmed"
             fix = f"Kafka's fix ({self.ticket})" if self.ticket else "Kafka's fix"
-            tried = f": with it, the schedule's failure on {self.fix_tried_on} is gone"
-            sentences.append(
-                f"{confirmed} by {fix}{tried if self.fix_tried_on else ', which was read, but not shown to end the failure'}."
-            )
+            result = ", which was read, but not shown to end the failure"
+            if self.fix_tried_on:
+                result = f": with it, the schedule's failure on {self.fix_tried_on} is gone"
+            sentences.append(f"{confirmed} by {fix}{result}.")
             sentences += [f"With it, {self.remains}."] if self.remains else []
         return " ".join([*sentences, self.note]).strip()
 

@@ -72,8 +72,10 @@ def test_each_recorded_failure_is_within_the_range_of_its_flaw() -> None:
 def test_the_table_shows_no_result_for_a_release_that_was_not_run(monkeypatch: pytest.MonkeyPatch) -> None:
     runs = [FlawRun(_GAP.bug_id, "4.4.0", False, Outcome.SHOWN), FlawRun(_GAP.bug_id, "4.1.2", False, Outcome.PASSED)]
     monkeypatch.setitem(recorded_runs(), _GAP.bug_id, runs)
+    releases = Affected(first="4.0", seen=("4.2.0",), read=("4.1.0",))
+    monkeypatch.setitem(all_entries(), _GAP.bug_id, replace(_GAP, releases=releases, on_zookeeper=None))
     (row,) = (line for line in runs_table().splitlines() if line.startswith(f"| {_GAP.bug_id} "))
     assert row.split(" | ")[1:8] == [
-        *("not measured (seen)", "not measured (assumed)", "passes (assumed)", "not measured (seen)"),
+        *("not measured", "not measured (assumed)", "passes (read)", "not measured (seen)"),
         *("not measured (assumed)", "**fails**", "not measured"),
     ]
