@@ -133,6 +133,7 @@ class TransactionLogs(EventRouter):
     Takes each event after the ledger, and none unless the header announces transactions.
     appended: by entry.
     states: by transactional id, in the order of time.
+    first_uses: by transactional id, each partition of its states with the index of the first event that lists it.
     ids: producer id -> transactional id.
     """
 
@@ -142,6 +143,7 @@ class TransactionLogs(EventRouter):
         self._ledger = ledger
         self.appended: dict[LogEntry, Appended] = {}
         self.states: dict[str, list[LoggedState]] = {}
+        self.first_uses: dict[str, dict[str, int]] = {}
         self.ids: dict[int, str] = {}
         self.accepted_offsets: list[ev.TxnOffsetsAccepted] = []
         #: (partition, producer id) -> its records and markers on all leaders, in the order of time
@@ -187,6 +189,9 @@ class TransactionLogs(EventRouter):
         )
         state = LoggedState(partition, entry, event, previous)
         states.append(state)
+        first_uses = self.first_uses.setdefault(event.key, {})
+        for key in state.partitions:
+            first_uses.setdefault(key, event.index)
         self.ids[state.producer_id] = event.key
         if entry.offset < (log.high_watermark or 0):
             state.replicated = event  # A leader without followers commits within the append.

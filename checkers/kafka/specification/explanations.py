@@ -50,6 +50,7 @@ class Explanations:
         self._header, self._state, self._calls = header, state, state.calls
         self._disturbances, self._limits = state.disturbances, state.limits
         self._missing: dict[str, list[Span]] = {}
+        self._open: dict[str, list[Span]] = {}
 
     @cached_property
     def rebalances(self) -> Rebalances:
@@ -174,6 +175,11 @@ class Explanations:
         read_us: a read ends then. If a marker was lost before, it sees that transaction as open since its first batch.
         """
         yield from self._hanging(name, read_us) if self._header.has_transactions else ()
+        if name not in self._open:
+            self._open[name] = list(self._transactions_in(name))
+        yield from self._open[name]
+
+    def _transactions_in(self, name: str) -> Iterator[Span]:
         for call in self._calls.of(ev.Txn):
             answer = call.answer
             written = [name] if answer.type == INVOKE else [key for key, _, _ in answer.sends]

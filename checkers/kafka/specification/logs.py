@@ -156,8 +156,11 @@ class KeptLogs(ObjectChecker):
         asked, stale = call.asked, self.state.disturbances.of_leader(call.asked.key)
         if asked.timestamp == "earliest" or not is_read_committed(asked):
             return stale
-        explanations = Explanations(self.header, self.state)
-        return merged([*stale, *explanations.open_transactions(asked.key, call.answer.time_us)])
+        return merged([*stale, *self._explanations.open_transactions(asked.key, call.answer.time_us)])
+
+    @cached_property
+    def _explanations(self) -> Explanations:
+        return Explanations(self.header, self.state)
 
     @cached_property
     def _appends(self) -> dict[Log, list[_Append]]:

@@ -76,9 +76,9 @@ def needed_by(state: SharedState, call: ClientCall[ev.KafkaOperation]) -> Iterat
             yield OFFSETS_TOPIC if isinstance(asked, ev.ListGroups) else home(OFFSETS_TOPIC, key)
         case Service.TRANSACTION if isinstance(answer, ev.TransactionalOperation):
             # A producer waits for the markers of the id's last transaction, whoever has begun that.
-            states = state.transaction_logs.states.get(key, ())
+            first_uses = state.transaction_logs.first_uses.get(key, {})
             yield from (home(TRANSACTIONS_TOPIC, key), *state.needed_by(answer))
-            yield from (partition for logged in states if logged.event < answer for partition in logged.partitions)
+            yield from (partition for partition, index in first_uses.items() if index < answer.index)
         case Service.SHARE_GROUP:
             yield from (home(OFFSETS_TOPIC, key), SHARE_TOPIC)
             yield from asked.offsets if isinstance(asked, ev.ShareAcknowledge) else ()
