@@ -466,7 +466,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         (),
         also=("NoDoubleClientAssignment",),
-        releases=Affected(first="4.0", seen=("4.4.0",), caveat=_WITHOUT_COMMAND, product=Product.CLIENT),
+        releases=Affected(first="4.0", seen=("4.4.0",), caveat="only in virtual time", product=Product.CLIENT),
         condition=Condition.CONSUMER_PROTOCOL,
         harm="two consumers own one partition until the first polls again",
         stake=Stake.DELIVERY,

@@ -100,6 +100,7 @@ FLAW_STEPS = {
         ("--controllers", "1", "--brokers", "3", "--clients", "3"),
     ),
     "UNREGISTERED-LEADER": FlawSteps(_KRAFT, ('"power-loss ', '"kill ')),
+    "UNREPORTED-ASSIGNMENT": FlawSteps(_KRAFT, (r'.*"reset-at-message".*', "")),
     "UNSYNCED-TIME-INDEX": FlawSteps(_KRAFT, (r'"flush\.messages": 1, ', "")),
     "UPGRADE-BEFORE-PROTOCOL": FlawSteps(_KRAFT, ('"2100ms"', '"3000ms"')),
     # ZooKeeper mode

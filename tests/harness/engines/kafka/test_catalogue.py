@@ -179,7 +179,7 @@ HARMS: dict[str, str | Callable[[Report], bool]] = {
     "SHARE-STATE-RETENTION": "ShareRecordDelivered",
 }
 #: `bugs replay` runs the shipped steps of these flaws.
-REPLAYED = "KAFKA-21629", "REPLICA-CREATED-TWICE", "SYNC-AFTER-DOWNGRADE"
+REPLAYED = "KAFKA-21629", "REPLICA-CREATED-TWICE", "SYNC-AFTER-DOWNGRADE", "UNREPORTED-ASSIGNMENT"
 
 
 def places() -> dict[str, tuple[str, Mode]]:
