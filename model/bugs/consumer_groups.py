@@ -428,7 +428,7 @@ BUGS: tuple[KnownBug, ...] = (
         (),
         also=("NoSpuriousFatalError",),
         releases=Affected(
-            first="4.4", seen=("4.4.0",), caveat="only in virtual time", note="Earlier releases were not tried."
+            first="4.2", seen=("4.4.0",), caveat="only in virtual time", note="Earlier releases were not tried."
         ),
         condition=Condition.CONSUMER_PROTOCOL,
         circumstances="classic members with different lists of assignors",
