@@ -1,6 +1,9 @@
 """The Java examples beside whole Kafka, from the command line. They share one JVM, except for the replay."""
 
 import json
+import socket
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -102,3 +105,22 @@ def test_the_careless_example_loses_orders_and_does_so_again_in_a_fresh_jvm(run:
     code, out, _ = fencepost("replay", "--json", "--log", "kafka.server=DEBUG", result["run_directory"])
     assert (code, json.loads(out)["identical"]) == (0, True)
     assert " DEBUG " in Path(result["run_directory"], "logs/replay/1.log").read_text()
+
+
+@pytest.mark.conformance
+def test_a_breakpoint_in_the_program_does_not_change_the_replay(run: Exec) -> None:
+    _, result = run("example.Careless", "--schedule", "crash-after-commit", "--no-shrink")
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    replaying = [sys.executable, "-m", "fencepost", "replay", "--json", f"--java-debugger={port}"]
+    attaching, pipe, has_stopped = ["jdb", "-attach", f"127.0.0.1:{port}"], subprocess.PIPE, False
+    with subprocess.Popen([*replaying, result["run_directory"]], stdout=pipe) as replay:
+        while not has_stopped and replay.poll() is None:  # jdb ends at once until the JVM listens
+            with subprocess.Popen(attaching, stdin=pipe, stdout=pipe, text=True) as jdb:
+                for line in jdb.stdout or ():
+                    if "No frames" in line:
+                        print("stop at example.Careless:24\nrun", file=jdb.stdin, flush=True)
+                    elif "Breakpoint hit" in line:
+                        has_stopped = True
+                        print("exit", file=jdb.stdin, flush=True)
+        assert (has_stopped, json.loads(replay.communicate()[0])["identical"]) == (True, True)
