@@ -1,10 +1,11 @@
 """Measures the Kafka Streams example: its CPU time with `--virtual-time` and `--skip-waits`, or a campaign's memory.
 
     python -m benchmarks.java_programs [--scenarios NAME...]
-    python -m benchmarks.java_programs --runs N [--protocol streams]
+    python -m benchmarks.java_programs --minutes N [--protocol streams] [--rate N]
 
 It needs Linux, JDK 25 and Maven. Each figure is that of a whole command, with its JVMs and its two runs without faults.
-The one with virtual time includes the start of its only JVM, so use several scenarios.
+The one with virtual time includes the starts of two JVMs, so use several scenarios. A campaign keeps its failures in
+./store.
 """
 
 import argparse
@@ -20,8 +21,8 @@ from pathlib import Path
 
 _EXAMPLE = Path(__file__).parents[1] / "examples" / "kafka_streams"
 _SCENARIOS = ("lost-ack", "leader-crash", "crash-before-commit", "crash-after-commit", "zombie")
-_EXEC = (sys.executable, "-m", "fencepost", "exec", "--jobs=1", "--no-shrink")
-_SAMPLE_S, _PARTS = 1, 4
+_EXEC = (sys.executable, "-m", "fencepost", "exec", "--jobs=1")
+_SAMPLE_S, _PARTS, _MOST_RUNS = 1, 4, 100
 
 
 def cpu_of_children_s() -> float:
@@ -54,10 +55,12 @@ def compare_clocks(folder: Path, scenarios: Sequence[str]) -> None:
         print(f"{clock:15} {cpu_of_children_s() - before_s:6.0f} CPU-seconds   {verdict}")
 
 
-def watch_memory(folder: Path, runs: int) -> None:
+def watch_memory(folder: Path, minutes: int) -> None:
     """Print a campaign's result, its CPU time, and its highest memory in each quarter of its time."""
     before_s, samples = cpu_of_children_s(), list[int]()
-    with subprocess.Popen([*_EXEC, "--virtual-time", f"--runs={runs}"], cwd=folder) as campaign:
+    limits = f"--runs={_MOST_RUNS}", f"--time-limit={minutes}m", "--no-shrink"
+    command = [*_EXEC, "--virtual-time", *limits, f"--store={Path('store').resolve()}"]
+    with subprocess.Popen(command, cwd=folder) as campaign:
         while campaign.poll() is None:
             with suppress(OSError):
                 samples.append(resident_mb(campaign.pid))
@@ -71,16 +74,18 @@ def main(arguments: Sequence[str] | None = None) -> None:
     """Build a copy of the example, and measure it."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--scenarios", nargs="+", default=_SCENARIOS)
-    parser.add_argument("--runs", type=int, help="measure the memory of so many seeds")
+    parser.add_argument("--minutes", type=int, help="measure the memory of a campaign of this length")
+    parser.add_argument("--rate", type=int, default=10, help="payments a second")
     parser.add_argument("--protocol", choices=("classic", "streams"), default="classic")
     options = parser.parse_args(arguments)
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(shutil.copytree(_EXAMPLE, Path(temporary, "example")))
         settings = folder / "fencepost.toml"
-        settings.write_text(settings.read_text().replace('"classic"', f'"{options.protocol}"'))
+        text = settings.read_text().replace('"classic"', f'"{options.protocol}"')
+        settings.write_text(text.replace("rate = 10", f"rate = {options.rate}"))
         subprocess.run(["mvn", "-B", "-q", "--strict-checksums", "package"], cwd=folder, check=True)
-        if options.runs:
-            watch_memory(folder, options.runs)
+        if options.minutes:
+            watch_memory(folder, options.minutes)
         else:
             compare_clocks(folder, options.scenarios)
 
