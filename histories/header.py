@@ -236,6 +236,8 @@ class Header(_TypedObject):
     asked_acks: Sequence[int] = ()
     #: The workload gives keys to some of its records.
     has_record_keys: bool = False
+    #: Those of `workload.JAVA_CALLS` that it uses.
+    java_calls: Sequence[str] = ()
     #: The number of operations that were added to hand-written ones, by purpose.
     service_operations: Mapping[str, int] = _NOTHING
     #: Every produce may fail.
@@ -334,8 +336,9 @@ class Header(_TypedObject):
 
     @property
     def has_simulated_store(self) -> bool:
-        """Whether simulated brokers have tiered storage."""
-        return self.target is None and self.properties.get(TIERED_BROKERS) == "true"
+        """Whether the brokers of the model or of whole Kafka have tiered storage."""
+        is_simulated = self.target is None or (self.virtual_time and self.offers("segment-stored"))
+        return is_simulated and self.properties.get(TIERED_BROKERS) == "true"
 
     @property
     def is_before_claims(self) -> bool:

@@ -19,6 +19,8 @@ _OF_CONSUMERS = frozenset(
     {"poll", "subscribe", "unsubscribe", "fetch-offsets", "final-offsets"}
     | {"share-poll", "share-acknowledge", "share-close"}
 )
+#: These fields choose methods that only Java's consumer has.
+JAVA_CALLS = ("by_pattern", "wakeup_us", "membership", "asynchronous")
 
 
 @dataclass_transform(frozen_default=True)
@@ -91,6 +93,7 @@ class Op(_GivenFields):
     linger_us: int = 0
     retries: bool = False
     tombstone: bool = False
+    skew_us: int = 0
     restart: str | None = None
 
     # Consumers and offsets.
@@ -104,6 +107,10 @@ class Op(_GivenFields):
     max_bytes: int | None = None
     busy_us: int | None = None
     keep: bool = False
+    by_pattern: bool = False
+    wakeup_us: int | None = None
+    membership: str | None = None
+    asynchronous: bool = False
     offsets: Sequence[tuple[str, int, int]] = ()
     offset: int | None = None
     generation: int | None = None
@@ -167,6 +174,11 @@ class Op(_GivenFields):
     def has_member_settings(self) -> bool:
         """Whether the operation's consumer has a protocol, an assignor or enable.auto.commit of its own."""
         return bool(self.protocol or self.assignor) or self.auto_commit is not None
+
+    @property
+    def java_calls(self) -> list[str]:
+        """Those of `JAVA_CALLS` that it uses."""
+        return [name for name in JAVA_CALLS if getattr(self, name) is not getattr(Op, name)]
 
     @property
     def has_record_keys(self) -> bool:

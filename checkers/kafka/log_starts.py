@@ -37,8 +37,8 @@ class LogStarts:
         ]
         self._faults = [fault for fault in state.timeline.all(ev.Injected) if fault.error is None]
         self._settings = list(self._all_settings())
-        #: How far faults can have moved a broker's clock.
-        self._shift_us = sum(
+        #: How far faults can have moved a broker's clock, and the workload a timestamp.
+        self._shift_us = state.clocks.largest_skew_us + sum(
             abs(fault.offset_us) + abs(fault.rate_ppm) * fault.duration_us // 1_000_000 for fault in self._faults
         )
 

@@ -95,7 +95,9 @@ class RemoteTier:
             return FOREVER_US
         change = self._state.timeline.last(NOW, ev.LeaderStart, ev.IsrChanged, node=leader.node, key=metadata.key)
         healthy_us = self._state.faults.healthy_since((broker, STORE_ID, *leader.isr))
-        return max(healthy_us, 0 if change is None else change.time_us) + self._header.timing["request_timeout_us"]
+        timing, properties = self._header.timing, self._header.properties
+        timeout_us = timing.get("request_timeout_us") or int(properties.get("request.timeout.ms", 30_000)) * 1_000
+        return max(healthy_us, 0 if change is None else change.time_us) + timeout_us
 
 
 def _was_readable(partition: PartitionLedger, entry: LogEntry) -> bool:

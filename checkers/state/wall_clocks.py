@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE
 from fencepost.histories.fault_traits import Trait, has_trait
 
 
@@ -27,6 +28,12 @@ class WallClocks:
         self._faults = timeline.select(
             (ev.Injected,), lambda fault: fault.error is None and has_trait(fault.f, Trait.MOVES_CLOCK)
         )
+        self._skewed = timeline.select((ev.Produce,), lambda write: write.type == INVOKE and bool(write.skew_us))
+
+    @property
+    def largest_skew_us(self) -> int:
+        """How far a workload has moved the timestamp of any record, in either direction."""
+        return max((abs(write.skew_us) for write in self._skewed()), default=0)
 
     def offsets(self, node: int, from_us: int, until_us: int) -> ClockOffsets:
         """Return the bounds of a node's offset in this interval."""
@@ -65,4 +72,8 @@ class WallClocks:
         return from_us - stamped.time_us + ahead_us - self._at(stamped).highest_us
 
     def _at(self, event: ev.Observation) -> ClockOffsets:
-        return self.offsets(event.node, event.time_us, event.time_us)
+        """Return the offset of the timestamp that a node took. That of a batch includes its producer's skew."""
+        lowest_us, highest_us = self.offsets(event.node, event.time_us, event.time_us)
+        records = set(event.records) if self._skewed() and isinstance(event, ev.LogAppend) else set()
+        skew_us = next((write.skew_us for write in self._skewed() if not records.isdisjoint(write.records)), 0)
+        return ClockOffsets(lowest_us + skew_us, highest_us + skew_us)

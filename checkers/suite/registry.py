@@ -109,6 +109,7 @@ from fencepost.checkers.kafka.specification.compacted_topics import CompactedTop
 from fencepost.checkers.kafka.specification.convergence import Convergence
 from fencepost.checkers.kafka.specification.failures import Failures
 from fencepost.checkers.kafka.specification.generations import KeptGenerations
+from fencepost.checkers.kafka.specification.java_calls import JavaCalls
 from fencepost.checkers.kafka.specification.listings import ListedGroups
 from fencepost.checkers.kafka.specification.logs import KeptLogs
 from fencepost.checkers.kafka.specification.members import KeptMembers
@@ -226,6 +227,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     KeptGenerations,
     KeptLogs,
     CompactedTopics,
+    JavaCalls,
     KeptMembers,
     ListedGroups,
     KeptMetadata,

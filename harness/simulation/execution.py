@@ -40,6 +40,7 @@ from fencepost.harness.spec.generators.generation import complete as complete
 from fencepost.harness.spec.generators.generation import fault_timing_of as fault_timing_of
 from fencepost.harness.spec.generators.own_workload import with_own_operations
 from fencepost.harness.spec.kafka_code_checks import with_usable_parts
+from fencepost.harness.spec.obstacles.model_obstacles import refuse_for_model
 from fencepost.harness.spec.operations.reading import workload_in_header
 from fencepost.harness.spec.plugins.plugin import running
 from fencepost.harness.spec.procedures.nemesis import RunNemesis
@@ -148,6 +149,7 @@ class Execution:
         named = named_kinds(spec.draw_from)  # by the user; the seed may add more
         # Normalise the spec, let the seed choose its settings, and make the quorum dynamic if the faults need that.
         spec = with_required_quorum(with_generated_cluster(in_stored_form(with_own_operations(spec), "the spec")))
+        refuse_for_model(spec)
         spec = with_usable_parts(spec)
         config = config_of(spec)
         self.phases = phases(spec.mode, spec.duration_us, config, spec.shape)

@@ -12,13 +12,14 @@ from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.events import MESSAGES, SENT
 from fencepost.nemesis.core.failpoints import POINTS
 from fencepost.nemesis.kinds import KINDS
+from fencepost.nemesis.kinds.store import STORE_KINDS
 
 #: The reason for a fault that the cluster's mode does not have.
 OF_OTHER_MODE = "the cluster runs in another mode"
 #: The operator of an upgrade restarts the nodes with which the cluster begins.
 NOT_IN_UPGRADES = kinds_with(Trait.CHANGES_VOTERS | Trait.CHANGES_BROKERS)
 #: Servers in real time do not get these.
-_WITH_KAFKA = ("hold-message", "reset-at-message", "add-partition", "move-controller", "expire-session")
+_WITH_KAFKA = ("hold-message", "reset-at-message", "add-partition", "move-controller", "expire-session", *STORE_KINDS)
 #: Each needs a new log directory, whose format depends on the stage of its node.
 _NOT_IN_MIGRATION = ("add-broker", "wiped-disk", "log-directory-failure")
 

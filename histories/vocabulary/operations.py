@@ -59,7 +59,7 @@ class Produce(KeyedOperation, f="produce", key="partition"):
 
     `retries` is true if the producer retries without idempotence. `sender` numbers the producers of a client whose
     writes overlap. `ok` adds `base_offset` and `leader_epoch`. If the records went in several batches, it also adds
-    `offsets` and `leader_epochs`, with one item for each record.
+    `offsets` and `leader_epochs`, with one item for each record. `skew_us` was added to the records' timestamps.
     """
 
     records: Sequence[str]
@@ -67,6 +67,7 @@ class Produce(KeyedOperation, f="produce", key="partition"):
     idempotent: bool = False
     retries: bool = False
     sender: int = 0
+    skew_us: int = 0
     unanswered: int = 0
     base_offset: int | None = None
     offsets: Sequence[int] | None = None
@@ -88,6 +89,7 @@ class Poll(Read, f="poll"):
     where the poll has moved on without a record, such as over markers. Only real clients set `instance`.
     A simulated consumer may wait for its `unlisted` topics, which no broker has told it of. One without a rebalance
     listener names its partitions only if it got no record, in `assigned`; another member may have them by then.
+    `is_woken` says that `wakeup` has ended the poll of Java's consumer.
     """
 
     group: str | None = None
@@ -100,6 +102,7 @@ class Poll(Read, f="poll"):
     unreached: Sequence[str] = ()
     advanced: Mapping[str, int] = EMPTY
     busy_us: int = 0
+    is_woken: bool = False
 
 
 class OffsetWrite(KeyedOperation, key="group"):
@@ -122,6 +125,7 @@ class CommitOffsets(OffsetWrite, f="commit-offsets"):
     member: str | None = None
     generation: int | None = None
     auto: str | None = None
+    asynchronous: bool = False
     refused: Mapping[str, str] = EMPTY
     zxids: Mapping[str, int] | None = None
 
@@ -167,7 +171,9 @@ class Subscribe(KeyedOperation, f="subscribe", key="group"):
 
 
 class Unsubscribe(KeyedOperation, f="unsubscribe", key="group"):
-    """Leaves the group."""
+    """Leaves the group. With `membership`, Java's consumer is closed with that option."""
+
+    membership: Literal["leave", "remain"] | None = None
 
 
 class DeleteOffsets(OffsetWrite, f="delete-offsets"):

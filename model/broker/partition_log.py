@@ -22,6 +22,7 @@ class PartitionLog(PartitionProducers):
         base_sequence: int = -1,
         is_transactional: bool = False,
         payload: Payload | None = None,
+        skew_us: int = 0,
     ) -> RecordBatch:
         """Return the batch as this leader would append it now: at the log end, in its epoch, with its clock's time."""
         base_offset, epoch = self.log.end_offset, self.leader_epoch
@@ -30,7 +31,7 @@ class PartitionLog(PartitionProducers):
             offset, key = base_offset + index, None if keys is None else keys[index]
             records.append(Record(offset, epoch, key, value, producer_id, producer_epoch, is_transactional))
         if payload is None:
-            count, size_bytes, timestamp_us = len(values), len(values) * BYTES_PER_RECORD, self._node.wall_us
+            count, size_bytes, timestamp_us = len(values), len(values) * BYTES_PER_RECORD, self._node.wall_us + skew_us
         else:
             count, size_bytes, timestamp_us = payload.record_count, len(payload.data), payload.max_timestamp_us
         marker = values[0] if values and isinstance(values[0], Marker) else None

@@ -75,6 +75,7 @@ class ProduceRequests:
             request.base_sequence,
             request.transactional_id is not None,
             request.payload,
+            request.skew_us,
         )
         original = partition.duplicate_of(batch)
         if original is None:

@@ -85,6 +85,8 @@ class Producer:
             value["retries"] = True
         if self._number:
             value["sender"] = self._number
+        if data.skew_us:
+            value["skew_us"] = data.skew_us
         timeout_us = client.producer_config.delivery_timeout_us
         client.invoke(operation, f"{data.topic}-{data.partition}", value, timeout_us)
         self._batches = ProducerBatches(records, number, self._next_sequence(operation))
@@ -167,6 +169,7 @@ class Producer:
             data.acks,
             client.producer_config.request_timeout_us,
             client.principal,
+            skew_us=data.skew_us,
         )
         if data.idempotent:
             request.producer_id, request.producer_epoch = self._producer_id, self._producer_epoch

@@ -25,6 +25,7 @@ class ProduceRequest:
     transaction_version: 2 if the leader adds the partition to the transaction (from version 12 of the request), else 1.
     payload: a real client's batch. `values` is then empty, unless compaction needs the keys and the tombstones (None).
     lacks_replicas: not in Kafka. A fault makes the ISR too small at the moment of this append.
+    skew_us: how far a simulated producer's timestamps are ahead of the leader's clock.
     """
 
     topic: str
@@ -41,6 +42,7 @@ class ProduceRequest:
     transaction_version: int = 1
     payload: Payload | None = None
     lacks_replicas: bool = False
+    skew_us: int = 0
 
 
 @dataclass(slots=True)

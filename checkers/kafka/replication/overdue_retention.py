@@ -84,6 +84,7 @@ class OverdueRetention(RecoveryChecker):
         segment_us = settings.numbers(leader, name, SEGMENT_TIME, first.index)[-1]
         # Each former leader has stamped its records with its own clock.
         error_us = self.state.clocks.error_us((start.node for start in partition.starts), 0, recovered.time_us)
+        error_us += self.state.clocks.largest_skew_us
         expiry_us = first.time_us + retentions_us[-1] + segment_us
         wait_us = self._due_us(leader, recovered) - recovered.time_us + 1
         if recovered.time_us <= expiry_us or self.is_recent(EXPIRED_DELETED, partition.key, recovered, wait_us):

@@ -7,7 +7,8 @@ acknowledged. Or the earliest offset is 3, although no client has deleted a reco
 may be as old as the beginning of a transaction that may still be open.
 
 *LatestOffsetCommitted.* A search by time passes no acknowledged record that was sent after that time, unless the record
-may have been deleted. Nor does it return a record that was acknowledged before that time.
+may have been deleted. Nor does it return a record that was acknowledged before that time. A producer's
+`skew` moves these times.
 
 *LatestOffsetCommitted.* A topic that is created again is checked from when its creation has reached every broker.
 """
@@ -46,6 +47,12 @@ class _Append(NamedTuple):
     offsets: Sequence[int]
     last: int
     write: ClientCall[ev.KeyedOperation]
+
+    @property
+    def stamped(self) -> Span:
+        """The bounds of its records' timestamps, by correct clocks."""
+        skew_us = self.write.asked.skew_us if isinstance(self.write.asked, ev.Produce) else 0
+        return Span(self.write.asked.time_us + skew_us, self.write.answer.time_us + skew_us)
 
 
 class KeptLogs(ObjectChecker):
@@ -114,10 +121,10 @@ class KeptLogs(ObjectChecker):
             f"{'none' if found < 0 else f'offset {found}'}"
         )
         self.compared(LISTED)
-        writes = [write for offsets, _, write in self._appends[log] if found in offsets]
+        appends = [append for append in self._appends[log] if found in append.offsets]
         # Kafka's timestamps are whole milliseconds.
-        if writes and all(write.answer.time_us + error_us + 1_000 < asked.time_us - ago_us for write in writes):
-            acknowledged, cause = writes[-1].answer, loss_at(self.state, log.key, found)
+        if appends and all(one.stamped.until_us + error_us + 1_000 < asked.time_us - ago_us for one in appends):
+            acknowledged, cause = appends[-1].write.answer, loss_at(self.state, log.key, found)
             message = (
                 f"At {seconds(call.answer.time_us)} {searched}, although that record had been acknowledged at "
                 f"{seconds(acknowledged.time_us)}"
@@ -128,23 +135,25 @@ class KeptLogs(ObjectChecker):
     def _take_newest(self, log: Log, call: ClientCall[ev.ListOffsets]) -> None:
         """No record can be newer than the one with the highest timestamp."""
         found, error_us = call.answer.offset, self.state.disturbances.clock_error_us + 1_000
-        if acknowledged_us := [write.answer.time_us for offsets, _, write in self._appends[log] if found in offsets]:
+        if stamps_us := [append.stamped.until_us for append in self._appends[log] if found in append.offsets]:
             self.compared(LISTED)
             searched = f"a search for the newest record of {log.key} returned offset {found}"
-            self._take_passed(log, call, max(acknowledged_us) + error_us, searched, is_below=False)
+            self._take_passed(log, call, max(stamps_us) + error_us, searched, is_below=False)
 
     def _take_passed(
         self, log: Log, call: ClientCall[ev.ListOffsets], since_us: int, searched: str, is_below: bool
     ) -> None:
-        """Add a read for the last record that a search has missed, of those that were sent after `since_us`.
+        """Add a read for the last record that a search has missed, of those with a timestamp after `since_us`.
 
         is_below: only records below the result count.
         """
         asked, found = call.asked, call.answer.offset
         passed = [
-            (last, write.asked.time_us)
-            for _, last, write in self._appends[log]
-            if write.asked.time_us > since_us and write.answer < asked and not (is_below and 0 <= found <= last)
+            (append.last, append.write.asked.time_us)
+            for append in self._appends[log]
+            if append.stamped.from_us > since_us
+            and append.write.answer < asked
+            and not (is_below and 0 <= found <= append.last)
         ]
         if passed:
             offset, sent_us = max(passed)
@@ -193,6 +202,7 @@ class KeptLogs(ObjectChecker):
         calls = self.state.calls
         settings = settings_of(self.header, calls, topic)
         oldest_us = calls.of(ev.ListOffsets)[-1].answer.time_us + self.state.disturbances.clock_error_us
+        oldest_us += self.state.clocks.largest_skew_us
         for name, value in ((name.removeprefix("log."), value) for name, value in settings):
             is_limit = value.replace(".", "", 1).isdecimal()
             if (name == "cleanup.policy" and "compact" in value) or (is_limit and name == "retention.bytes"):

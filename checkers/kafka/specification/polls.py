@@ -132,7 +132,7 @@ class Polls:
     def _take_polls(self, call: ClientCall[ev.Poll | ev.Txn], group: str) -> None:
         answer = call.answer
         polled = {key: records for poll in polls_of(answer) for key, records in poll.items() if records}
-        if isinstance(answer, ev.Poll) and isinstance(call.asked, ev.Poll) and call.is_ok:
+        if isinstance(answer, ev.Poll) and isinstance(call.asked, ev.Poll) and call.is_ok and not answer.is_woken:
             self._note_idle(
                 ClientCall(call.asked, answer, call.client), group, answer.consumer or str(call.client), bool(polled)
             )

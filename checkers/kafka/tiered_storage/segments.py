@@ -4,7 +4,8 @@
 starts at 8 (KAFKA-16890).
 
 *CommittedOffsetInSomeTier.* The highest log start offset of any replica counts, because a new leader may not know it
-yet. If `__remote_log_metadata` has a loss by design, so do the segments whose records it took.
+yet. If `__remote_log_metadata` has a loss by design, so do the segments whose records it took. Whole Kafka
+shows a new log start offset only later, so there a partition is checked whenever a client asks for that offset.
 
 *TiersAgree.* LsoIsRight checks the aborted transactions of the same responses.
 
@@ -20,11 +21,12 @@ closed its log in a clean shutdown, or has had the time for a checkpoint.
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
+from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import GUARANTEE, INTACT_RECORDS, KRAFT, MECHANISM, Layer, Rule, RuleKind
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
-from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.policy.causes import NO_CAUSE, NOT_OBSERVED, Cause
 from fencepost.checkers.state import exemptions
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.remote_tier import RemoteTier
@@ -75,6 +77,7 @@ class RemoteSegments(BaseChecker):
     name = "remote-segments"
     claim = ClaimKind.REPLICATED_LOGS
     rules = (IN_SOME_TIER, AGREE, START_SURVIVES, ONLY_STABLE, COPIED_FIRST, REBUILT)
+    tapped_rules = partial_rules = (IN_SOME_TIER,)
     due = MappingProxyType(
         {
             IN_SOME_TIER: ev.SegmentDeleted,
@@ -94,6 +97,13 @@ class RemoteSegments(BaseChecker):
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
         return header.has_simulated_store
+
+    def finish(self) -> Result:
+        if self.header.is_tapped and not self.state.timeline.all(ev.LocalLogStart):
+            self.gap(
+                "no segment moved to the remote store; raise --duration, or lower segment.ms and local.retention.ms"
+            )
+        return super().finish()
 
     def _replica(self, event: ev.ReplicaEvent) -> tuple[PartitionLedger, ReplicaLog]:
         partition = self.state.ledger.of(event)
@@ -144,6 +154,9 @@ class RemoteSegments(BaseChecker):
     @handles()
     def _on_remote_deletion(self, event: ev.SegmentDeleted) -> None:
         self.compared(IN_SOME_TIER)
+        if self.header.is_tapped:
+            self.withdraw(IN_SOME_TIER, NOT_OBSERVED)
+            return
         partition = self.state.ledger.of(event)
         copy = partition.copies[event.segment]
         start = _highest_start(partition, event)
@@ -155,7 +168,7 @@ class RemoteSegments(BaseChecker):
 
     @handles()
     def _on_log_start(self, event: ev.LogStart) -> None:
-        if event.why != "remote":
+        if self.header.is_tapped or event.why != "remote":
             return
         self.compared(IN_SOME_TIER)
         partition, log = self._replica(event)

@@ -27,6 +27,7 @@ from fencepost.harness.java.class_paths import jar_of
 from fencepost.harness.spec.abilities import unsupported_in
 from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.header import CONTROLLER_READER_HOST, OBSERVER_HOST, OPERATORS_PROCESS
+from fencepost.histories.tiered_storage import STORE_ID
 from fencepost.histories.vocabulary import ServerFault, UnregisterBroker
 from fencepost.histories.workload import Op
 
@@ -59,7 +60,10 @@ class VirtualCluster(MemberCluster):
                 identity_of=self._voter,
                 wall_us=self.clock.wall_us,
                 has_old_group_coordinator=lambda node: setup.has_old_group_coordinator(self.release_of(node)),
+                has_store=setup.has_store,
             )
+            if self.evidence.store is not None:
+                self.stores, self.listeners[STORE_ID] = (STORE_ID,), self.evidence.store.take
             self.listeners[TAP_HOST] = self.evidence.take_message
             self.evidence.watch(jvm)
         self.points = Points(self, self.observer.zookeeper_states)
@@ -204,6 +208,8 @@ class VirtualCluster(MemberCluster):
 
     def read_final_state(self) -> None:
         super().read_final_state()
+        if self.evidence is not None and self.evidence.store is not None:
+            self.evidence.store.note_unmet_faults()
         for node in dict.fromkeys((*self.controllers, *self.brokers, *self.zookeepers)):
             faults = list(server_faults(self.clock.jvm.log_of(node)))
             if len(faults) > _MOST_FAULTS:
@@ -251,6 +257,9 @@ class VirtualCluster(MemberCluster):
 
     def reset_socket(self, socket: SentMessage) -> bool:
         return self.points.reset(socket)
+
+    def lose_store_answers(self, broker: int, faults: int) -> None:
+        self.lose(STORE_ID, broker, 1_000 * faults)
 
     def expire_session(self, node_id: int) -> bool:
         """Begin to end a broker's session. The fault counts as injected only once a server has confirmed the end."""

@@ -221,6 +221,8 @@ def _header_of_clients(setup: VirtualSetup) -> Header:
     header.keeps_producers = written.keeps_producers
     if written.has_record_keys:
         header.has_record_keys = True
+    if calls := sorted({name for operation in operations for name in operation.java_calls}):
+        header.java_calls = calls
     header.largest_record_bytes = max((size for operation in operations for size in operation.sizes or ()), default=0)
     return header
 

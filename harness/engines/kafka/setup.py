@@ -7,6 +7,7 @@ from functools import cached_property
 from fencepost.checkers.state.time_limits import TimeLimits
 from fencepost.harness.engines.kafka.model_settings import TIME_UNITS, feature_levels, server_settings
 from fencepost.harness.engines.kafka.share_groups import PERSISTER_US, share_settings
+from fencepost.harness.engines.kafka.tiered_storage import store_settings
 from fencepost.harness.engines.servers.connection.consumer_settings import FETCH_BYTES, SUPPORTED
 from fencepost.harness.engines.servers.kafka_servers import known
 from fencepost.harness.engines.servers.node_settings import FEW_THREADS, NEEDED, given_settings, replaced_in
@@ -67,6 +68,9 @@ class VirtualSetup:
         """Return the settings of one server, or those that all share. They lack its id, addresses and folders."""
         spec, given = self.spec, given_settings(self.spec, node)
         usual = NEEDED if has_own_files(spec) else FEW_THREADS | NEEDED
+        if self.has_store:
+            timeout = {"request.timeout.ms": str(self.config.kafka.request_timeout_us // 1_000)}
+            usual = usual | store_settings(self.config, self._connects | timeout)
         if spec.profile == AS_CONFIGURED:
             return usual | given
         of_model = known(spec.properties, OF_STORAGE) | known(given, server_fields())
@@ -87,6 +91,11 @@ class VirtualSetup:
     def _connects(self) -> dict[str, str]:
         """The timeouts for setting up a connection, if the profile shortens the others."""
         return SHORT_CONNECTS if self.spec.profile in ("campaign", SHORTENED) else {}
+
+    @property
+    def has_store(self) -> bool:
+        """Whether the brokers have tiered storage."""
+        return self.config.kafka.remote_storage_enable
 
     @cached_property
     def _has_share_groups(self) -> bool:

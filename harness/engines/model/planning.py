@@ -4,12 +4,12 @@ from dataclasses import replace
 
 from fencepost.harness.engines.request import Plan, Request, failure_in
 from fencepost.harness.java.kafka_code.choice import NoBridgeError, is_version, other_build
-from fencepost.harness.spec.abilities import OF_MODEL
 from fencepost.harness.spec.as_released import as_released, exact_release, repaired
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.generators.final_reads import with_final_reads
 from fencepost.harness.spec.generators.queues import in_queues
 from fencepost.harness.spec.kafka_code_checks import with_usable_parts
+from fencepost.harness.spec.obstacles.model_obstacles import refuse_for_model
 from fencepost.harness.spec.obstacles.virtual_obstacles import some_of
 from fencepost.harness.spec.operations.kinds import OF_JAVA
 from fencepost.harness.spec.run_spec import RunSpec
@@ -18,7 +18,6 @@ from fencepost.harness.spec.timing import phases
 from fencepost.histories.errors import InputError
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.releases import named_release
-from fencepost.nemesis.generators.selection import named_kinds
 
 _OF_JAVA = tuple(field.name for field in OF_JAVA)
 _LACKED = ("the records' sizes and compression", "the operations after the faults")
@@ -40,14 +39,8 @@ def plan(request: Request) -> Plan:
             raise (error if request.code.name is None else NoBridgeError(str(error))) from None
     spec, notes = _with_code(request)
     checked = request.checked(_with_flaws(spec, request))
-    _refuse_lacked_kinds(checked.spec)
+    refuse_for_model(checked.spec)
     return Plan(checked.spec, [*filter(None, [request.approximation]), *notes, *checked.notes])
-
-
-def _refuse_lacked_kinds(spec: RunSpec) -> None:
-    kinds = named_kinds(spec.draw_from) if spec.faults is None else [fault.kind for fault in spec.schedule]
-    if lacked := [kind for kind in kinds if kind in OF_MODEL.lacked_kinds]:
-        raise InputError(f"the model cannot follow the fault {lacked[0]}; take that out, or add --real-kafka")
 
 
 def _with_code(request: Request) -> Plan:

@@ -28,6 +28,7 @@ from fencepost.harness.spec.contents import uses_tiered_topics
 from fencepost.harness.spec.generators.clients import membership
 from fencepost.harness.spec.generators.framing import framed_from
 from fencepost.harness.spec.given_settings import with_producer_fields, with_topic_settings
+from fencepost.harness.spec.obstacles.model_obstacles import refuse_java_calls
 from fencepost.harness.spec.operations.reading import read_written
 from fencepost.harness.spec.renumbered_nodes import RunIds
 from fencepost.harness.spec.run_spec import RunSpec
@@ -156,6 +157,7 @@ class ClusterSteps:
         If that would differ from a run that had the operation from the start, discard the simulation instead. It is
         rebuilt from all steps when the test next looks at the cluster.
         """
+        refuse_java_calls([operation])
         client = execution.cluster.clients[operation.client]
         needs_store = not execution.cluster.stores and uses_tiered_topics(self._base.with_operations([operation]))
         # With late timers, the start of an operation depends on when the client began to wait for it.

@@ -256,7 +256,8 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
         sharing = ShareOperations(stream("share"), spec.shape.clients, replicas, config.kafka, times, is_real)
         workload = sharing.added_to(workload)
     if uses_tiered_topics(spec):
-        tiering = TieredOperations(stream("tiered"), spec.shape, _replication_factor(spec, config), times)
+        replicas, is_real = _replication_factor(spec, config), spec.abilities.has_real_servers
+        tiering = TieredOperations(stream("tiered"), spec.shape, replicas, times, is_real)
         workload = tiering.added_to(workload)
     written = [] if has_random_faults or spec.procedure else [fault for fault in spec.schedule if fault.is_required]
     if written:

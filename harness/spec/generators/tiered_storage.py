@@ -26,9 +26,13 @@ _LOCAL_MS = 2000
 
 
 class TieredOperations:
-    """Generates the settings and the operations of the tiered topics."""
+    """Generates the settings and the operations of the tiered topics.
 
-    def __init__(self, rng: Stream, shape: Shape, replication_factor: int, times: Phases) -> None:
+    is_real: they are for real servers, whose segments have at least 1 MiB, and so end only by time.
+    """
+
+    def __init__(self, rng: Stream, shape: Shape, replication_factor: int, times: Phases, is_real: bool) -> None:
+        self._is_real = is_real
         self._rng = rng
         self._shape = shape
         self._replication_factor = replication_factor
@@ -69,6 +73,8 @@ class TieredOperations:
             settings |= dict.fromkeys(("local.retention.ms", "local.retention.bytes"), str(AS_WHOLE_LOG))
         else:
             names.append(rng.choice(("local.retention.ms", "local.retention.ms", "local.retention.bytes")))
+        if self._is_real:
+            settings.setdefault("segment.ms", str(rng.between(200, 1000)))
         return settings | {name: self._limit(name) for name in names}
 
     def _limit(self, name: str) -> str:

@@ -7,6 +7,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from fencepost.harness.java.class_paths import is_before
 from fencepost.harness.java.upgrade_paths import why_unsupported
 from fencepost.harness.spec.abilities import NOT_IN_UPGRADES, unsupported_in
 from fencepost.harness.spec.configuration import SHORTCUTS, config_of
@@ -14,12 +15,11 @@ from fencepost.harness.spec.contents import uses_share_groups, uses_tiered_topic
 from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.operations.kinds import OF_JAVA
 from fencepost.harness.spec.plugins.plugin import change_names
-from fencepost.harness.spec.run_spec import TIERED, TRANSACTIONS, RunSpec
+from fencepost.harness.spec.run_spec import TRANSACTIONS, RunSpec
 from fencepost.harness.spec.virtual_points import has_counterpart, is_of_load
 from fencepost.harness.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, WholeKafka
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
-from fencepost.histories.tiered_storage import TIERED_TOPIC
 from fencepost.histories.transaction_steps import LoseGroup, Send
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.known import (
@@ -70,17 +70,18 @@ _MOST = {"num.partitions": 10_000, ".threads": 1_000, ".fetchers": 1_000, ".thre
 _LEAST = re.compile(r"\[(\d+),\.\.\.")
 #: More names would make a refusal hard to read. All operations are kept in memory, so a mistyped rate could fill it.
 _MOST_NAMED, _MOST_OPERATIONS = 4, 1_000_000
+_FIRST_WITH_CLOSE_OPTIONS = "4.1"
 _VOTER = ("key", "directory", "describe_first")
 #: The operations of Java's clients, with the fields that they obey beside `_OF_ALL_OPERATIONS`.
 _FIELDS = {
     "produce": (
         *("topic", "partition", "count", "acks", "idempotent", "retries", "batches", "linger_us", "restart"),
-        *("key", "tombstone"),
+        *("key", "tombstone", "skew_us"),
     ),
-    "poll": (*_MEMBER, "restart", "busy_us"),
-    "subscribe": (*_MEMBER, "restart"),
-    "unsubscribe": (*_MEMBER, "keep"),
-    "commit-offsets": (*_MEMBER, "offsets"),
+    "poll": (*_MEMBER, "restart", "busy_us", "by_pattern", "wakeup_us"),
+    "subscribe": (*_MEMBER, "restart", "by_pattern"),
+    "unsubscribe": (*_MEMBER, "keep", "membership"),
+    "commit-offsets": (*_MEMBER, "offsets", "asynchronous"),
     "fetch-offsets": ("group", "partitions", "require_stable"),
     "final-offsets": ("group", "partitions", "require_stable"),
     "describe-group": ("group", "protocol"),
@@ -130,15 +131,13 @@ class CannotFollowError(InputError):
 
 def virtual_obstacles(spec: RunSpec) -> list[str]:
     """Return the name of each part of a spec that a run in virtual time cannot follow."""
-    is_generating = spec.workload is None and spec.workload_kind == TIERED
     kinds = named_kinds(spec.draw_from) if spec.faults is None else []
     operations = () if spec.whole_kafka and spec.whole_kafka.has_generated_load else spec.operations
     found = [
         *(["a procedure"] if spec.procedure is not None else []),
         *(f"the change {name} of a plugin" for name in change_names(spec.plugins)),
-        *([f"--workload {spec.workload_kind}"] if is_generating else []),
-        *(["tiered topics"] if spec.workload is not None and uses_tiered_topics(spec) else []),
         *([f"share groups before Kafka {FIRST_WITH_SHARE_GROUPS}"] if _lacks_share_groups(spec) else []),
+        *([f"the field membership before Kafka {_FIRST_WITH_CLOSE_OPTIONS}"] if _lacks_close_options(spec) else []),
         *(["consumers before Kafka 0.9"] if spec.consumer_config else []),
         *([f"--faults {CATASTROPHIC}"] if spec.faults is None and CATASTROPHIC in spec.draw_from.split(",") else []),
         *(f"the fault {kind}" for kind in kinds if kind in unsupported_in(spec.mode)),
@@ -152,6 +151,11 @@ def virtual_obstacles(spec: RunSpec) -> list[str]:
 
 def _lacks_share_groups(spec: RunSpec) -> bool:
     return spec.whole_kafka is not None and not spec.whole_kafka.has_share_groups and uses_share_groups(spec)
+
+
+def _lacks_close_options(spec: RunSpec) -> bool:
+    is_old = spec.whole_kafka is not None and is_before(spec.whole_kafka.release, _FIRST_WITH_CLOSE_OPTIONS)
+    return is_old and any(operation.membership for operation in spec.operations)
 
 
 def refuse_obstacles(spec: RunSpec, where: str) -> None:
@@ -189,6 +193,7 @@ def _check_upgrade(spec: RunSpec, kafka: WholeKafka) -> None:
     unfit = [f"the fault {kind}" for kind in kinds if kind in NOT_IN_UPGRADES]
     unfit += ["a fault that remains"] if any(fault.remains for fault in spec.schedule) else []
     unfit += ["--kafka-code"] if spec.kafka_code is not None else []
+    unfit += ["tiered topics"] if uses_tiered_topics(spec) else []
     unfit += ["--mode migration"] if spec.mode == "migration" else []
     if unfit:
         raise InputError(f"--upgrade-to: cannot be used with {unfit[0]} in virtual time; leave one of them out")
@@ -241,14 +246,8 @@ def without_obstacles(spec: RunSpec) -> RunSpec:
     """Return the spec without the faults, operations and settings that a run in virtual time cannot follow."""
     spec = without_settings(spec, [*settings_of_model(spec), *_out_of_range(spec)])
     if spec.workload is not None:
-        operations = possible_operations(one for one in spec.operations if one.name != TIERED_TOPIC)
-        spec = spec.with_operations([_without_tiering(operation) for operation in operations])
+        spec = spec.with_operations(possible_operations(spec.operations))
     return spec if spec.faults is None else spec.with_schedule(possible_faults(spec.schedule, spec.mode))
-
-
-def _without_tiering(operation: Op) -> Op:
-    kept = {name: text for name, text in operation.configs.items() if not name.startswith(("remote.", "local."))}
-    return operation | Op(configs=kept) if operation.configs else operation
 
 
 def without_settings(spec: RunSpec, unfit: Collection[str]) -> RunSpec:

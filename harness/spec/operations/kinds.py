@@ -136,7 +136,8 @@ _AUTO_COMMIT = OperationField("auto_commit", FLAG, "`enable.auto.commit`.")
 _BY_REGEX = OperationField(
     "by_regex", FLAG, "If it subscribes, a KIP-848 member sends `topics` as a regular expression."
 )
-_CONSUMER = (*_MEMBER, _AUTO_COMMIT, _BY_REGEX, _SECOND)
+_BY_PATTERN = OperationField("by_pattern", FLAG, "Whole Kafka only: the consumer matches `topics` as a `Pattern`.")
+_CONSUMER = (*_MEMBER, _AUTO_COMMIT, _BY_REGEX, _BY_PATTERN, _SECOND)
 #: Tests pass the same consumer settings to all of a consumer's operations, so those that need none ignore them.
 #: The slice leaves out `restart`, which is an action and not a setting.
 _OF_CONSUMER = (_TOPICS, *_MEMBER[:3], _AUTO_COMMIT, _BY_REGEX, _ISOLATION)
@@ -201,6 +202,16 @@ def _produce_conflict(operation: Mapping[str, Any]) -> str | None:
     return None
 
 
+def _subscription_conflict(operation: Mapping[str, Any]) -> str | None:
+    return "give either by_regex or by_pattern" if operation.get("by_regex") and operation.get("by_pattern") else None
+
+
+def _commit_conflict(operation: Mapping[str, Any]) -> str | None:
+    if operation.get("asynchronous") and "offsets" in operation:
+        return "an asynchronous commit sends the consumer's position; remove offsets"
+    return "generation needs offsets" if "generation" in operation and "offsets" not in operation else None
+
+
 def _transaction_conflict(operation: Mapping[str, Any]) -> str | None:
     # A step is a list: its name, and then its arguments. With `output`, the transaction polls without such a step.
     steps = operation.get("steps", ())
@@ -232,6 +243,7 @@ KINDS: dict[str, OperationKind] = {
             OperationField("restart", any_case("close", "bump"), "First get a new producer id, or a new epoch."),
             OperationField("key", values.RECORD_KEY, "The key of all its records. By default each has its own."),
             OperationField("tombstone", FLAG, "Their value is null, which deletes `key` in a compacted topic."),
+            OperationField("skew_us", values.SKEW, "Add this to their timestamps, as a wrong clock does."),
             ASKED,
         ),
         conflict=_produce_conflict,
@@ -244,12 +256,26 @@ KINDS: dict[str, OperationKind] = {
             _ISOLATION,
             OperationField("max_bytes", plain_int(1, 2**31 - 1), "`max.partition.fetch.bytes`; 1 MiB by default."),
             OperationField("busy_us", time_from(0), "The client does nothing for this long afterwards."),
+            OperationField("wakeup_us", time_from(0), "Whole Kafka only: call `wakeup` this long into the poll."),
             ASKED,
         ),
+        conflict=_subscription_conflict,
     ),
-    "subscribe": OperationKind("Join a group, or change the topics.", (_GROUP, _TOPICS), _CONSUMER, (_ISOLATION,)),
+    "subscribe": OperationKind(
+        "Join a group, or change the topics.", (_GROUP, _TOPICS), _CONSUMER, (_ISOLATION,), _subscription_conflict
+    ),
     "unsubscribe": OperationKind(
-        "Leave the group.", (_GROUP,), (OperationField("keep", FLAG, "Keep the consumer open."), _SECOND), _OF_CONSUMER
+        "Leave the group.",
+        (_GROUP,),
+        (
+            OperationField("keep", FLAG, "Keep the consumer open."),
+            OperationField(
+                "membership", any_case("leave", "remain"), "Whole Kafka only, from 4.1: close with this `CloseOptions`."
+            ),
+            _SECOND,
+        ),
+        _OF_CONSUMER,
+        lambda one: "give either keep or membership" if one.get("keep") and "membership" in one else None,
     ),
     "commit-offsets": OperationKind(
         "Commit the consumer's position. It is skipped if there is nothing to commit.",
@@ -266,10 +292,11 @@ KINDS: dict[str, OperationKind] = {
                 time_from(0),
                 "The offsets expire after this time. A static or KIP-848 member cannot send it.",
             ),
+            OperationField("asynchronous", FLAG, "Whole Kafka only: use `commitAsync`, and poll until its callback."),
             _SECOND,
         ),
         _OF_CONSUMER,
-        lambda one: "generation needs offsets" if "generation" in one and "offsets" not in one else None,
+        _commit_conflict,
     ),
     "fetch-offsets": OperationKind("Read a group's committed offsets.", (_GROUP, _PARTITIONS), (_STABLE,)),
     "final-offsets": OperationKind("Read them after the heal.", (_GROUP, _PARTITIONS), (_STABLE,)),

@@ -16,6 +16,7 @@ from fencepost.nemesis.core.targets import is_partition, is_topic
 _MAX_ID, _MAX_OFFSET, _MAX_TEXT = 2**31 - 1, 2**63 - 1, 2**15 - 1
 MAX_ITEMS, MAX_STEPS = 10_000, 1000
 _YEAR_US = 365 * 24 * 3_600_000_000
+_MOST_SKEW_US = 1_800_000_000
 
 
 def plain_int(low: int, high: int) -> ValueType[Any]:
@@ -77,6 +78,8 @@ TOPIC = text("the name of a topic (letters, digits, '.', '_' and '-')", is_topic
 RECORD_KEY = text(
     "a text of at most 200 letters, digits, '.', '_' and '-', and no record id such as p0-1", is_record_key
 )
+#: From Kafka 4.0, a broker refuses a timestamp that is more than an hour ahead (message.timestamp.after.max.ms).
+SKEW = plain_int(-_MOST_SKEW_US, _MOST_SKEW_US).described_as("a time from -30 to 30 minutes")
 TOPIC_LIST = list_of(TOPIC, 'a list of topics, such as ["orders"]')
 PARTITION_NAME = text("a topic and a partition, such as orders-0", is_partition)
 BROKER_LIST = list_of(INDEX, "a list of broker ids, such as [2, 1]", 0)

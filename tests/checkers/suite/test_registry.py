@@ -55,7 +55,7 @@ def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
     header["timing"] = {**header["timing"], "log_retention_us": 1, "log_roll_us": 1}
     header["scheduled_operations"] = 1
     header["properties"] = {**header["properties"], "remote.log.storage.system.enable": "true"}
-    header["workload"], header["has_record_keys"] = "tiered", True
+    header["workload"], header["has_record_keys"], header["java_calls"] = "tiered", True, ["membership"]
     suites = [
         CheckerSet({**header, "transactions": True, "reports_rebalances": True, **target})
         for target in ({}, {"target": "kafka"}, {"application": {"allow": []}}, {"application": {}, "client": {}})

@@ -27,6 +27,7 @@ from fencepost.harness.engines.kafka.evidence.messages import (
 )
 from fencepost.harness.engines.kafka.evidence.migration import MigrationEvidence
 from fencepost.harness.engines.kafka.evidence.quorum import Quorum, Voter
+from fencepost.harness.engines.kafka.evidence.remote_store import OF_STORE, RemoteStore
 from fencepost.harness.engines.kafka.evidence.replica_logs import Coordinator
 from fencepost.harness.engines.kafka.evidence.replica_roles import ReplicaRoles
 from fencepost.harness.engines.kafka.evidence.served_metadata import MetadataResponses
@@ -74,7 +75,7 @@ class EvidenceCollector:
     """Records what the messages and files of one run show.
 
     voters, zookeepers: the servers with which the cluster begins. Only a migration has both kinds.
-    migration: None in other runs.
+    migration, store: None in a run without a migration, or without tiered storage.
     identity_of: returns a controller's present id, directory id and address.
     wall_us: returns the time of a correct wall clock.
     """
@@ -89,6 +90,7 @@ class EvidenceCollector:
         identity_of: Callable[[int], Voter],
         wall_us: Callable[[], int],
         has_old_group_coordinator: Callable[[int], bool] = lambda _: False,
+        has_store: bool = False,
     ) -> None:
         is_migration = bool(voters and zookeepers)
         journal = self._journal = Journal(recorder, wall_us, zookeepers, is_migration)
@@ -106,6 +108,7 @@ class EvidenceCollector:
         self._transactions = TransactionCoordinators(journal, of_coordinators, replicas, numbers)
         coordinators: dict[str, Coordinator] = {one.TOPIC: one for one in (self._groups, self._transactions)}
         self._folders = LogFolders(journal, self._quorum, replicas, coordinators, self._controllers.follow)
+        self.store = RemoteStore(journal, recorder, replicas) if has_store else None
         self._rates = RequestRates(lambda: recorder.now_us)
         self._exchanges: dict[int, Exchange] = {}
         #: The servers that have answered a request.
@@ -173,6 +176,7 @@ class EvidenceCollector:
             *(_OF_ZOOKEEPER if self._zookeepers else ()),
             *(_OF_KRAFT if self._voters else ()),
             *(_OF_MIGRATION if self.migration else ()),
+            *(OF_STORE if self.store else ()),
         )
         kinds = (*_OF_BOTH_MODES, *of_mode, *([ev.RaftVoters] if self._quorum.is_dynamic else []))
         refused = dict(sorted(self._journal.refused.items()))

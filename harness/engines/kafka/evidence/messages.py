@@ -128,6 +128,8 @@ class Body(TypedDict, total=False):
     responses: list[Topic]
     topicStates: list[Topic]
     acks: int
+    replicaId: int
+    replicaState: Part
     brokerId: int
     brokerEpoch: int
     incarnationId: str

@@ -14,10 +14,12 @@ from typing import Any, NamedTuple, Protocol
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.log_files import LogFiles, SegmentBatch
+from fencepost.harness.engines.kafka.evidence.remote_segments import RemoteSegments, metadata_record_id
 from fencepost.harness.engines.kafka.evidence.watermarks import SentWatermarks
 from fencepost.harness.wire.codec.batches import CONTROL, TRANSACTIONAL, ClientRecord
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.partition_names import topic_of
+from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.histories.vocabulary.declaration import Declared
 
 #: A tombstone has its id in this header (`Values.java`).
@@ -49,6 +51,7 @@ class Partition:
     led_epochs: those for which there is a `leader-start`.
     highest_sent: the highest high watermark in any response.
     sources: by follower, the leader that has last sent it this partition.
+    remote: its segments in tiered storage.
     """
 
     key: str
@@ -59,6 +62,7 @@ class Partition:
     led_epochs: set[int] = field(default_factory=set)
     highest_sent: int = 0
     sources: dict[int, Source] = field(default_factory=dict)
+    remote: RemoteSegments = field(default_factory=RemoteSegments)
 
     @property
     def name(self) -> str:
@@ -288,7 +292,18 @@ class Replica:
         """Do nothing: a power loss shows what was not synced."""
 
     def start_raised(self, deleted: Sequence[SegmentBatch]) -> None:
-        self.raise_start(self.files.start_offset, deleted)
+        """If the remote store has the deleted records, only the local log begins later."""
+        offset = self.files.start_offset
+        if offset > self.partition.log_start[0] and self.partition.remote.has(offset - 1):
+            self.record(ev.LocalLogStart, {"local_start_offset": offset}, leader_epoch=self.epoch)
+        else:
+            self.raise_start(offset, deleted)
+
+    def show_local_log(self) -> None:
+        """Record where the local log begins, if records before it are left. Call it when the log's start is known."""
+        if self.files.start_offset > self._start_offset:
+            value = {"local_start_offset": self.files.start_offset, "segments": [], "wall_us": self._journal.wall_us}
+            self.record(ev.LocalSegments, value, leader_epoch=self.epoch)
 
     def raise_start(self, offset: int, deleted: Sequence[SegmentBatch] = ()) -> None:
         """Record the log start offset that its files or a response have shown, if that is new.
@@ -297,7 +312,9 @@ class Replica:
         """
         if not self._start_offset < offset <= self._end_offset:
             return
-        batches = [one for one in (*deleted, *self.files.backwards()) if one.end_offset > self._start_offset]
+        remote = self.partition.remote
+        only_local = (one for one in (*deleted, *self.files.backwards()) if not remote.has(one.base_offset))
+        batches = [one for one in (*only_local, *remote.batches()) if one.end_offset > self._start_offset]
         stamps_ms = [one.header.max_timestamp_ms for one in batches if one.base_offset < offset]
         value = {
             "log_start_offset": offset,
@@ -309,8 +326,14 @@ class Replica:
         self.record(ev.LogStart, {**self._position(), **value}, leader_epoch=self.epoch)
 
     def restarted(self, old_end_offset: int) -> None:
-        self._start_offset = self._kept_start_offset = self._end_offset = self.files.end_offset
-        value = {"leader": self.partition.log_start[1], "log_start_offset": self._start_offset}
+        """A follower behind its leader's local log goes on at the end of a remote segment (TierStateMachine)."""
+        highest_start, leader = self.partition.log_start
+        self._start_offset = self._end_offset = self.files.end_offset
+        value: dict[str, Any] = {"leader": leader}
+        if self._end_offset > highest_start and (segment := self.partition.remote.ending_at(self._end_offset)):
+            self._start_offset = highest_start
+            value |= {"segment": segment.id, "local_start_offset": self._end_offset}
+        self._kept_start_offset = value["log_start_offset"] = self._start_offset
         self.record(ev.LogReset, {**value, "old_end_offset": old_end_offset}, leader_epoch=self.epoch)
 
     def compacted(self, old: Sequence[SegmentBatch], new: Sequence[SegmentBatch]) -> None:
@@ -358,6 +381,8 @@ def _record_ids(partition: Partition, batch: SegmentBatch) -> list[str]:
             text = f"marker of producer {batch.header.producer_id}"
         elif of_coordinator:
             text = of_coordinator[batch.base_offset + record.offset_delta]
+        elif topic == REMOTE_METADATA_TOPIC:
+            text = metadata_record_id(record.value) or _checksum(record)
         elif topic.startswith("__"):
             text = _checksum(record)
         else:

@@ -60,6 +60,8 @@ class ReplicaRoles:
     # --- reads --------------------------------------------------------------------------------------------------------
 
     def _take_follower(self, exchange: Exchange) -> None:
+        if not _is_of_follower(exchange):
+            return
         for replica, place, asked in self._parts(exchange.client, exchange, of_response=False):
             # Without an id, a late request may be about an earlier topic of that name.
             if place.topic_id or self._is_only_topic(place.topic):
@@ -96,7 +98,7 @@ class ReplicaRoles:
 
     def _take_fetched(self, exchange: Exchange, replica: Replica, epoch: int, answer: Part) -> None:
         # A follower serves consumers too (KIP-392), but only a leader serves a broker.
-        if exchange.client < FIRST_CLIENT_ID:
+        if _is_of_follower(exchange):
             replica.act(epoch, replica.node)
         replica.raise_start(answer["logStartOffset"])
         high_watermark, next_index = answer["highWatermark"], self._journal.next_index
@@ -110,7 +112,7 @@ class ReplicaRoles:
         replica.partition.highest_sent = max(replica.partition.highest_sent, high_watermark)
 
     def _note_sources(self, exchange: Exchange) -> None:
-        if exchange.client < FIRST_CLIENT_ID:
+        if _is_of_follower(exchange):
             next_index = self._journal.next_index
             self._sources[exchange.connection] = [
                 (replica.partition, Source(replica.node, replica.compacted_at, next_index, answer["logStartOffset"]))
@@ -126,7 +128,7 @@ class ReplicaRoles:
         for replica, place, answer in self._parts(exchange.client, exchange, of_response=True):
             is_of_log = place.topic_id or self._is_only_topic(place.topic)
             is_empty = answer["logStartOffset"] == replica.end_offset <= answer["highWatermark"]
-            if answer["errorCode"] is None and is_of_log and is_empty:
+            if answer["errorCode"] is None and is_of_log and is_empty and _is_of_follower(exchange):
                 replica.raise_start(replica.end_offset)
 
     def _take_earliest_offsets(self, exchange: Exchange) -> None:
@@ -135,6 +137,8 @@ class ReplicaRoles:
         for replica, place, answer in self._parts(exchange.server, exchange, of_response=True):
             if answer["errorCode"] is None and timestamps.get(place) == _EARLIEST and self._is_asked(replica, exchange):
                 replica.raise_start(answer["offset"])
+                if exchange.client >= FIRST_CLIENT_ID:
+                    replica.show_local_log()
 
     def _is_asked(self, replica: Replica, exchange: Exchange) -> bool:
         """Whether a request is about this log. One that is younger may be that of a later topic of the same name."""
@@ -180,3 +184,10 @@ class ReplicaRoles:
                 replica.isr, replica.partition_epoch = answer["isr"], partition_epoch
                 value = {"isr": answer["isr"], "maximal_isr": answer["isr"], "why": "answer"}
                 replica.record(ev.IsrChanged, value, leader_epoch=epoch, partition_epoch=partition_epoch)
+
+
+def _is_of_follower(exchange: Exchange) -> bool:
+    """Whether a replica has sent a request. With tiered storage, a broker also has a consumer, whose id is -1."""
+    request = exchange.request
+    replica_id = max(request.get("replicaId", 0), request.get("replicaState", {}).get("replicaId", -1))
+    return exchange.client < FIRST_CLIENT_ID and replica_id >= 0

@@ -43,7 +43,8 @@ def invocation_of(operation: Op, isolation_level: str, is_stable: bool) -> tuple
     partition = f"{operation.topic}-{operation.partition}"
     match operation.f:
         case "produce":
-            return partition, {"acks": operation.acks, "idempotent": operation.idempotent}
+            skew = {"skew_us": operation.skew_us} if operation.skew_us else {}
+            return partition, {"acks": operation.acks, "idempotent": operation.idempotent, **skew}
         case "final-read":
             return partition, _isolation(operation.isolation_level)
         case "delete-records":
@@ -53,13 +54,15 @@ def invocation_of(operation: Op, isolation_level: str, is_stable: bool) -> tuple
             level = _isolation(operation.isolation_level or isolation_level)
             busy = {"busy_us": operation.busy_us} if operation.busy_us else {}
             return None, {"group": operation.group, **instance, **level, **busy}
+        case "unsubscribe" | "commit-offsets":
+            return operation.group, operation.only(*operation.java_calls).to_data()
         case "subscribe":
             return operation.group, {"topics": list(operation.topics)}
         case "list-offsets":
             return partition, {"timestamp": operation.timestamp or "latest", **_isolation(operation.isolation_level)}
         case "delete-offsets":
             return operation.group, {"partitions": [f"{topic}-{index}" for topic, index in operation.partitions]}
-        case "commit-offsets" | "delete-group" | "describe-group" | "unsubscribe":
+        case "delete-group" | "describe-group":
             return operation.group, {}
         case "fetch-offsets" | "final-offsets":
             partitions = [f"{topic}-{index}" for topic, index in operation.partitions]

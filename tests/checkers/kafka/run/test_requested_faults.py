@@ -189,3 +189,11 @@ def test_fault_of_a_stopped_machine_must_have_an_effect(
 def test_model_refuses_faults_of_single_reads(fencepost: Command, option: str) -> None:
     _, _, error = fencepost("run", option)
     assert "the model cannot follow the fault read-error; take that out, or add --real-kafka" in error
+
+
+def test_model_refuses_calls_of_javas_consumer(fencepost: Command) -> None:
+    close = {"at": "1s", "client": 0, "f": "unsubscribe", "group": "g", "membership": "remain"}
+    Path("close.json").write_text(json.dumps({"faults": [], "workload": [close]}))
+    assert (
+        "the model cannot follow the field membership of unsubscribe" in fencepost("run", "--schedule", "close.json")[2]
+    )

@@ -126,6 +126,7 @@ OTHER_CLIENTS = {
 OTHER_RUNTIME = {
     "LATE-GROUP-COMMIT": "a poll that does not repeat `auto_commit` gets a new consumer, which commits nothing",
     "STORED-LEADER-UNKNOWN": "all files are written back once the cluster has started, so the voter set survives",
+    "TIERED-OVERLAP-SIZE": "the evidence counts overlapping segments twice, as Kafka's retention does",
     "TXN-DEPOSED-OFFSET-FETCH": "after an abort, our Java worker seeks back, and does not fetch its offsets",
     "TXN-UNREPLICATED-DECISION": "the markers are sent early, but that rule needs a coordinator's state",
 }

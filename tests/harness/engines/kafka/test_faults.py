@@ -11,6 +11,7 @@ from suite.command_line import Command, in_process
 from suite.prerequisites import providing
 
 from fencepost import user_rule
+from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.harness.engines.kafka import jvms
 from fencepost.harness.engines.kafka.engine import KafkaEngine
 from fencepost.harness.java.distributions import kafka_artifacts
@@ -18,7 +19,7 @@ from fencepost.harness.spec.operations.reading import read_written
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
-from fencepost.histories.history import read_history
+from fencepost.histories.history import History, read_history
 from fencepost.model.configuration.shape import Shape
 
 pytestmark = pytest.mark.needs("java")
@@ -137,6 +138,59 @@ def test_compaction_keeps_the_last_value_of_a_key_and_removes_a_deleted_one(fenc
     events = valid_run(fencepost, workload=workload)
     read = next(one for one in events if isinstance(one, ev.FinalRead) and one.type == OK and one.key == "states-0")
     assert [(offset, record) for offset, record in read.records if "=" in record] == [(2, "kept=p0-2")]
+
+
+def run_of_file(fencepost: Command, name: str, *options: str) -> tuple[Any, History]:
+    schedule = Path(__file__).with_name("schedules") / f"{name}.json"
+    arguments = "--real-kafka", "--json", "--seed", "1", "--controllers", "1", "--schedule", schedule, *options
+    report = json.loads(fencepost("run", *arguments)[1])
+    return report, read_history(Path(report["run_directory"], "history.jsonl"))
+
+
+def violations_in(history: History, kind: type[Event], **changed: object) -> list[str]:
+    """Return the broken rules after all events of a kind have got these values."""
+    events = [one._replace(value=one.value | changed) if isinstance(one, kind) else one for one in history.events]
+    return [found.rule for result in run_checkers(history.header, events) for found in result.violations]
+
+
+def test_a_follower_rebuilds_its_log_from_the_remote_store_and_serves_it_as_the_leader(fencepost: Command) -> None:
+    report, history = run_of_file(fencepost, "rebuilt-follower")
+    assert report["verdict"] == "valid", (report["gaps"], report["violations"][:1])
+    (reset,) = (one for one in history.events if isinstance(one, ev.LogReset))
+    assert (reset.node, reset.log_start_offset, reset.segment is not None) == (2, 0, True)
+    read = first(list(history.events), "final-read", type_=OK)
+    assert len(read.value["records"]) == 17
+    assert "CommittedOffsetInSomeTier" in violations_in(history, ev.SegmentCopying, start_offset=1)
+
+
+def test_tiered_storage_and_a_store_fault_that_meet_no_segment_are_unknown(fencepost: Command) -> None:
+    creation = CREATION | {"key": "tiered", "replication_factor": 3, "configs": {"remote.storage.enable": "true"}}
+    report = report_of(fencepost, "store-outage at 2s for 1s", workload=[creation])
+    gaps = " ".join(gap["message"] for gap in report["gaps"])
+    assert report["verdict"] == "unknown"
+    assert "no segment moved to the remote store" in gaps
+    assert "was not injected (fault 0, store-outage" in gaps
+
+
+def test_consumers_close_as_asked_after_wakeups_and_asynchronous_commits(fencepost: Command) -> None:
+    report, history = run_of_file(fencepost, "java-calls")
+    assert report["verdict"] == "valid", (report["gaps"], report["violations"][:1])
+    assert first(list(history.events), "list-offsets", type_=OK).value["offset"] == 0, "its timestamp is skewed"
+    for membership in ("leave", "remain"):
+        assert violations_in(history, ev.Unsubscribe, membership=membership) == ["ConsumerClosesAsAsked"]
+
+
+def test_calls_of_javas_consumer_that_never_take_place_are_unknown(fencepost: Command) -> None:
+    member = {"at": "4500ms", "client": 0, "group": "g"}
+    workload = [
+        member | {"f": "commit-offsets", "asynchronous": True},
+        member | {"f": "unsubscribe", "membership": "leave"},
+        member | {"f": "poll", "topics": ["orders"], "wakeup": "10s"},
+    ]
+    report = report_of(fencepost, workload=workload)
+    gaps = " ".join(gap["message"] for gap in report["gaps"])
+    assert report["verdict"] == "unknown"
+    assert all(f"no {call}" in gaps for call in ("asynchronous commit", "consumer was closed", "wakeup")), gaps
 
 
 @user_rule

@@ -395,7 +395,7 @@ def test_a_server_that_leaves_the_simulation_makes_the_run_unknown(fencepost: Co
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        (("--workload", "tiered"), "whole Kafka cannot follow --workload tiered"),
+        (("--workload", "tiered", "--upgrade-to", "4.4.0"), "--upgrade-to: cannot be used with tiered topics"),
         (("--workload", "share", "--kafka-version", "4.1.0"), "cannot follow share groups before Kafka 4.2"),
         (("--upgrade-to", "4.4.0"), "--upgrade-to 4.4.0: the cluster begins with that"),
         (("--upgrade-to", "3.9.1"), "that is a downgrade from 4.4.0"),

@@ -115,7 +115,7 @@ final class Lane {
                 if (!operation.list("offsets").isEmpty()) {
                     outsideCommits.commit(this, operation);
                 } else if (member.nextCommit(operation) instanceof Map<String, Object> commit) {
-                    record(commit, member::commit);
+                    record(commit, operation.flag("asynchronous") ? member::commitAsynchronously : member::commit);
                 }
             }
             case "init-transactions", "txn" -> transactions.run(operation);

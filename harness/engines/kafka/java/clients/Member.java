@@ -2,7 +2,9 @@ package fencepost.kafka;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import fencepost.kafka.Failure.Certainty;
+import java.lang.reflect.InvocationTargetException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -10,7 +12,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
@@ -20,6 +26,7 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.errors.TopicAuthorizationException;
+import org.apache.kafka.common.errors.WakeupException;
 
 /**
  * A lane's consumer, with either group protocol. It reports its rebalances. Outside of the operation `poll`, its
@@ -29,6 +36,8 @@ final class Member implements ConsumerRebalanceListener {
     private static final Duration POLL = Duration.ofMillis(500);
     private static final Duration JOIN_POLL = Duration.ofMillis(20);
     private static final Duration CLOSE = Duration.ofSeconds(1);
+    /** The timeout of a close with options, as in `specification/java_calls.py`. */
+    private static final Duration CHECKED_CLOSE = Duration.ofSeconds(5);
 
     private final Client client;
     /** The next offset of each partition that was polled since it was assigned. */
@@ -40,11 +49,14 @@ final class Member implements ConsumerRebalanceListener {
     /** Its member id in its last callback. */
     private String member;
     private boolean hasRegex;
+    private boolean hasPattern;
     private String protocol;
     private boolean hasJoined;
     /** Whether it has got an assignment since it last changed its subscription. */
     private boolean isAssigned;
     private boolean wantsRecords;
+    /** Whether `wakeup` has ended a call of `poll` since the last `poll` operation began. */
+    private boolean isWoken;
     /** An exception without an error code that was thrown between two operations. The next one reports it. */
     private Failure unreported;
 
@@ -71,12 +83,14 @@ final class Member implements ConsumerRebalanceListener {
             name = client.newName();
             member = "";
         }
-        if (!operation.topics().equals(topics)) {
+        boolean wantsPattern = operation.flag("by_pattern");
+        if (!operation.topics().equals(topics) || wantsPattern && !hasPattern) {
             boolean wantsRegex = operation.flag("by_regex") && usesConsumerProtocol(operation);
             // A consumer refuses to change between names and a pattern while it is subscribed.
-            if (isSubscribed() && wantsRegex != hasRegex) leave();
+            if (isSubscribed() && (wantsRegex != hasRegex || wantsPattern != hasPattern)) leave();
             topics = operation.topics();
             hasRegex = wantsRegex;
+            hasPattern = wantsPattern;
             protocol = usesConsumerProtocol(operation) ? "consumer" : "classic";
             isAssigned = false;
             reportState("subscribed");
@@ -84,6 +98,8 @@ final class Member implements ConsumerRebalanceListener {
             if (hasJoined) reportState("joined");
             if (hasRegex) {
                 subscribeByRegex(String.join("|", topics));
+            } else if (hasPattern) {
+                consumer.subscribe(Pattern.compile(topics.stream().map(Pattern::quote).collect(Collectors.joining("|"))), this);
             } else {
                 consumer.subscribe(topics, this);
             }
@@ -148,6 +164,24 @@ final class Member implements ConsumerRebalanceListener {
         identity = null;
         topics = null;
         positions.clear();
+    }
+
+    /** Releases before 4.1 lack CloseOptions, and the clients must compile with them. */
+    private void closeWith(String membership) throws Failure {
+        try {
+            Class<?> options = Class.forName("org.apache.kafka.clients.consumer.CloseOptions");
+            Class<?> operations = Class.forName(options.getName() + "$GroupMembershipOperation");
+            Object operation = operations.getField(membership.equals("leave") ? "LEAVE_GROUP" : "REMAIN_IN_GROUP").get(null);
+            Object chosen = options.getMethod("timeout", Duration.class).invoke(null, CHECKED_CLOSE);
+            options.getMethod("withGroupMembershipOperation", operations).invoke(chosen, operation);
+            KafkaConsumer.class.getMethod("close", options).invoke(consumer, chosen);
+        } catch (InvocationTargetException failure) {
+            throw new Failure(failure.getCause(), Certainty.IN_DOUBT);
+        } catch (ReflectiveOperationException missing) {
+            throw new IllegalStateException("this release has no CloseOptions", missing);
+        } finally {
+            close();
+        }
     }
 
     // --- rebalances ---
@@ -215,6 +249,9 @@ final class Member implements ConsumerRebalanceListener {
             }
             if (!wantsRecords && !records.isEmpty()) throw new IllegalStateException("a paused partition has returned records");
             return records;
+        } catch (WakeupException woken) {
+            isWoken = true;
+            return ConsumerRecords.empty();
         } catch (KafkaException failure) {
             if (!(failure instanceof RetriableException)) close();
             throw new Failure(failure, Certainty.IN_DOUBT);
@@ -263,6 +300,8 @@ final class Member implements ConsumerRebalanceListener {
     Map<String, Object> unsubscribe(Operation operation) throws Failure {
         if (operation.flag("keep")) {
             leave();
+        } else if (operation.has("membership")) {
+            closeWith(operation.text("membership"));
         } else {
             close();
         }
@@ -270,8 +309,28 @@ final class Member implements ConsumerRebalanceListener {
     }
 
     Map<String, Object> poll(Operation operation) throws Failure {
+        isWoken = false;
         Map<String, List<List<Object>>> records = records(operation);
-        return Messages.fields("records", records, "consumer", name);
+        Map<String, Object> completion = Messages.fields("records", records, "consumer", name);
+        if (isWoken) completion.put("is_woken", true);
+        return completion;
+    }
+
+    /** Polls while another thread calls `wakeup`. A call that comes too late would end the next poll, so this spends it. */
+    private ConsumerRecords<byte[], byte[]> fetchUntilWoken(long wakeupUs) throws Failure {
+        KafkaConsumer<byte[], byte[]> polling = consumer;
+        AtomicBoolean isOver = new AtomicBoolean();
+        new Thread(() -> {
+            LockSupport.parkNanos(wakeupUs * 1_000);
+            if (!isOver.getAndSet(true)) polling.wakeup();
+        }, "waker").start();
+        ConsumerRecords<byte[], byte[]> polled = fetch(POLL);
+        if (isOver.getAndSet(true) && !isWoken) {
+            wantsRecords = false;
+            fetch(JOIN_POLL);
+            isWoken = false;
+        }
+        return polled;
     }
 
     /**
@@ -284,7 +343,7 @@ final class Member implements ConsumerRebalanceListener {
         ConsumerRecords<byte[], byte[]> polled;
         try {
             wantsRecords = true;
-            polled = fetch(POLL);
+            polled = operation.has("wakeup_us") ? fetchUntilWoken(operation.number("wakeup_us", 0)) : fetch(POLL);
         } finally {
             wantsRecords = false;
         }
@@ -314,6 +373,15 @@ final class Member implements ConsumerRebalanceListener {
 
     Map<String, Object> commit() throws Failure {
         return commit(client, consumer, positions);
+    }
+
+    /** The consumer does not retry such a commit. It runs the callback in a later poll. */
+    Map<String, Object> commitAsynchronously() throws Failure {
+        List<Exception> outcomes = new ArrayList<>();
+        consumer.commitAsync(withOffsets(positions), (offsets, failure) -> outcomes.add(failure));
+        await(() -> !outcomes.isEmpty());
+        if (outcomes.getFirst() != null) throw new Failure(outcomes.getFirst(), Certainty.IN_DOUBT);
+        return Map.of();
     }
 
     static Map<String, Object> commit(Client client, KafkaConsumer<byte[], byte[]> consumer, Map<String, Long> offsets) throws Failure {

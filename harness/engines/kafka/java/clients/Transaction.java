@@ -99,7 +99,7 @@ final class Transaction {
         String id = Values.keyedId(key, lane.newRecord(), deletes);
         List<Object> sent = Arrays.asList(partition.toString(), id, null);
         sends.add(sent);
-        attempt(() -> producer.send(Values.recordFor(partition, id, 0), (metadata, failure) -> {
+        attempt(() -> producer.send(Values.recordFor(partition, id, 0, 0), (metadata, failure) -> {
             if (failure == null) {
                 sent.set(2, metadata.offset());
             } else if (error == null && end == null) {

@@ -27,12 +27,13 @@ final class Values {
     }
 
     /** An id without a key is the key too. A compacted topic refuses or drops a record without one, and keeps each with its own. */
-    static ProducerRecord<byte[], byte[]> recordFor(TopicPartition partition, String record, int fillerBytes) {
+    static ProducerRecord<byte[], byte[]> recordFor(TopicPartition partition, String record, int fillerBytes, long skewUs) {
+        Long timestampMs = skewUs == 0 ? null : System.currentTimeMillis() + skewUs / 1_000;
         Matcher keyed = KEYED.matcher(record);
         boolean hasKey = keyed.matches();
         boolean deletes = hasKey && keyed.group("deletes") != null;
         ProducerRecord<byte[], byte[]> made = new ProducerRecord<>(
-            partition.topic(), partition.partition(), of(hasKey ? keyed.group("key") : record, 0), deletes ? null : of(record, fillerBytes));
+            partition.topic(), partition.partition(), timestampMs, of(hasKey ? keyed.group("key") : record, 0), deletes ? null : of(record, fillerBytes));
         if (deletes) made.headers().add(ID_HEADER, of(record, 0));
         return made;
     }

@@ -43,7 +43,7 @@ final class Writes {
                 if (index > 0 && operation.has("batches") && index % operation.number("count", 1) == 0) {
                     Thread.sleep(Duration.ofNanos(operation.number("linger_us", 0) * 1_000));
                 }
-                sent.add(handOver(producer, Values.recordFor(partition, records.get(index), sizes.get(index))));
+                sent.add(handOver(producer, Values.recordFor(partition, records.get(index), sizes.get(index), operation.number("skew_us", 0))));
             }
         } catch (KafkaException | ExecutionException refused) {
             throw new Failure(refused, sent.isEmpty() ? Certainty.NEVER_SENT : Certainty.IN_DOUBT);

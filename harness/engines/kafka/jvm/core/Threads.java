@@ -25,6 +25,17 @@ public final class Threads {
         neverStarted = names;
     }
 
+    public static boolean isCommonPoolOfKafka(ForkJoinPool pool) {
+        return Simulation.isSimulated() && !Programs.isCurrent() && pool == ForkJoinPool.commonPool();
+    }
+
+    /** All processes would share the common pool's threads. Tiered storage gives it a few short tasks. */
+    public static void executeInOwnThread(ForkJoinPool pool, Runnable task) {
+        Thread thread = new Thread(task, "common-pool-task");
+        thread.setDaemon(true);
+        thread.start();
+    }
+
     public static void start(Thread thread) {
         if (!Simulation.isSimulated()) {
             ThreadInternals.startPlatformThread(thread);

@@ -176,6 +176,10 @@ final class ClassPatch {
                 call(code.aload(0), "Threads.isFacade", MethodTypeDesc.of(CD_boolean, CD_THREAD));
                 code.ifThen(block -> delegate(block, hook, type));
             }
+            case IF_COMMON_POOL -> {
+                call(code.aload(0), "Threads.isCommonPoolOfKafka", MethodTypeDesc.of(CD_boolean, ClassDesc.of("java.util.concurrent.ForkJoinPool")));
+                code.ifThen(block -> delegate(block, hook, type));
+            }
             case BEFORE -> call(loadAll(code, type), hook.target(), type.changeReturnType(CD_void));
             case ARGUMENT -> call(code.aload(first), hook.target(), unary(type.parameterType(first))).astore(first);
             case ESCAPE_OF_PROGRAM -> call(code.loadConstant(hook.target()), "Programs.refuse", MethodTypeDesc.of(CD_void, CD_String));

@@ -19,6 +19,8 @@ record Hook(String owner, String method, Kind kind, String target) {
         IF_PROGRAM,
         /** The same, but only if `this` is a Thread that simulated code has started. */
         IF_FACADE,
+        /** The same, but only if `this` is the common ForkJoinPool, and a simulated server or client uses it. */
+        IF_COMMON_POOL,
         /** The target is called first, with `this` and the arguments. */
         BEFORE,
         /** The target is called last, with `this` and the arguments. */
@@ -50,6 +52,7 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("java/lang/Thread", "interrupt(", Kind.IF_FACADE, "Threads.interrupt"),
         new Hook("java/lang/Thread", "isInterrupted(", Kind.IF_FACADE, "Threads.isInterrupted"),
         new Hook("java/lang/Thread", "getStackTrace(", Kind.IF_FACADE, "Threads.stackOf"),
+        new Hook("java/util/concurrent/ForkJoinPool", "execute(Ljava/lang/Runnable;)", Kind.IF_COMMON_POOL, "Threads.executeInOwnThread"),
         new Hook("java/util/concurrent/locks/LockSupport", "unpark(", Kind.ARGUMENT, "Threads.behind"),
         new Hook("jdk/internal/ref/CleanerImpl$CleanableList", "insert(", Kind.PINNED, null),
         new Hook("jdk/internal/ref/CleanerImpl$CleanableList", "remove(", Kind.PINNED, null),

@@ -307,7 +307,7 @@ public final class Programs {
                 case "udp" -> new DatagramSocket().close();
                 case "outside" -> new Socket("192.0.2.1", PORT).close();
                 case "process" -> new ProcessBuilder("true").start();
-                case "common-pool" -> CompletableFuture.runAsync(() -> { }).get();
+                case "common-pool" -> java.util.concurrent.ForkJoinPool.commonPool().submit(() -> { }).get();
                 case "virtual-thread" -> Thread.startVirtualThread(() -> { });
                 case "initialiser" -> BlocksWhenLoaded.load();
                 case "asynchronous" -> java.nio.channels.AsynchronousSocketChannel.open();
