@@ -90,9 +90,9 @@ def _late_commits_of_quorum(events: Sequence[Event]) -> Iterator[Counterexample]
 
 def _late_commits_in_zookeeper(header: Header, events: Sequence[Event]) -> Iterator[Counterexample]:
     """A write begins and is committed at its place in ZooKeeper's log."""
-    writes = [one for one in events if isinstance(one, ev.MetadataWrite) and one.base_offset >= 0]
+    writes = [event for event in events if isinstance(event, ev.MetadataWrite) and event.base_offset >= 0]
     newest = -1
-    for write in sorted(writes, key=lambda one: one.base_offset):
+    for write in sorted(writes, key=lambda write: write.base_offset):
         if header.mode == "zk" or (header.zookeepers and write.node not in header.controllers):
             newest = max(newest, epoch := write.controller_epoch)
             if epoch < newest:
@@ -164,27 +164,33 @@ def committed_offsets(header: Header, events: Sequence[Event]) -> Iterator[Count
     for start, txn in _calls(events, ev.Txn):
         commits += [(start, txn, txn.group, *entry) for entry in txn.offsets.items()]
     # An offset that was deleted or has expired reads as -1.
-    commits += [(one, one, one.key, one.of, -1) for one in events if isinstance(one, ev.Tombstone) and one.of]
+    commits += [
+        (event, event, event.key, event.of, -1) for event in events if isinstance(event, ev.Tombstone) and event.of
+    ]
     deleted = _deleted_topics(events)
     accepted = [event for event in events if isinstance(event, ev.OffsetsAccepted)]
     for began, read in _calls(events, ev.OffsetFetch):
         # A deposed coordinator and a ZooKeeper follower may lag. A real response does not show its coordinator.
-        epochs = [one.coordinator_epoch for one in accepted if one.key == read.key and one.index < read.index]
+        epochs = [
+            acceptance.coordinator_epoch
+            for acceptance in accepted
+            if acceptance.key == read.key and acceptance.index < read.index
+        ]
         may_lag = header.is_tapped or read.coordinator_epoch < max(epochs, default=0) or read.zxids is not None
         if read.type != OK or (may_lag and not isinstance(read, ev.FinalOffsets)):
             continue
         for partition, found in read.offsets.items():
             own = [(call, end, offset) for call, end, *key, offset in commits if key == [read.key, partition]]
-            acknowledged = [one for one in own if one[1].type == OK and one[1].index < began.index]
+            acknowledged = [write for write in own if write[1].type == OK and write[1].index < began.index]
             if not began.require_stable and not isinstance(read, ev.FinalOffsets):
-                exposed = [one for one in acknowledged if _is_exposed(events, one[1], began, read)]
+                exposed = [write for write in acknowledged if _is_exposed(events, write[1], began, read)]
                 is_replaced = found == -1 and len(exposed) < len(own)
                 acknowledged = [
-                    one for one in exposed if not (is_replaced and _is_compacted(events, partition, one[2], read))
+                    write for write in exposed if not (is_replaced and _is_compacted(events, partition, write[2], read))
                 ]
             if not acknowledged or topic_of(partition) in deleted:
                 continue
-            last, ok, expected = max(acknowledged, key=lambda one: one[0].index)
+            last, ok, expected = max(acknowledged, key=lambda write: write[0].index)
             later = [(call, offset) for call, end, offset in own if end.index > last.index or _is_indeterminate(end)]
             if found not in [offset for call, offset in later if call.index < read.index]:
                 words = f"group {read.key} committed {expected} for {partition}, but reads {found}"

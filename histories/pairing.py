@@ -201,9 +201,9 @@ def _open_unnamed(lines: Sequence[HistoryOp], unnamed: list[int], op: HistoryOp)
 def _check_completion(invocation: HistoryOp, completion: HistoryOp) -> None:
     if completion.f != invocation.f:
         completed, invoked = completion.f, invocation.f
-        if not all(re.fullmatch(r"[!-~]+", str(one)) for one in (completed, invoked)):
+        if not all(re.fullmatch(r"[!-~]+", str(process)) for process in (completed, invoked)):
             # Errors are printed with single spaces, so only an escape shows a second one.
-            completed, invoked = (re.sub(r"(?<= ) ", r"\\x20", repr(one)) for one in (completed, invoked))
+            completed, invoked = (re.sub(r"(?<= ) ", r"\\x20", repr(process)) for process in (completed, invoked))
         raise LineError(
             f"line {completion.line}: {completion.type} of {completed} by process {completion.process}, "
             f"whose open operation is the {invoked} of line {invocation.line}"

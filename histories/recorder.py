@@ -13,7 +13,7 @@ from fencepost.histories.event import CLASSES, FAULT, OBSERVE, Event
 
 _encode = json.JSONEncoder(separators=(",", ":"), check_circular=False, sort_keys=True, allow_nan=False).encode
 
-Subscriber = Callable[[Event], None]
+type Subscriber = Callable[[Event], None]
 
 
 def event_line(event: Event) -> str:

@@ -417,9 +417,9 @@ class Claim:
     def from_json(cls, data: Mapping[str, Any]) -> Self:
         """The inverse of `to_json`, except that gaps have their reported kinds, and that phrases are left out."""
         claim = cls(ClaimKind(data["kind"]), data["subject"])
-        for rule, one in data["rules"].items():
-            tolerated, skipped = Counter(one.get("tolerated")), Counter(one.get("skipped"))
-            claim.rules[rule] = Checks(one["compared"], one.get("violated", 0), tolerated, skipped)
+        for rule, checks in data["rules"].items():
+            tolerated, skipped = Counter(checks.get("tolerated")), Counter(checks.get("skipped"))
+            claim.rules[rule] = Checks(checks["compared"], checks.get("violated", 0), tolerated, skipped)
         claim.refuted_by, claim.by_design = Counter(data.get("refuted_by")), Counter(data.get("by_design"))
         claim.stale_requests = Counter(data.get("stale_requests"))
         claim.confirmed = data["comparisons"] - claim.comparisons

@@ -18,7 +18,7 @@ from fencepost.histories.event import CLASSES, FAULT_CLASSES, Event
 from fencepost.histories.vocabulary import MARKS, Injected, Observation
 
 #: Takes the events of one kind. They agree in `f` and `type`, and in whether they have a `process` and a `node`.
-Handler = Callable[[Any], object]
+type Handler = Callable[[Any], object]
 
 
 def handles[Method: Callable[[Any, Any], object]](*types: str) -> Callable[[Method], Method]:

@@ -76,7 +76,9 @@ class LogStarts:
             if isinstance(creation.asked, ev.CreateTopic) and creation.last_effect > life.asked:
                 fixed.append(creation.asked.configs or {})
         yield from ((name, str(value), NEVER) for settings in fixed for name, value in settings.items())
-        of_topic = [one for one in requests_in(timeline, ev.AlterConfig, self._topic) if one.last_effect > life.asked]
+        of_topic = [
+            call for call in requests_in(timeline, ev.AlterConfig, self._topic) if call.last_effect > life.asked
+        ]
         changes = [*of_topic, *requests_in(timeline, ev.AlterBrokerConfig)]
         for change in changes:
             if isinstance(asked := change.asked, ev.AlterConfig | ev.AlterBrokerConfig) and asked.value_ is not None:

@@ -46,7 +46,7 @@ class SearchingChecker(BaseChecker):
         if operations and self.is_new(Count.LINEARIZED_KEYS, key):
             self.claim_of(rule).count(Count.LINEARIZED_KEYS)
             # The attempts of a request count once, and the marks of commits not at all.
-            requests = {(one.process, one.call) for one in operations if one.process != LOG_PROCESS}
+            requests = {(recorded.process, recorded.call) for recorded in operations if recorded.process != LOG_PROCESS}
             self.claim_of(rule).count(Count.LINEARIZED_OPERATIONS, len(requests))
         analysis = linearizable(operations, model, budget=WorkBudget(_MAX_CONFIGURATIONS))
         if analysis.counterexamples:

@@ -53,10 +53,14 @@ def _involved(state: SharedState, subject: FindingBasis) -> set[str]:
 def _requested_loss(state: SharedState, subject: FindingBasis) -> Cause | None:
     """Without the logs, any requested unclean election in an involved partition can explain a finding."""
     involved = _involved(state, subject)
-    for one in unclean_elections(state.timeline):
-        is_involved = one.asked.key in involved or topic_of(one.asked.key) in involved
-        if is_involved and one.asked.index < subject.shown_by and _may_linger(state, subject, one.end):
-            return one.cause
+    for unclean_election in unclean_elections(state.timeline):
+        is_involved = unclean_election.asked.key in involved or topic_of(unclean_election.asked.key) in involved
+        if (
+            is_involved
+            and unclean_election.asked.index < subject.shown_by
+            and _may_linger(state, subject, unclean_election.end)
+        ):
+            return unclean_election.cause
     return None
 
 
@@ -88,7 +92,7 @@ def _may_linger(state: SharedState, subject: FindingBasis, end: int) -> bool:
         return True
     own = [each for each in state.transactions.all if each.id in subject.ids]
     affected = {each.id for each in own if each.invocation.index < end}
-    affected.update(one.key for one in state.timeline.earlier(end, ev.InitTransactions) if one.key in subject.ids)
+    affected.update(start.key for start in state.timeline.earlier(end, ev.InitTransactions) if start.key in subject.ids)
     recovered = set()
     for each in own:
         is_between = end < each.invocation.index and each.completion.index < subject.since

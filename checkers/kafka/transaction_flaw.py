@@ -92,7 +92,7 @@ def _unasked_since(ends: Iterator[ev.AppEndTransaction], producer: tuple[int, in
     ends: the events of the EndTxn requests before the decision, the latest first.
     """
     since, answered = None, 0
-    for end in takewhile(lambda one: tuple(one.producer) == producer, ends):
+    for end in takewhile(lambda end: tuple(end.producer) == producer, ends):
         if since is None and end.type == OK:
             since = end.index
         if end.commit != commits:
@@ -193,10 +193,10 @@ def _late_appends(
             for state in states
         ):
             yield marker.event, f"a delayed marker of an earlier transaction ended the next one in {key}"
-        for one, other in pairwise(records):
-            first, second = writers.get(one.entry.record), writers.get(other.entry.record)
+        for earlier, other in pairwise(records):
+            first, second = writers.get(earlier.entry.record), writers.get(other.entry.record)
             # A missing marker joins two transactions too, but then the first one's batch was on time.
-            if first is not None and first is not second and first.ending_us <= one.event.time_us:
+            if first is not None and first is not second and first.ending_us <= earlier.event.time_us:
                 yield other.event, f"a delayed batch joined the next transaction in {key}"
     for record in logs.effective():
         writer = writers.get(record.entry.record)

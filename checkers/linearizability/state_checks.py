@@ -58,7 +58,7 @@ def immutable_types(state: Any) -> set[type]:
         if isinstance(value, tuple | frozenset):
             return all(map(visit, value))
         is_frozen = parameters is not None and parameters.frozen and parameters.eq
-        if isinstance(value, Enum) or (is_frozen and all(visit(getattr(value, one.name)) for one in fields(value))):
+        if isinstance(value, Enum) or (is_frozen and all(visit(getattr(value, field.name)) for field in fields(value))):
             found.add(type(value))
         return type(value) in found
 
@@ -115,16 +115,16 @@ class FlaggedStates:
         """The initial states. None has no form, so those that follow it count if the model rejects properly there."""
         model = self._model
         parts = dict.fromkeys(map(model.partition, self._operations)) if hasattr(model, "init_part") else [None]
-        initial = list(dict.fromkeys(one for part in parts for one in self.members(initial_state(model, part))))
+        initial = list(dict.fromkeys(member for part in parts for member in self.members(initial_state(model, part))))
         if initial == [None]:
             first = self._outcomes([model.init()])
             legal = [state for state in first if not isinstance(state, Inconsistent)]
-            following = [one for state in legal for one in self.members(state) if one is not None]
+            following = [member for state in legal for member in self.members(state) if member is not None]
             flags = list(map(flag_of, following))
             if any(flags) and all(type(flag) is bool for flag in flags):
                 accepted = [state for state in legal if any(map(flag_of, self.members(state)))]
                 if Inconsistent in map(type, [*first, *self._outcomes(accepted[:1])]):
-                    return [one for one in following if flag_of(one)][:1]
+                    return [successor for successor in following if flag_of(successor)][:1]
         return initial
 
     def _outcomes(self, states: list[Any]) -> list[Any]:

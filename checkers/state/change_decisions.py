@@ -18,18 +18,22 @@ REMOVE_FOLLOWER = "Partition.is_lagging or Partition.isr_without"
 
 def has_chosen(events: EventIndex, key: str, leader: int, after: int, before: int) -> bool:
     """Whether a change has chosen this leader for the partition between two events."""
-    decisions = takewhile(lambda one: one.index > after, events.earlier(before, ev.ChangeDecided, key=key))
-    return any(one.decision == "choose_leader" and one.answer == str(leader) for one in decisions)
+    decisions = takewhile(lambda decision: decision.index > after, events.earlier(before, ev.ChangeDecided, key=key))
+    return any(decision.decision == "choose_leader" and decision.answer == str(leader) for decision in decisions)
 
 
 def not_decided(events: EventIndex, proposal: ev.IsrProposed, members: Collection[int]) -> list[int]:
     """Return those of these members whose removal from the ISR no change has just decided."""
     earlier = events.earlier(proposal.index, ev.ChangeDecided, node=proposal.node, key=proposal.key)
-    decisions = list(takewhile(lambda one: one.time_us == proposal.time_us, earlier))
-    dropped = [_brokers(one.kafka) - _brokers(one.answer) for one in decisions if one.decision == "isr_without"]
+    decisions = list(takewhile(lambda change: change.time_us == proposal.time_us, earlier))
+    dropped = [
+        _brokers(decision.kafka) - _brokers(decision.answer)
+        for decision in decisions
+        if decision.decision == "isr_without"
+    ]
     others = [member for member in members if not any(member in brokers for brokers in dropped)]
     # These decisions do not name their follower.
-    lagging = sum(one.decision == "is_lagging" and one.answer == str(True) for one in decisions)
+    lagging = sum(decision.decision == "is_lagging" and decision.answer == str(True) for decision in decisions)
     return others if len(others) > lagging else []
 
 

@@ -11,7 +11,7 @@ from fencepost.histories.partition_names import split_partition
 FACTOR = "replication.factor"
 _Request = ev.CreateTopic | ev.AlterConfig | ev.AlterBrokerConfig | ev.Reassign | ev.UpdateFeature
 #: A topic, or "" for the cluster; a name; and a value.
-_Choice = tuple[str, str, str]
+type _Choice = tuple[str, str, str]
 
 
 class Choices(EventRouter):
@@ -25,7 +25,7 @@ class Choices(EventRouter):
     def has(self, topic: str, name: str, value: str) -> bool:
         """Whether that value was chosen for the topic or the cluster. An older history may lack the request."""
         header = self._header
-        chosen = {*self._chosen, *(one for choices in self._open.values() for one in choices)}
+        chosen = {*self._chosen, *(choice for choices in self._open.values() for choice in choices)}
         chosen.update(("", key, str(text).lower()) for key, text in header.properties.items())
         chosen.update((topic, FACTOR, str(len(replicas))) for replicas in header.assignments.get(topic, ()))
         prefix = INTERNAL_TOPICS.get(topic, "default")

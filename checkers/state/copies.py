@@ -42,13 +42,13 @@ class Copies(EventRouter):
 
     def lacking(self, partition: PartitionLedger, entry: LogEntry) -> list[int] | None:
         """Return the members that have never had the entry, of the ISR that comes closest. None if that is unknown."""
-        states = [one for one in self._ledger.view.states.get(partition.name, ()) if one[1].leader >= 0]
+        states = [state for state in self._ledger.view.states.get(partition.name, ()) if state[1].leader >= 0]
         if entry not in self._appended or not states:
             return None
         append, appended = self._appended[entry]
         # A deposed leader still has the last ISR of its own epoch.
         known = (
-            at for at, (index, one) in enumerate(states) if index < append.index and one.leader_epoch <= entry.epoch
+            at for at, (index, state) in enumerate(states) if index < append.index and state.leader_epoch <= entry.epoch
         )
         isrs = (state.isr for _, state in states[max(known, default=0) :])
         return min(([node for node in partition.without(entry, isr) if node not in appended] for isr in isrs), key=len)

@@ -83,7 +83,7 @@ class Disturbances:
         home = f"{OFFSETS_TOPIC}-{group_partition(group, self._offsets_partitions, self._header.coordinator_hash)}"
         if not self._header.is_real_kafka:
             return self._elections(home)
-        is_calm = all(read.until_us < one.from_us or one.until_us < read.from_us for one in self.of_copies())
+        is_calm = all(read.until_us < span.from_us or span.until_us < read.from_us for span in self.of_copies())
         exact = self._handovers(home) if is_calm else None
         return merged(self._depositions(home) if exact is None else exact)
 
@@ -178,7 +178,8 @@ class Disturbances:
         """Return until when the faults that began by this time can have swallowed a message to a running node."""
         faults = (fault for fault in self._faults if fault.time_us <= time_us)
         return max(
-            (one.time_us if has_trait(one.f, _STOPS) else self._time_of(one).until_us for one in faults), default=0
+            (fault.time_us if has_trait(fault.f, _STOPS) else self._time_of(fault).until_us for fault in faults),
+            default=0,
         )
 
     def of_migration(self) -> list[Span]:
@@ -381,7 +382,7 @@ class Disturbances:
 
     @cached_property
     def _offsets_partitions(self) -> int:
-        keys = {one.key for one in self._events.all(ev.LeaderSeen, ev.LeaderStart)}
+        keys = {event.key for event in self._events.all(ev.LeaderSeen, ev.LeaderStart)}
         return max((index_of(key) + 1 for key in keys if topic_of(key) == OFFSETS_TOPIC), default=1)
 
     def _elections(self, home: str) -> list[Span]:
@@ -407,8 +408,8 @@ class Disturbances:
             if newest is not None and seen.leader_epoch <= newest.leader_epoch:
                 continue
             if newest is not None and seen.node != newest.node:
-                later = (one for one in own[position:] if one.leader_epoch >= seen.leader_epoch)
-                told = next((one for one in later if one.told_by == newest.node), None)
+                later = (sighting for sighting in own[position:] if sighting.leader_epoch >= seen.leader_epoch)
+                told = next((sighting for sighting in later if sighting.told_by == newest.node), None)
                 stop = self._events.following(newest, ev.NodeStopped)
                 if (end_us := min((end.time_us for end in (told, stop) if end), default=NEVER)) >= seen.time_us:
                     yield Span(seen.time_us - _RESIGNATION_US, end_us + _RESIGNATION_US)
@@ -418,7 +419,7 @@ class Disturbances:
         """Return the same from the brokers' messages, which is more exact. None if those are unknown."""
         starts, spans = self._events.all(ev.LeaderStart, key=home), []
         for start in starts:
-            successor = next((one for one in starts if one.leader_epoch > start.leader_epoch), None)
+            successor = next((later for later in starts if later.leader_epoch > start.leader_epoch), None)
             if successor is not None and successor.node != start.node:
                 # A broker that is no replica any more never fetches, so only the polls show what it knows.
                 if (told := self._events.following(start, ev.LeaderStart, ev.FollowerStart, key=home)) is None:

@@ -133,4 +133,4 @@ class EventIndex:
 
 def _declared(kinds: Sequence[type[Event]]) -> dict[type[Event], None]:
     """Return the classes and all their subclasses, each once."""
-    return {one: None for kind in kinds for one in (kind, *_declared(kind.__subclasses__()))}
+    return {declared: None for kind in kinds for declared in (kind, *_declared(kind.__subclasses__()))}

@@ -24,7 +24,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.header import TimingName
 from fencepost.histories.partition_names import index_of, key_of, topic_id_of, topic_of
 
-Exemptions = Iterator[Exemption]
+type Exemptions = Iterator[Exemption]
 #: Kafka's highest producer epoch.
 _MAX_PRODUCER_EPOCH = 32767
 _UNTIL_CHECKPOINT: tuple[TimingName, ...] = (
@@ -124,16 +124,20 @@ def missing_replica(state: SharedState, name: str, broker: int, is_of_coordinato
 def departed_member(state: SharedState, coordinator: int) -> Exemptions:
     """Kafka does not answer the SyncGroup of a member that has left its group since."""
     leaves = []
-    for sync in (one for one in state.exchanges.open_at(ev.GroupRequest, coordinator) if one.api == "sync"):
+    for sync in (request for request in state.exchanges.open_at(ev.GroupRequest, coordinator) if request.api == "sync"):
         removals = state.timeline.later(sync.index, ev.GroupMemberRemoved, node=coordinator, key=sync.key)
-        leaves.append(next((one.index for one in removals if (one.member, one.why) == (sync.member, "left")), NOW))
+        leaves.append(
+            next((removal.index for removal in removals if (removal.member, removal.why) == (sync.member, "left")), NOW)
+        )
     if leaves:
         yield Exemption(causes.LEFT_MEMBER, coordinator, max(leaves), END_OF_RUN)
 
 
 def silent_group_leader(state: SharedState, generation: ev.GroupGeneration) -> Exemptions:
     """A generation gets no assignment if its leader was closed while its JoinGroup waited, and others go on."""
-    senders = {one.member for one in state.timeline.later(generation.index, ev.GroupRequest, key=generation.key)}
+    senders = {
+        request.member for request in state.timeline.later(generation.index, ev.GroupRequest, key=generation.key)
+    }
     if senders and generation.leader not in senders:
         yield Exemption(causes.BUSY_APPLICATION, generation.key, generation.index, End(generation.index))
 
@@ -208,7 +212,7 @@ def refused_tombstone(group: str, refusal: int) -> Exemptions:
 def hidden_offset(state: SharedState, answer: ev.OffsetsServed, topic: str) -> Exemptions:
     """Kafka hides an offset of an earlier topic id, and before 4.0 forgets one before it writes the tombstone."""
     requests = state.exchanges.waiting(ev.GroupRequest, answer.node, answer.key)
-    if any(one.is_deletion for one in requests) or state.requests.deletions(topic):
+    if any(request.is_deletion for request in requests) or state.requests.deletions(topic):
         yield Exemption(causes.DELETED_TOPIC, answer.key, answer.index, End(answer.index))
 
 
@@ -261,7 +265,7 @@ def former_topic(state: SharedState, write: ev.Produce, refusal: Event) -> Exemp
     for name, log in state.ledger.partitions.items():
         is_former = log.key == write.key and name not in state.metadata.partitions
         epoch = write.leader_epoch if any(log is other for other in written) else NEVER
-        if is_former and any(one.running and one.epoch < epoch for one in log.leaders.values()):
+        if is_former and any(leader.running and leader.epoch < epoch for leader in log.leaders.values()):
             yield Exemption(causes.DELETED_TOPIC, write.key, write.index, End(refusal.index))
 
 
@@ -310,9 +314,9 @@ def missing_producer_id(state: SharedState, ongoing: ev.TxnStateWritten, broker:
     highest = int(header.properties.get("fencepost.producer.epoch.max", _MAX_PRODUCER_EPOCH))
     start = timeline.last(NOW, ev.NodeStarted, node=broker)
     promises = list(timeline.later(start.index if start else -1, ev.Promise, node=broker))
-    block = next((one for one in reversed(promises) if one.what == "producer id block"), None)
+    block = next((promise for promise in reversed(promises) if promise.what == "producer id block"), None)
     is_used_up = block is None or any(
-        one.what == "producer id" and one.promised[1] == block.promised[1] for one in promises
+        promise.what == "producer id" and promise.promised[1] == block.promised[1] for promise in promises
     )
     if ongoing.producer_epoch < highest - 1:
         return
@@ -407,7 +411,7 @@ def other_topic_id(
     changes = state.timeline.all(ev.ConsumerGroupChanged, key=later.key)
     # A classic member receives no ids. It can have any that the coordinator has had since its epoch.
     if None in ids and changes:
-        since = (one.topics for one in changes if one.group_epoch >= min(earlier.generation, later.generation))
+        since = (change.topics for change in changes if change.group_epoch >= min(earlier.generation, later.generation))
         ids.update(topics[topic][0] for topics in since if topic in topics)
         may_differ = len(ids - {None}) > 1 or state.may_be_deleted(topic, earlier.index)
     if may_differ:
@@ -429,7 +433,9 @@ def deleted_destination(
     for key in keys:
         batches = [each for each in appended if each.partition.key == key and each.verdict is None]
         earlier = sum(batch.event.index < invocation.index for batch in batches)
-        was_removed = any(one.partition.topic_id in state.metadata.removed for one in batches[max(earlier - 1, 0) :])
+        was_removed = any(
+            batch.partition.topic_id in state.metadata.removed for batch in batches[max(earlier - 1, 0) :]
+        )
         if was_removed or state.may_be_deleted(topic_of(key), invocation.index):
             yield Exemption(causes.DELETED_TOPIC, failure.key, invocation.index, End(failure.index))
 

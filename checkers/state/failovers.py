@@ -56,8 +56,10 @@ def setting_behind_loss(
     for failover in _failovers(timeline, partition):
         # A failover is over shortly after the first poll that shows all replicas in sync again.
         later = timeline.later(failover.after.index - 1, ev.LeaderSeen, key=partition)
-        in_sync = (one for one in later if one.leader_epoch >= failover.after.leader_epoch and _is_in_sync(one))
-        over_us = next((one.time_us + _HANDOVER_US for one in in_sync), NEVER)
+        in_sync = (
+            change for change in later if change.leader_epoch >= failover.after.leader_epoch and _is_in_sync(change)
+        )
+        over_us = next((change.time_us + _HANDOVER_US for change in in_sync), NEVER)
         if sent_us < over_us and min(seen.index for seen in failover.before) < shown_by:
             for setting in weak_settings(header, acks, _own_settings(timeline, partition, failover.after)):
                 if failover.exposed_settings[setting]:

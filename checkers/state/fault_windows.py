@@ -173,7 +173,9 @@ class FaultWindows(EventRouter):
         if event.f == "node-started":
             self._started_us[node] = event.time_us
             # A restart brings back the node's replicas whose log directory works again.
-            self._offline = {one for one in self._offline if one[1] != node or self._replicas[one] > event.time_us}
+            self._offline = {
+                replica for replica in self._offline if replica[1] != node or self._replicas[replica] > event.time_us
+            }
         if event.f in ("node-started", "node-stopped") and self.clocks[node] <= event.time_us:
             self._moved_clocks.discard(node)
 

@@ -38,7 +38,9 @@ class LateEffects:
         """
         # The latest request is used first, because an earlier one can explain whatever that one can.
         latest_first = sorted(requests, key=lambda request: -request.invoked)
-        explained = [(one, self._explained.setdefault((one.invoked, subject), set())) for one in latest_first]
+        explained = [
+            (invoked, self._explained.setdefault((invoked.invoked, subject), set())) for invoked in latest_first
+        ]
         # A request that has explained this effect before comes first.
         for request, effects in sorted(explained, key=lambda pair: effect not in pair[1]):
             if effect in effects or request.attempts is None or len(effects) < request.attempts:

@@ -183,7 +183,10 @@ class Ledger(ReplicaState):
         start = LeaderStart(log.node, leader.epoch, tuple(log.entries), event, resumed, missing_in_epoch)
         partition.starts.append(start)
         if resumed and any(fault.unseen is not None for fault in log.outstanding):
-            ends = [*(replica.end for replica in partition.replicas.values()), *(one.end for one in log.outstanding)]
+            ends = [
+                *(replica.end for replica in partition.replicas.values()),
+                *(fault.end for fault in log.outstanding),
+            ]
             partition.forks.append(Fork(start, range(log.end, max(ends))))
         if partition.newest is None or start.epoch >= partition.newest.epoch:
             partition.newest = start

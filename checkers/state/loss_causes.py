@@ -196,9 +196,11 @@ class LossCauses:
         empty = f"The ISR and the eligible leader replicas were empty, and {lost}"
         if is_last_known and not self._is_promised(partition, entry, election):
             return Cause(causes.LAST_KNOWN_LEADER, empty, events)
-        unanswered = [self._requests.forwarded(ElectLeader.F, one.invoked, one.attempts) for one in indeterminate]
+        unanswered = [
+            self._requests.forwarded(ElectLeader.F, request.invoked, request.attempts) for request in indeterminate
+        ]
         if (late := self._late_elections.explain(unanswered, partition.key, election.offset)) is not None:
-            invoked_us = next(one.invoked_us for one in indeterminate if one.invoked == late.invoked)
+            invoked_us = next(request.invoked_us for request in indeterminate if request.invoked == late.invoked)
             why = f"An administrator requested an unclean election at {seconds(invoked_us)} and got no response"
             return Cause(causes.UNCLEAN_ELECTION, why, (late.invoked, *events))
         if is_last_known:

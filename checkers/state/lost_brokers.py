@@ -30,8 +30,10 @@ class LostBrokers:
             return False
         place = self._commit.end_offset, self._commit.leader_epoch
         writes = self._events.all(ev.MetadataWrite)
-        moments = [(one.node, one.time_us) for one in writes if (one.end_offset, one.controller_epoch) == place]
-        records = (record for one in writes if (one.node, one.time_us) in moments for record in one.records)
+        moments = [
+            (write.node, write.time_us) for write in writes if (write.end_offset, write.controller_epoch) == place
+        ]
+        records = (record for write in writes if (write.node, write.time_us) in moments for record in write.records)
         return any(fields.get("broker_id") == broker for _, fields in records)
 
     def was_lost(self, broker: int, shutdowns: Iterable[ev.ControllerRequest], as_leader: bool = False) -> bool:
@@ -41,7 +43,7 @@ class LostBrokers:
         as_leader: since it was elected instead.
         """
         now, view, events = self._commit.index, self._view, self._events
-        faults = (one for one in events.all(ev.Injected) if one.error is None and broker in one.nodes)
+        faults = (fault for fault in events.all(ev.Injected) if fault.error is None and broker in fault.nodes)
         starts = [
             *view.unregistrations.get(broker, ()),
             *(fault.index for fault in faults if has_trait(fault.f, Trait.FAILS_LOG_DIRECTORY)),
@@ -52,6 +54,6 @@ class LostBrokers:
             return False
         back = next((index for index, brokers in view.registered.items() if index > start and broker in brokers), NOW)
         known = next(iter(events.later(back, ev.UpdateAccepted, node=broker)), None)
-        earlier = (one for one in reversed(view.states[self._partition]) if one[0] < now)
-        held = takewhile(lambda one: broker == one[1].leader if as_leader else broker in one[1].isr, earlier)
+        earlier = (state for state in reversed(view.states[self._partition]) if state[0] < now)
+        held = takewhile(lambda change: broker == change[1].leader if as_leader else broker in change[1].isr, earlier)
         return known is None or known.index > min((index for index, _ in held), default=-1)

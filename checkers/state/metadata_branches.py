@@ -20,7 +20,7 @@ from fencepost.histories.header import Header
 from fencepost.histories.partition_names import split_partition
 
 #: The batches from the start of the log.
-Branch = list[ev.MetadataApplied]
+type Branch = list[ev.MetadataApplied]
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -387,7 +387,11 @@ class MetadataView(EventRouter):
             return
         election = self.elections.get((change.partition, after.leader_epoch))
         if election is not None and election.after is after and election.is_unclean:
-            usable = [one for one in after.replicas if before.may_elect(one) and self.is_usable(one, change.partition)]
+            usable = [
+                replica
+                for replica in after.replicas
+                if before.may_elect(replica) and self.is_usable(replica, change.partition)
+            ]
             self.elections[change.partition, after.leader_epoch] = election._replace(usable=tuple(usable))
 
     def _apply(self, offset: int, kind: str, fields: RecordFields, event: Event, changes: Changes) -> bool:
@@ -418,7 +422,9 @@ class MetadataView(EventRouter):
                 return False
             case "OfflineReplicasRecord":
                 known = [(topic_id, index) for topic_id, index in fields["replicas"] if topic_id in self._topic_names]
-                self._offline[fields["broker_id"]] = {identity(f"{self.name_of(one)}-{at}", one) for one, at in known}
+                self._offline[fields["broker_id"]] = {
+                    identity(f"{self.name_of(topic_id)}-{at}", topic_id) for topic_id, at in known
+                }
                 return False
             case "AccessControlEntryRecord" if "id" in fields:
                 resource = f"{fields['resource_type']}:{fields['resource_name']}"

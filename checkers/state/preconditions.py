@@ -24,7 +24,9 @@ class Preconditions:
             return [broker for broker in election.usable if not lost.is_lost_in_later_batch(broker)]
         if not self._header.is_witnessed:  # Such a history lacks the controlled shutdowns.
             return []
-        shutdowns = [one for one in self._events.all(ev.ControllerRequest) if one.api == "controlled-shutdown"]
+        shutdowns = [
+            request for request in self._events.all(ev.ControllerRequest) if request.api == "controlled-shutdown"
+        ]
         return [broker for broker in election.usable if not lost.was_lost(broker, shutdowns, broker == before.leader)]
 
     def removed_in_sync(self, proposal: ev.IsrProposed) -> dict[int, int]:

@@ -205,7 +205,7 @@ class ConsumerInstance(NamedTuple):
         return self._replace(member=member, owned=owned, rebalanced=event)
 
 
-Consumers = Mapping[str, ConsumerInstance]
+type Consumers = Mapping[str, ConsumerInstance]
 
 
 def consumers_after(
@@ -215,4 +215,6 @@ def consumers_after(
     if isinstance(event, ev.NodeStopped):
         return {name: consumer for name, consumer in consumers.items() if consumer.node != event.node}
     consumer = consumers.get(event.consumer, ConsumerInstance(event.consumer, event.key, event.node)).after(event)
-    return {name: one for name, one in {**consumers, consumer.name: consumer}.items() if one.status != "closed"}
+    return {
+        name: member for name, member in {**consumers, consumer.name: consumer}.items() if member.status != "closed"
+    }

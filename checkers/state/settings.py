@@ -150,7 +150,7 @@ class BrokerSettings(EventRouter):
     def last_change(self, broker: int, partition: str) -> int:
         """Return the index of the last event that committed a setting of this topic or broker, or -1."""
         resources = topic_id_of(partition), f"broker:{broker}", "broker:"
-        return max((one.event for name in resources for one in self._committed.get(name, ())[-1:]), default=-1)
+        return max((change.event for name in resources for change in self._committed.get(name, ())[-1:]), default=-1)
 
     def has_group_settings(self, group: str) -> bool:
         """Whether a group has ever had settings of its own."""
@@ -216,7 +216,9 @@ class BrokerSettings(EventRouter):
 
         A level is the topic, the broker, or the cluster's default. None means that the setting is not set there.
         """
-        applied = next((one for one in reversed(self._applied.get(broker, ())) if one.event <= since), _Applied())
+        applied = next(
+            (applied for applied in reversed(self._applied.get(broker, ())) if applied.event <= since), _Applied()
+        )
         possible = self._not_replaced(broker, commits, applied, since) or [{}]
         versions: list[_Version] = []
         for receipt in reversed(receipts):
@@ -237,7 +239,7 @@ class BrokerSettings(EventRouter):
             return [commit.version for commit in commits[-1:]]
         start, first = self._starts.get(broker, -1), 0
         if self.has_receipts and since >= start:
-            known = (one.event < start or one.end_offset <= applied.end_offset for one in commits)
+            known = (commit.event < start or commit.end_offset <= applied.end_offset for commit in commits)
             first = max((place for place, is_known in enumerate(known) if is_known), default=0)
         return [commit.version for commit in commits[first:]]
 

@@ -161,8 +161,8 @@ class SharedState:
     def _is_broker_ahead(self) -> bool:
         """Whether a broker has applied records that no controller has reported yet."""
         applied = self.timeline.all(ev.MetadataApplied)
-        for one in applied[self._applied_seen :]:
-            self._furthest = max(self._furthest, (one.end_offset, one.role != "broker"))
+        for progress in applied[self._applied_seen :]:
+            self._furthest = max(self._furthest, (progress.end_offset, progress.role != "broker"))
         self._applied_seen = len(applied)
         return not self._furthest[1]
 

@@ -58,7 +58,7 @@ class Log(NamedTuple):
         if self.topic_id != other.topic_id or self.entries[:end] == other.entries[:end]:
             return None
         pairs = zip(self.entries[:end], other.entries, strict=False)
-        return next((offset for offset, (one, two) in enumerate(pairs) if one is not two), None)
+        return next((offset for offset, (first, two) in enumerate(pairs) if first is not two), None)
 
     def extended(self, entries: Sequence[LogEntry]) -> Log:
         """Return the log with more entries. It shares the list if no other snapshot has extended that."""

@@ -170,7 +170,7 @@ class Timeline(EventIndex):
 
     def zookeeper_leader(self, before: int = NOW) -> int | None:
         """Return the ZooKeeper server that began to lead last, if it still leads."""
-        state = next((one for one in self.earlier(before, ev.ZkState) if one.state == "leading"), None)
+        state = next((state for state in self.earlier(before, ev.ZkState) if state.state == "leading"), None)
         return state.node if state is not None and self.node(state.node).at(before - 1).quorum is state else None
 
     def zookeeper_server(self, broker: int, before: int = NOW) -> int | None:

@@ -98,7 +98,11 @@ class TopicLives:
         return None if last.is_deleted else last
 
     def _find(self, topic: str) -> list[Life]:
-        deletions = [one for one in requests_in(self._events, ev.DeleteTopic, topic) if not self._is_void(topic, one)]
+        deletions = [
+            deletion
+            for deletion in requests_in(self._events, ev.DeleteTopic, topic)
+            if not self._is_void(topic, deletion)
+        ]
         if not deletions:
             return [Life()]
         lives = [Life(end=deletions[0].asked.index)]
@@ -107,8 +111,12 @@ class TopicLives:
         for position, deletion in enumerate(deletions):
             earlier, following = deletions[: position + 1], next(iter(deletions[position + 1 :]), None)
             end = NEVER if following is None else following.asked.index
-            between = [one for one in creations if one.answer and deletion.asked.index < one.answer.index < end]
-            creation = min(between, key=lambda one: not one.is_acknowledged, default=None)
+            between = [
+                creation
+                for creation in creations
+                if creation.answer and deletion.asked.index < creation.answer.index < end
+            ]
+            creation = min(between, key=lambda request: not request.is_acknowledged, default=None)
             if creation is None or creation.answer is None:
                 continue
             topic_id = creation.topic_id or self._id_after(topic, deletion, end)
@@ -128,7 +136,11 @@ class TopicLives:
 
     def _id_after(self, topic: str, deletion: Request, end: int) -> str | None:
         """Return the id of the only topic whose creation was seen between a deletion and `end`."""
-        ids = [one for one in self._metadata.ids_of(topic) if deletion.asked.index < self._metadata.created[one] < end]
+        ids = [
+            topic_id
+            for topic_id in self._metadata.ids_of(topic)
+            if deletion.asked.index < self._metadata.created[topic_id] < end
+        ]
         return ids[0] if len(ids) == 1 else None
 
     def _has_lasted(
@@ -143,12 +155,12 @@ class TopicLives:
         if not creation.is_acknowledged:
             return False
         # A broker can repeat a request unseen, and a new ZooKeeper-mode controller can finish a deletion twice.
-        removals = sum(one in metadata.removed for one in metadata.ids_of(topic))
+        removals = sum(known_id in metadata.removed for known_id in metadata.ids_of(topic))
         if following is None and (topic_id in metadata.removed or removals > len(earlier)):
             return False
         if all(deletion.last_effect < creation.asked.index for deletion in earlier):
             return True
-        listings = [one for one in self._events.all(ev.DescribeTopics) if one.type == OK]
+        listings = [listing for listing in self._events.all(ev.DescribeTopics) if listing.type == OK]
         is_listed = bool(listings) and topic_id is not None and listings[-1].topics.get(topic) == topic_id
         return following is None and is_listed
 

@@ -36,13 +36,13 @@ def unclean_elections(timeline: Timeline, partition: str | None = None) -> list[
     for asked in timeline.all(ev.ElectLeader, key=partition):
         if asked.type == INVOKE and asked.election_type == "unclean":
             later = timeline.later(asked.index, ev.ElectLeader, key=asked.key)
-            answer = next((one for one in later if one.process == asked.process), None)
+            answer = next((answer for answer in later if answer.process == asked.process), None)
             if answer is None or answer.type != FAIL:
                 found.append(UncleanElection(asked, NEVER if answer is None else _end(timeline, asked, answer)))
     return found
 
 
 def _end(timeline: Timeline, asked: ev.ElectLeader, answer: ev.ElectLeader) -> int:
-    epoch = max((one.leader_epoch for one in timeline.earlier(asked.index, ev.LeaderSeen, key=asked.key)), default=-1)
+    epoch = max((seen.leader_epoch for seen in timeline.earlier(asked.index, ev.LeaderSeen, key=asked.key)), default=-1)
     polls = timeline.later(answer.index, ev.LeaderSeen, key=asked.key)
     return next((poll.index for poll in polls if poll.leader_epoch > epoch and {*poll.replicas} <= {*poll.isr}), NEVER)

@@ -57,7 +57,8 @@ class ZnodeChanges:
     def may_be_unannounced(self, path: str, change: Event, due_us: int) -> bool:
         """Whether a znode's change had no notification by that time, and its writer may have stalled or died."""
         if any(
-            path in one.announces and one.time_us < due_us for one in self._timeline.later(change.index, ev.ZkCommitted)
+            path in commit.announces and commit.time_us < due_us
+            for commit in self._timeline.later(change.index, ev.ZkCommitted)
         ):
             return False
         is_open = self._ended_us.get(path, -1) >= due_us or any(path == other for other, _ in self._open.values())

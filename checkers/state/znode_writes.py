@@ -37,7 +37,11 @@ def is_answered(events: EventIndex, offset: int) -> bool:
 def read_offsets(events: EventIndex, path: str, start: int, end: int, node: int | None = None) -> list[int]:
     """For each read of a znode between two events, return the last offset that the answering server had applied."""
     answers = takewhile(lambda answer: answer.index < end, events.later(start, ev.ZkAnswered))
-    reads = (one for one in answers if one.operation == "GetData" and one.path == path and node in (None, one.node))
+    reads = (
+        response
+        for response in answers
+        if response.operation == "GetData" and response.path == path and node in (None, response.node)
+    )
     return [(read.zxid + 1) * RECORDS_PER_TRANSACTION - 1 for read in reads]
 
 
@@ -89,7 +93,10 @@ def _removal_by_controller(events: EventIndex, topic_id: str) -> ev.MetadataWrit
 def has_failed_on_topic(events: EventIndex, operation: str, topic: str, period: range) -> bool:
     """Whether an `Exists` has found a topic's znode absent, or a `Create` has found it present, among these events."""
     answers = takewhile(lambda answer: answer.index < period.stop, events.later(period.start, ev.ZkAnswered))
-    return any(one.error and (one.operation, one.path) == (operation, f"{_TOPICS_ZNODE}/{topic}") for one in answers)
+    return any(
+        response.error and (response.operation, response.path) == (operation, f"{_TOPICS_ZNODE}/{topic}")
+        for response in answers
+    )
 
 
 def has_unanswered_topic_write(events: EventIndex, topic: str, period: range) -> bool:

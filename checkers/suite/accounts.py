@@ -118,9 +118,9 @@ def count_challenges(header: Header, events: ByKind, claims: Claims) -> None:
     written = _first_records(events)
     coordinators = _coordinator_changes(events, leaders, _first_commits(events))
     expired = len(events.get(ev.GroupMemberExpired.F, ())) + sum(
-        one.how == "lost" for one in all_of(events, ev.ConsumerRebalanced)
+        callback.how == "lost" for callback in all_of(events, ev.ConsumerRebalanced)
     )
-    disturbed = sum(one.error not in (None, ABORTED_ON_PURPOSE) for one in all_of(events, ev.Txn))
+    disturbed = sum(transaction.error not in (None, ABORTED_ON_PURPOSE) for transaction in all_of(events, ev.Txn))
     disturbed += sum(event.key.startswith(TRANSACTIONS_TOPIC) for event in leaders)
     for kind, challenges in (
         (ClaimKind.PROCEDURE, len(events.get(ev.StepBegan.F, ()))),
@@ -133,7 +133,7 @@ def count_challenges(header: Header, events: ByKind, claims: Claims) -> None:
         (ClaimKind.TRANSACTIONS, disturbed),
         (ClaimKind.CONSUMER_GROUPS, coordinators + expired),
         (ClaimKind.SHARE_GROUPS, len(leaders) + restarts),
-        (ClaimKind.RECOVERY, sum(one.counts[Count.INJECTED] for one in claims.values()) or restarts),
+        (ClaimKind.RECOVERY, sum(claim.counts[Count.INJECTED] for claim in claims.values()) or restarts),
     ):
         _add(claim(ClaimId(kind)), Count.CHALLENGES, challenges)
 
@@ -198,7 +198,12 @@ def _leader_changes(events: ByKind) -> list[ev.LeaderStart | ev.LeaderSeen]:
 def _first_records(events: ByKind) -> dict[str, int]:
     """Return the index of each partition's first acknowledgement."""
     written = [(event.index, event.key) for event in all_of(events, ev.Produce) if event.type == OK]
-    written += [(one.index, key) for one in all_of(events, ev.Txn) if one.type == OK for key, _, _ in one.sends]
+    written += [
+        (transaction.index, key)
+        for transaction in all_of(events, ev.Txn)
+        if transaction.type == OK
+        for key, _, _ in transaction.sends
+    ]
     return {key: index for index, key in sorted(written, reverse=True)}
 
 
@@ -215,7 +220,10 @@ def _first_commits(events: ByKind) -> dict[str, int]:
 def _coordinator_changes(events: ByKind, leaders: Sequence[Event], committed: Mapping[str, int]) -> int:
     """Count the new coordinators after a commit. Real brokers do not show which partition stores a group's offsets."""
     if committed:
-        return sum(one.index > committed.get(one.key, NEVER) for one in all_of(events, ev.CoordinatorLoaded))
-    commits = [*all_of(events, ev.CommitOffsets), *(one for one in all_of(events, ev.Txn) if one.offsets)]
+        return sum(load.index > committed.get(load.key, NEVER) for load in all_of(events, ev.CoordinatorLoaded))
+    commits = [
+        *all_of(events, ev.CommitOffsets),
+        *(transaction for transaction in all_of(events, ev.Txn) if transaction.offsets),
+    ]
     first = min((event.index for event in commits if event.type == OK), default=NEVER)
     return sum(event.index > first and str(event.key).startswith(OFFSETS_TOPIC) for event in leaders)

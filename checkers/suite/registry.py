@@ -296,7 +296,9 @@ REAL_KAFKA_RULES: frozenset[str] = frozenset(
     rule.name for checker in CHECKERS if HistorySource.REAL_KAFKA in checker.targets for rule in checker.rules
 )
 #: The same in virtual time, where the history has the servers' messages and files too.
-WHOLE_KAFKA_RULES: frozenset[str] = frozenset(rule.name for one in CHECKERS for rule in one.rules_on_whole_kafka())
+WHOLE_KAFKA_RULES: frozenset[str] = frozenset(
+    rule.name for checker in CHECKERS for rule in checker.rules_on_whole_kafka()
+)
 #: Those of them that have a clause, in any checker of the model, for which whole Kafka lacks the evidence.
 PARTIAL_RULES = WHOLE_KAFKA_RULES & {
     rule.name

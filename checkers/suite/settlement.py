@@ -126,13 +126,13 @@ def _discount(rules: Sequence[str], claims: Claims, doubt: Gap) -> None:
 
 def _close(header: Header, requested: Sequence[ClaimId], claims: Claims) -> None:
     """Deal with the claims for which nothing was compared: drop, waive or leave open each."""
-    for one in dict.fromkeys([*claims, *requested]):
-        has_checker, claim = one in claims, claims[one]
+    for claim_id in dict.fromkeys([*claims, *requested]):
+        has_checker, claim = claim_id in claims, claims[claim_id]
         if claim.status != Status.OPEN or claim.gaps:
             continue
-        if one not in requested:
-            del claims[one]
-        elif has_checker and _may_be_idle(header, one):
+        if claim_id not in requested:
+            del claims[claim_id]
+        elif has_checker and _may_be_idle(header, claim_id):
             claim.waive(NOTHING_TO_COMPARE.name)
         else:
             claim.leave_open(Gap(GapKind.UNSETTLED, f'nothing was compared for the claim "{claim.title}"'))

@@ -25,7 +25,9 @@ def severity_rank(name: str, checker: str) -> tuple[bool, int]:
     checker: the name of the result that reported the rule.
     """
     rule = find_rule(name, checker)
-    claims = (one.other_claims.get(rule, one.claim) for one in CHECKERS if rule is not None and rule in one.rules)
+    claims = (
+        owner.other_claims.get(rule, owner.claim) for owner in CHECKERS if rule is not None and rule in owner.rules
+    )
     claim = next(claims, None)
     order = (*_WORST, None, ClaimKind.RECOVERY)
     position = order.index(claim if claim in order else None)

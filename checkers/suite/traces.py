@@ -144,7 +144,11 @@ _OF_CLIENTS = (
     Trace(ev.GroupRequest, (ev.GroupHeartbeats,), lambda request: request.api == "heartbeat"),
     Trace(ev.GroupHeartbeats, (ev.GroupResponse,)),
     Trace(ev.ConsumerRebalanced, (ev.ConsumerState,)),
-    Trace(ev.ConsumerState, (ev.MemberEpochSent,), lambda one: one.protocol == "consumer" and one.state == "joined"),
+    Trace(
+        ev.ConsumerState,
+        (ev.MemberEpochSent,),
+        lambda consumer: consumer.protocol == "consumer" and consumer.state == "joined",
+    ),
     Trace(ev.InitTransactions, (ev.TxnResponse, ev.TxnStateWritten)),
     Trace(ev.FinalRead, (ev.StableRead,), lambda read: read.isolation_level == ev.READ_COMMITTED and read.records),
 )

@@ -391,7 +391,7 @@ def typed_parameters(names: Collection[str]) -> list[click.Parameter]:
     if context is None:
         return []
     named = (option for option in context.command.params if option.name in names)
-    return [one for one in named if context.get_parameter_source(str(one.name)) is ParameterSource.COMMANDLINE]
+    return [option for option in named if context.get_parameter_source(str(option.name)) is ParameterSource.COMMANDLINE]
 
 
 def refuse(names: Collection[str], why: str) -> None:
@@ -408,9 +408,9 @@ def typed_options(names: Collection[str]) -> str:
         value = click.get_current_context().params[str(option.name)]
         if option.name == PLUGIN.name:
             value = tuple(plugin.file for plugin in value)
-        for one in value if isinstance(value, tuple) else [value]:
-            text = duration(one).replace(" ", "") if option.type is TIME else str(one)
-            words += [option.opts[0]] if one is True else [option.opts[0], text]
+        for item in value if isinstance(value, tuple) else [value]:
+            text = duration(item).replace(" ", "") if option.type is TIME else str(item)
+            words += [option.opts[0]] if item is True else [option.opts[0], text]
     return "".join(f" {shlex.quote(word)}" for word in words)
 
 

@@ -93,5 +93,5 @@ def release_of(class_path: str) -> str:
 
 def is_before(release: str, other: str) -> bool:
     """Return whether a release is older than another. One without a number is taken for the newest."""
-    own, others = (tuple(map(int, re.findall(r"\d+", one)[:3])) for one in (release, other))
+    own, others = (tuple(map(int, re.findall(r"\d+", version)[:3])) for version in (release, other))
     return bool(own) and (not others or own < others)

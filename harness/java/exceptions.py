@@ -23,7 +23,7 @@ def first_exception(output: str) -> str | None:
     lines, is_error = _TIME.sub("", output).splitlines(), True
     for index, line in enumerate(lines):
         if (head := _HEAD.fullmatch(line)) and (is_error or head[1]):
-            trace = takewhile(lambda one: _CAUSE.match(one) or not _begins_entry(one), lines[index + 1 :])
+            trace = takewhile(lambda line: _CAUSE.match(line) or not _begins_entry(line), lines[index + 1 :])
             causes = [cause[1] for cause in map(_CAUSE.match, trace) if cause]
             return ", caused by ".join(words[:_LONGEST] for words in (head[2], *causes[-1:]))
         if not head and not _CAUSE.match(line) and (entry := _ENTRY.match(line)):

@@ -3,7 +3,13 @@
 from collections.abc import Mapping
 from pathlib import Path
 
-_ESCAPES = {"\t": r"\t", "\n": r"\n", "\r": r"\r", "\f": r"\f", **{one: f"\\{one}" for one in "\\=:#!"}}
+_ESCAPES = {
+    "\t": r"\t",
+    "\n": r"\n",
+    "\r": r"\r",
+    "\f": r"\f",
+    **{character: f"\\{character}" for character in "\\=:#!"},
+}
 
 
 def write_properties(file: Path, properties: Mapping[str, str]) -> None:

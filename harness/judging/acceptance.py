@@ -72,7 +72,9 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> list[Gap]:
         return []
     if any(checker.crashed for checker in result.results):
         return []  # it may have missed another failure, also in the baseline
-    if any(sum(one.counts.values()) > len(one.violations) + len(one.unlisted) for one in result.results):
+    if any(
+        sum(checker.counts.values()) > len(checker.violations) + len(checker.unlisted) for checker in result.results
+    ):
         return []  # a user's rule keeps only its first violations
     inherited = result.inherited if KNOWN in accepted else set()
     violations = every_violation(result.results)

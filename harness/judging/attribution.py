@@ -48,7 +48,7 @@ Flaws = tuple[str, ...]
 #: A rule, and the flaws that were found to break it.
 Attribution = tuple[str, Flaws]
 #: `ExtraRuns.answer`, or `ExtraRuns.in_any_timing`.
-_Ask = Callable[[RunSpec, str | Subject], Answer]
+type _Ask = Callable[[RunSpec, str | Subject], Answer]
 
 
 def name_flaws(
@@ -97,7 +97,9 @@ class _Tracer:
     def __init__(self, result: RunResult, known: FlawsBySubject, earlier: Sequence[Attribution] | None) -> None:
         spec = result.spec
         self._whole, self._known = _Reruns(spec, ExtraRuns.after(result)), known
-        self._subjects = list(dict.fromkeys(one.subject for one in worst_first(violations_of(result.results))))
+        self._subjects = list(
+            dict.fromkeys(violation.subject for violation in worst_first(violations_of(result.results)))
+        )
         self._found: FlawsBySubject = {}
         # With a bug or a change of the user's, the same rule may well have another cause than in an earlier run.
         self._earlier = None if is_changed(spec) else earlier
@@ -112,7 +114,7 @@ class _Tracer:
     def causes(self, first_rule: str | None, watch: ProgressListener) -> FlawsBySubject:
         """Return the cause of each violation."""
         reused = []
-        for subject in sorted(self._subjects, key=lambda one: one[0] != first_rule):
+        for subject in sorted(self._subjects, key=lambda subject: subject[0] != first_rule):
             if self._known.get(subject):
                 continue
             watch.begin(f"finding the flaw behind {subject[0]}")
@@ -123,7 +125,9 @@ class _Tracer:
         if len(reused) < len(self._found):
             self._found |= {subject: () for subject in reused if subject[0] in self._whole.extra_run(()).rules}
         # Kafka's own code may still have caused what no flaw of the model explains.
-        return self._known | {one: flaws for one, flaws in self._found.items() if flaws or one not in self._known}
+        return self._known | {
+            subject: flaws for subject, flaws in self._found.items() if flaws or subject not in self._known
+        }
 
     def _cause(self, subject: Subject) -> Flaws | None:
         rule, repaired = subject[0], self._whole.extra_run(())

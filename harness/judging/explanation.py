@@ -71,7 +71,9 @@ def _vary_whole_kafka(result: RunResult, position: int, violation: ReportedViola
         return
     causes = Causes(result.header, result.events)
     changes = [
-        one for one in variations(result.spec, causes.history_index, violation.time_us) if one.without is not None
+        variation
+        for variation in variations(result.spec, causes.history_index, violation.time_us)
+        if variation.without is not None
     ]
     experiments: list[Experiment] = []
     if len(changes) <= MAX_FAULTS_OF_WHOLE_KAFKA:
@@ -87,7 +89,11 @@ def _vary_whole_kafka(result: RunResult, position: int, violation: ReportedViola
 
 def _needed(experiments: list[Experiment]) -> dict[int, bool]:
     """Return, by the index of each fault that was left out, whether the violation then disappeared."""
-    return {one.variation.without: one.outcome != FAILS for one in experiments if one.variation.without is not None}
+    return {
+        experiment.variation.without: experiment.outcome != FAILS
+        for experiment in experiments
+        if experiment.variation.without is not None
+    }
 
 
 def explain_by_messages(result: RunResult, trace_for: Callable[[ReportedViolation], Trace | None]) -> None:
@@ -95,7 +101,7 @@ def explain_by_messages(result: RunResult, trace_for: Callable[[ReportedViolatio
     violations = violations_of(result.results)
     ordered = lowest_first(violations)
     for rule in rules(ordered)[:_TRACED_RULES]:
-        violation = next(one for one in ordered if one.rule == rule)
+        violation = next(violation for violation in ordered if violation.rule == rule)
         causes = Causes(result.header, result.events, trace_for(violation))
         result.explained[violations.index(violation)] = replace(explanation(causes, violation, [], 0), experiments=None)
 

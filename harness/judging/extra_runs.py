@@ -61,7 +61,7 @@ class ExtraRuns:
             return run.concluded()
 
         spec = as_extra_run(spec)
-        if (extra_run := next((one for one in self._made if one.spec == spec), None)) is None:
+        if (extra_run := next((made for made in self._made if made.spec == spec), None)) is None:
             if spec.abilities.is_costly:
                 self._watch.begin(f"running the baseline with seed {spec.seed}")
             extra_run, result = attempt(spec, perform)
@@ -84,8 +84,8 @@ class ExtraRuns:
     def in_any_timing(self, spec: RunSpec, about: str | Subject) -> Answer:
         """Like `answer`, but the rule has held only if it does in each timing."""
         answers = []
-        for one in timings_of(spec):
-            answers.append(self.answer(one, about))
+        for timing in timings_of(spec):
+            answers.append(self.answer(timing, about))
             if answers[-1] is Answer.BROKE:
                 return Answer.BROKE
         return Answer.OPEN if Answer.OPEN in answers else Answer.HELD
@@ -102,7 +102,9 @@ class ExtraRuns:
         return self._first_missing(again.events), again
 
     def _first_missing(self, other: Sequence[Event]) -> Event | None:
-        return next((one for index, one in enumerate(self._events) if index == len(other) or one != other[index]), None)
+        return next(
+            (event for index, event in enumerate(self._events) if index == len(other) or event != other[index]), None
+        )
 
 
 def attempt(
@@ -149,8 +151,8 @@ def _summary(run: EngineRun, result: RunResult) -> ExtraRun:
         and not result.header.doubts
         and not any(gap.kind.reported == GapKind.UNFINISHED for gap in gaps),
         violations=violations,
-        counts={rule: number for one in result.results for rule, number in one.counts.items()},
-        compared=frozenset(rule for one in result.results for rule in one.compared),
+        counts={rule: number for checker in result.results for rule, number in checker.counts.items()},
+        compared=frozenset(rule for checker in result.results for rule in checker.compared),
         acted=run.acted_flaws,
         is_idle=is_idle(result.results),
         differs=False,

@@ -81,6 +81,8 @@ def with_kept_logs(result: Replay, run_directory: Path, levels: Sequence[str], l
     notes = list(result.notes)
     for level in ("DEBUG", "TRACE"):
         asked = [entry for entry in levels if entry.endswith(f"={level}")]
-        if asked and not any(f" s] {one} " in text for text in logs.values() for one in {"DEBUG", level}):
+        if asked and not any(
+            f" s] {shown_level} " in text for text in logs.values() for shown_level in {"DEBUG", level}
+        ):
             notes.append(f"--log {asked[0]} has added no line; name a class or a package that logs at this level")
     return replace(result, logs=store_replay_logs(run_directory, logs, result.digest or ""), notes=tuple(notes))

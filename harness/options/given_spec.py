@@ -243,7 +243,9 @@ def _with_own_fields(
 def _kept_without_bug(spec: RunSpec, options: SimulationOptions) -> list[str]:
     """Return a note on each cause of failures that `--bug none` leaves in a stored run."""
     notes = [
-        f"--bug {NO_BUG} keeps the change that --plugin {one.file} gives" for one in options.plugins if one.changes
+        f"--bug {NO_BUG} keeps the change that --plugin {plugin.file} gives"
+        for plugin in options.plugins
+        if plugin.changes
     ]
     if spec.flaws and not options.repaired and not options.as_released:
         notes.append(f"--bug {NO_BUG} keeps the flaws of the run's release; --repaired takes them out")

@@ -48,14 +48,14 @@ def with_typed_options(
         shape=_shape(stored.shape, given.shape, options, configuration),
         duration_us=options.duration or stored.duration_us,
         bugs=given.bugs if options.bugs else stored.bugs,
-        plugins=tuple(one for one in stored.plugins if not (one.changes and NO_BUG in options.bugs)),
+        plugins=tuple(plugin for plugin in stored.plugins if not (plugin.changes and NO_BUG in options.bugs)),
         excuses=stored.excuses and given.excuses,
         faults=given.faults,
         renumbered_nodes=given.renumbered_nodes if has_own_brokers else stored.renumbered_nodes,
     )
     spec = _with_settings(spec, stored, given, options).with_release(options.kafka_version)
     if spec.release != stored.release if spec.mode == stored.mode else options.kafka_version:
-        spec = replace(spec, sources={name: one for name, one in spec.sources.items() if name != KAFKA_VERSION})
+        spec = replace(spec, sources={name: origin for name, origin in spec.sources.items() if name != KAFKA_VERSION})
     if spec.mode != stored.mode:
         _check_mode(spec, source)
     kind = options.workload_kind or kind_of_workload(stored)
@@ -145,7 +145,9 @@ def _check_mode(spec: RunSpec, source: str) -> None:
 def _needs_other_operations(stored: RunSpec, spec: RunSpec) -> bool:
     """Return whether the stored operations cannot follow the changes, so that the seed must generate new ones."""
     removed = set(stored.shape.broker_ids()) - set(spec.shape.broker_ids())
-    placements = (brokers for one in stored.operations for brokers in (one.replicas, *(one.assignments or ())))
+    placements = (
+        brokers for operation in stored.operations for brokers in (operation.replicas, *(operation.assignments or ()))
+    )
     return (
         (spec.duration_us, spec.shape.clients) != (stored.duration_us, stored.shape.clients)
         or (spec.mode != stored.mode and any(fault.is_generated for fault in stored.schedule))
@@ -161,7 +163,7 @@ def _with_fitting_operations(stored: RunSpec, spec: RunSpec) -> RunSpec:
         return spec
     operations = list(spec.operations)
     before, replicas = (
-        min(config_of(one).kafka.default_replication_factor, one.shape.brokers) for one in (stored, spec)
+        min(config_of(run_spec).kafka.default_replication_factor, run_spec.shape.brokers) for run_spec in (stored, spec)
     )
     created = {operation.key for operation in operations if operation.f == "create-topic"}
     configured = created.intersection(TOPICS) or created

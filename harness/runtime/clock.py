@@ -12,7 +12,7 @@ import threading
 import time
 from collections.abc import Iterator, Mapping
 
-Ready = list[tuple[selectors.SelectorKey, int]]
+type Ready = list[tuple[selectors.SelectorKey, int]]
 
 
 class Clock:

@@ -21,7 +21,7 @@ from fencepost.harness.search.time_limit import TimeLimit
 from fencepost.harness.search.worker import run_case
 from fencepost.histories.errors import FencepostError, StoreError
 
-CampaignListener = Callable[[Campaign], None]
+type CampaignListener = Callable[[Campaign], None]
 
 
 def run_campaign(

@@ -197,7 +197,9 @@ class SeedOutcome:
         lengths_us, worst = data["away"]
         data = dict(data)
         # An earlier release did not tell used topics from others.
-        in_use = data.pop("worst_in_use", max(worst, key=lambda one: one["until_us"] - one["from_us"], default=None))
+        in_use = data.pop(
+            "worst_in_use", max(worst, key=lambda outage: outage["until_us"] - outage["from_us"], default=None)
+        )
         away = OutageStats(
             {
                 what: {fault: dict(counts) for fault, counts in by_fault.items()}

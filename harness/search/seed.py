@@ -90,7 +90,7 @@ def outcome_of(config: CampaignConfig, result: RunResult) -> SeedOutcome:
     outcome.kafka_findings = CodeFindings.from_data(result.header.kafka_findings)
     outcome.kafka_probes = dict(result.header.kafka_probes)
     outcome = _unless_accepted(result, outcome)
-    outcome.notes = checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results))
+    outcome.notes = checker_notes(result.verdict, ((checker.checker, checker.notes) for checker in result.results))
     if not config.search_only or result.verdict != "valid":
         report = report_of(result, config.not_modelled)
         outcome.digest = result.digest

@@ -71,7 +71,11 @@ class ClusterState:
         """The active controller, or None: in KRaft mode the one with the highest epoch, else the one in /controller."""
         if isinstance(self._cluster, KRaftCluster):
             running = {node.node_id: node.controller for node in self._cluster.nodes.values() if node.running}
-            epochs = {node: one.controller_epoch for node, one in running.items() if one is not None and one.is_active}
+            epochs = {
+                node: controller.controller_epoch
+                for node, controller in running.items()
+                if controller is not None and controller.is_active
+            }
             return max(epochs, key=epochs.__getitem__, default=None)
         znode = self._tree.get(znodes.CONTROLLER)
         return None if znode is None else int(znode.data.broker_id)
@@ -144,7 +148,7 @@ class ClusterState:
         if not known:
             return MetadataImage()
         # Each is (whether all of it is committed, image).
-        _, newest = max(known, key=lambda one: (one[0], one[1].next_offset))
+        _, newest = max(known, key=lambda applied: (applied[0], applied[1].next_offset))
         return newest
 
     @cached_property

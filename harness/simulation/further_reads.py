@@ -11,7 +11,7 @@ from fencepost.histories.workload import Op
 from fencepost.model.client.classification import FINAL_READS, READS
 
 #: The kind of a final read, and its partition or group.
-_Subject = tuple[str, str | None]
+type _Subject = tuple[str, str | None]
 
 
 def outdated_reads(operations: Iterable[Op], events: Sequence[Event]) -> list[Op]:
@@ -19,7 +19,11 @@ def outdated_reads(operations: Iterable[Op], events: Sequence[Event]) -> list[Op
 
     A generated read is also outdated if it has succeeded, and any other change has ended since it began.
     """
-    reads = {repr(one.without("at_us", "client").to_data()): one for one in operations if one.f in FINAL_READS}
+    reads = {
+        repr(operation.without("at_us", "client").to_data()): operation
+        for operation in operations
+        if operation.f in FINAL_READS
+    }
     if not reads:
         return []
     #: Reads of one subject differ in their isolation level or their partitions.

@@ -124,7 +124,9 @@ def without_changes(spec: RunSpec, names: Collection[str] | None = None) -> RunS
     The plugins keep their rules and targets, and the shortcuts stay off.
     """
     names = change_names(spec.plugins) if names is None else names
-    plugins = [replace(one, changes=tuple(name for name in one.changes if name not in names)) for one in spec.plugins]
+    plugins = [
+        replace(plugin, changes=tuple(name for name in plugin.changes if name not in names)) for plugin in spec.plugins
+    ]
     return replace(spec, plugins=tuple(plugins), properties={**spec.properties, SHORTCUTS: "false"})
 
 

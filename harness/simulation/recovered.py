@@ -26,7 +26,9 @@ def has_recovered(state: Mapping[str, Any], outside: Collection[int] = ()) -> bo
         return False
     # The service test of an id would abort its open transaction in the coordinator's place.
     brokers = _parts(_nodes(state, outside), "broker")
-    return all(one["state"] != ONGOING for broker in brokers for one in broker.get("transactions", {}).values())
+    return all(
+        transaction["state"] != ONGOING for broker in brokers for transaction in broker.get("transactions", {}).values()
+    )
 
 
 def outstanding_work(state: Mapping[str, Any], outside: Collection[int], of_groups: bool = True) -> Iterator[str]:
@@ -129,7 +131,7 @@ def _have_same_metadata(brokers: Collection[dict[str, Any]]) -> bool:
     """Return whether all brokers of one mode have the same metadata."""
     caches = [broker["cache"] for broker in brokers if "cache" in broker]
     images = [broker["metadata"]["digest"] for broker in brokers if "cache" not in broker]
-    return all(one == known[0] for known in (caches, images) for one in known)
+    return all(copy == known[0] for known in (caches, images) for copy in known)
 
 
 def _out_of_sync(brokers: Collection[dict[str, Any]], outside: Collection[int]) -> Iterator[str]:

@@ -49,7 +49,7 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
     # The `..._with` functions add the settings that the enabled bugs need.
     consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
     servers = _with_tiered_storage(spec, kafka_config_with(spec.bugs, spec.mode, spec.properties))
-    if spec.profile == "campaign" and spec.workload and any(one.has_record_keys for one in spec.operations):
+    if spec.profile == "campaign" and spec.workload and any(operation.has_record_keys for operation in spec.operations):
         servers = _QUICK_CLEANER | servers
     if (release := spec.release) is not None:
         servers = release.with_defaults(servers)

@@ -117,7 +117,7 @@ class FurtherSettings:
         """Return the settings of both. Those of `later` win, also over a node's own."""
         kept = self.for_all_nodes(later.servers)
         merged: dict[str, Any] = {
-            one.name: {**getattr(kept, one.name), **getattr(later, one.name)} for one in fields(self)
+            field.name: {**getattr(kept, field.name), **getattr(later, field.name)} for field in fields(self)
         }
         return replace(self, **merged)
 
@@ -184,7 +184,7 @@ class FurtherSettings:
                 if why_withheld(scope, name) or not (value or "").isprintable():
                     raise InputError(f"{where}: further_settings: a run cannot set {name!r:.80}; take it out")
         return cls(
-            **{str(name): one for name, one in shared.items()},
+            **{str(name): value for name, value in shared.items()},
             of_nodes=of_nodes,
             withheld=withheld,
             may_decide=may_decide,

@@ -377,7 +377,9 @@ def _rare_settings(spec: RunSpec) -> dict[str, str]:
 
 def _feature_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, str]:
     features = features_in(spec)
-    servers = {name: value for one, (name, value) in _SWITCHES.items() if one in features and name not in needed}
+    servers = {
+        name: value for feature, (name, value) in _SWITCHES.items() if feature in features and name not in needed
+    }
     if Feature.SMALL_LIMITS in features:
         servers |= random_settings(Stream(spec.seed, "limits"), SMALL_RANGES, 1, needed)
     if uses_tiered_topics(spec):

@@ -193,7 +193,7 @@ class RunSpec:
         if not isinstance(code, KafkaCode):
             from fencepost.harness.java.kafka_code.builds import load_code
 
-            other, version = (None if one is None else str(one) for one in (baseline, version))
+            other, version = (None if release is None else str(release) for release in (baseline, version))
             named = () if self.whole_kafka else None if parts is None else parts_in(parts)
             code = load_code(str(code), other, excluded, version, self.kafka_code, named, refactoring)
         if self.whole_kafka is None:

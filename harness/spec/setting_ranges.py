@@ -12,9 +12,9 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.fault_timing import log_uniform
 
 #: The lowest and the highest value of each setting.
-Ranges = Mapping[str, tuple[int, int]]
+type Ranges = Mapping[str, tuple[int, int]]
 #: The values of a setting, each equally likely: single ones, and ranges of positive numbers.
-Values = Sequence[str | range]
+type Values = Sequence[str | range]
 
 _EVERY_MODE: Ranges = {
     "controller.socket.timeout.ms": (400, 4000),

@@ -69,14 +69,14 @@ def _compared(stored: RunSpec, spec: RunSpec) -> Iterator[tuple[str, object, obj
     yield "workload", kind_of_workload(stored), spec.workload_kind or kind_of_workload(spec)
     yield "bugs", ", ".join(stored.bugs) or "none", ", ".join(spec.bugs) or "none"
     yield "Kafka", _release(stored), _release(spec)
-    old, new = ("repaired" if one.flaws is None else "as released" for one in both)
+    old, new = ("repaired" if run_spec.flaws is None else "as released" for run_spec in both)
     yield "the model", old, new
-    old, new = ("tolerated" if one.excuses else "violations" for one in both)
+    old, new = ("tolerated" if run_spec.excuses else "violations" for run_spec in both)
     yield "losses by design", old, new
     settings = [(field, name) for field in SETTINGS for name in getattr(stored, field) | getattr(spec, field)]
     for field, name in sorted(settings, key=lambda pair: pair[1] not in getattr(spec, pair[0])):
         if name != KAFKA_VERSION:
-            old, new = (getattr(one, field).get(name, "the default") for one in both)
+            old, new = (getattr(run_spec, field).get(name, "the default") for run_spec in both)
             yield f"{SETTINGS[field]}{name}", old, new
 
 

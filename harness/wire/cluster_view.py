@@ -91,7 +91,7 @@ class ClusterView:
         others = (
             broker.replica_manager.partitions.get(partition) for broker in self.cluster.running_brokers().values()
         )
-        for other in sorted(filter(None, others), key=lambda one: -one.high_watermark):
+        for other in sorted(filter(None, others), key=lambda other: -other.high_watermark):
             # As a follower, the leader may have restarted its log at a later offset. Take the batches before that
             # from a replica that has had them, so that they do not look lost.
             if other.topic_id == leader.topic_id and 0 < start_offset <= other.high_watermark:

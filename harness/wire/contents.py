@@ -73,7 +73,7 @@ class ContentSpec:
 
     def hashes_of_texts(self, ids: Iterable[str | None]) -> list[str | None]:
         """Like `hashes`, for the ids of a command or of requests."""
-        return self.hashes(None if one is None else one.encode(errors="replace") for one in ids)
+        return self.hashes(None if record_id is None else record_id.encode(errors="replace") for record_id in ids)
 
     def ids_of(self, records: Iterable[ClientRecord], topic: str, schemas: KnownSchemas) -> Ids:
         """Find the ids of some records of a topic."""

@@ -93,9 +93,11 @@ class DependencyCalls:
 
     def _fate(self, step: str, host: ApplicationHost, dependency: str, is_untried: bool, protocol: str | None) -> Fate:
         def hitting(kind: str) -> list[CallFault]:
-            active = [one for one in self._active.values() if one.fault.kind == kind]
-            active = [one for one in active if is_untried or not one.fault.untried]
-            return [one for one in active if one.hits(host.node_id, dependency, step != DependencyConnect.F)]
+            active = [running for running in self._active.values() if running.fault.kind == kind]
+            active = [running for running in active if is_untried or not running.fault.untried]
+            return [
+                running for running in active if running.hits(host.node_id, dependency, step != DependencyConnect.F)
+            ]
 
         if not host.running:
             return Fate(is_cut=True)
@@ -106,4 +108,4 @@ class DependencyCalls:
             return Fate(is_cut)
         if hitting(LoseAnswers.name):
             return Fate(is_cut=True)
-        return Fate(delay_us=max((one.fault.delay_us or 0 for one in hitting(SlowCalls.name)), default=0))
+        return Fate(delay_us=max((running.fault.delay_us or 0 for running in hitting(SlowCalls.name)), default=0))

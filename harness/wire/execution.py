@@ -98,9 +98,9 @@ class WireExecution(Execution):
         """Return a run that takes the recorded inputs as it advances."""
         execution = cls(recording.spec)
         execution.inputs = list(recording.inputs)
-        for one in recording.inputs:
-            if one.kind == Kind.FINISH:
-                execution._end_faults_at(one.time_us)
+        for step in recording.inputs:
+            if step.kind == Kind.FINISH:
+                execution._end_faults_at(step.time_us)
         return execution
 
     def _take_topics(self, release: Release) -> None:
@@ -200,42 +200,42 @@ class WireExecution(Execution):
 
     def _take_due(self, time_us: int) -> None:
         while self._taken < len(self.inputs) and self.inputs[self._taken].time_us <= time_us and not self.is_over:
-            one = self.inputs[self._taken]
-            self.cluster.run_until(max(one.time_us, self.cluster.now_us))
+            client_input = self.inputs[self._taken]
+            self.cluster.run_until(max(client_input.time_us, self.cluster.now_us))
             if not self.is_over:
                 self._taken += 1
-                self._apply(one)
-                self._count_stored(one)
+                self._apply(client_input)
+                self._count_stored(client_input)
 
-    def _apply(self, one: Input) -> None:
-        if one.kind == Kind.DATA:
-            self.gateway.receive(one.connection, one.data)
-        elif one.kind == Kind.CLOSE:
-            self.gateway.close(one.connection)
-        elif one.kind == Kind.OPEN:
-            instance, broker_id = json.loads(one.data)
-            self.gateway.open(one.connection, self._host(instance, broker_id), broker_id)
-        elif one.kind == Kind.IDENTITY:
-            self.gateway.identify(one.connection, *json.loads(one.data))
-        elif one.kind == Kind.ADDRESS:
-            instance, broker_id, name, port = json.loads(one.data)
+    def _apply(self, client_input: Input) -> None:
+        if client_input.kind == Kind.DATA:
+            self.gateway.receive(client_input.connection, client_input.data)
+        elif client_input.kind == Kind.CLOSE:
+            self.gateway.close(client_input.connection)
+        elif client_input.kind == Kind.OPEN:
+            instance, broker_id = json.loads(client_input.data)
+            self.gateway.open(client_input.connection, self._host(instance, broker_id), broker_id)
+        elif client_input.kind == Kind.IDENTITY:
+            self.gateway.identify(client_input.connection, *json.loads(client_input.data))
+        elif client_input.kind == Kind.ADDRESS:
+            instance, broker_id, name, port = json.loads(client_input.data)
             self.context.addresses[self._host(instance, broker_id).node_id, broker_id] = (name, port)
-        elif one.kind == Kind.CLOCK:
-            self.context.set_clock(one.time_us, json.loads(one.data))
-        elif one.kind == Kind.REPORTS:
-            for f, value, key in json.loads(one.data):
+        elif client_input.kind == Kind.CLOCK:
+            self.context.set_clock(client_input.time_us, json.loads(client_input.data))
+        elif client_input.kind == Kind.REPORTS:
+            for f, value, key in json.loads(client_input.data):
                 self.recorder.observe(
-                    self.cluster.now_us, f, None, key, {"instance": one.connection, **value}, None, None
+                    self.cluster.now_us, f, None, key, {"instance": client_input.connection, **value}, None, None
                 )
-        elif one.kind == Kind.EXITED:
-            self._host(one.connection, self.cluster.brokers[0]).report_exit()
-        elif one.kind in (Kind.DEPENDENCY, Kind.UNTRIED_ANSWER, Kind.REJECTABLE_CALL):
-            step, instance, name, *protocol = json.loads(one.data)
-            host, is_untried = self._host(instance, self.cluster.brokers[0]), one.kind == Kind.UNTRIED_ANSWER
-            self.dependency_calls.take(step, host, name, one.connection, is_untried, *protocol)
-        elif one.kind == Kind.FAULTS:
-            self._add_faults(self._checked(json.loads(one.data)))
-        elif one.kind == Kind.END_FAULTS:
+        elif client_input.kind == Kind.EXITED:
+            self._host(client_input.connection, self.cluster.brokers[0]).report_exit()
+        elif client_input.kind in (Kind.DEPENDENCY, Kind.UNTRIED_ANSWER, Kind.REJECTABLE_CALL):
+            step, instance, name, *protocol = json.loads(client_input.data)
+            host, is_untried = self._host(instance, self.cluster.brokers[0]), client_input.kind == Kind.UNTRIED_ANSWER
+            self.dependency_calls.take(step, host, name, client_input.connection, is_untried, *protocol)
+        elif client_input.kind == Kind.FAULTS:
+            self._add_faults(self._checked(json.loads(client_input.data)))
+        elif client_input.kind == Kind.END_FAULTS:
             for index in range(len(self.spec.schedule)):
                 self.injector.leave_out(index)
         else:
@@ -246,10 +246,10 @@ class WireExecution(Execution):
             raise InputError(f"the cluster has no instance {instance} or no broker {broker_id}")
         return self.hosts[instance]
 
-    def _count_stored(self, one: Input) -> None:
+    def _count_stored(self, client_input: Input) -> None:
         limit = self.wire_spec.limits.stored_bytes
         # The log keeps a copy of a batch, beside that in the recording.
-        self._input_bytes += INPUT_BYTES + 2 * len(one.data)
+        self._input_bytes += INPUT_BYTES + 2 * len(client_input.data)
         if not self._is_healed and self._input_bytes + _EVENT_BYTES * len(self.recorder.events) > limit:
             self._input_bytes += limit  # so that `is_accepting` is false from now on
             self.context.note_gap(f"the cluster stopped serving clients at its limit of {limit:,} stored bytes")

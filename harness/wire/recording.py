@@ -98,8 +98,8 @@ def write_recording(recording: Recording, path: Path) -> None:
     """Write a recording. Raises OSError."""
     with path.open("wb") as raw, gzip.GzipFile("", "wb", 1, raw, mtime=0) as file:
         file.write(b"%s%d\n%s\n" % (_MAGIC, VERSION, json.dumps(recording.spec.to_data()).encode()))
-        for one in recording.inputs:
-            file.write(_HEADER.pack(one.time_us, one.kind, one.connection, len(one.data)) + one.data)
+        for step in recording.inputs:
+            file.write(_HEADER.pack(step.time_us, step.kind, step.connection, len(step.data)) + step.data)
 
 
 def read_recording(path: Path) -> Recording:
@@ -127,22 +127,22 @@ def _inputs(file: gzip.GzipFile, max_bytes: int) -> Iterator[Input]:
         max_bytes -= INPUT_BYTES + length
         if max_bytes < 0 or time_us < last_us:
             raise ValueError
-        one, last_us = Input(time_us, Kind(kind), connection, file.read(length)), time_us
-        if len(one.data) != length or not _has_valid_data(one):
+        step, last_us = Input(time_us, Kind(kind), connection, file.read(length)), time_us
+        if len(step.data) != length or not _has_valid_data(step):
             raise ValueError
-        yield one
+        yield step
 
 
-def _has_valid_data(one: Input) -> bool:
-    if one.kind == Kind.FAULTS:
-        return isinstance(json.loads(one.data), list)
-    if one.kind == Kind.REPORTS:
-        reports = json.loads(one.data)
+def _has_valid_data(step: Input) -> bool:
+    if step.kind == Kind.FAULTS:
+        return isinstance(json.loads(step.data), list)
+    if step.kind == Kind.REPORTS:
+        reports = json.loads(step.data)
         return isinstance(reports, list) and all(
             isinstance(report, list) and list(map(type, report)) in ([str, dict, str], [str, dict, NoneType])
             for report in reports
         )
-    if one.kind not in _JSON_TYPES:
+    if step.kind not in _JSON_TYPES:
         return True
-    value = json.loads(one.data)
-    return bool(_JSON_TYPES[one.kind] == (list(map(type, value)) if isinstance(value, list) else type(value)))
+    value = json.loads(step.data)
+    return bool(_JSON_TYPES[step.kind] == (list(map(type, value)) if isinstance(value, list) else type(value)))

@@ -199,7 +199,9 @@ def wire_spec_from_data(data: Any, where: str) -> WireSpec:
         spec = replace(
             spec,
             oauth=bool(data.get("oauth")),
-            schemas={key: one if isinstance(one, str) else PayloadSchema.from_data(one) for key, one in schemas},
+            schemas={
+                key: schema if isinstance(schema, str) else PayloadSchema.from_data(schema) for key, schema in schemas
+            },
         )
         check_wire_spec(spec, where)
     except AttributeError, KeyError, TypeError, ValueError:

@@ -94,7 +94,11 @@ def synonyms(f: str) -> tuple[str, ...]:
 
 def spellings(**names: str) -> dict[str, str]:
     """Return a table from each spelling to its name: `spellings(key="k")` is {"key": "key", "k": "key"}."""
-    return {normalize_name(one): name.rstrip("_") for name, others in names.items() for one in (name, *others.split())}
+    return {
+        normalize_name(synonym): name.rstrip("_")
+        for name, others in names.items()
+        for synonym in (name, *others.split())
+    }
 
 
 class ResultMeaning(StrEnum):
@@ -158,7 +162,10 @@ class NameMapping:
     def result_meaning(self, f: str) -> ResultMeaning | None:
         """Return what the user has said about the results of a function, under any of its names."""
         given = self.result_meanings.items()
-        return next((one for name, one in given if normalize_name(self.functions.get(name, name)) in synonyms(f)), None)
+        return next(
+            (argument for name, argument in given if normalize_name(self.functions.get(name, name)) in synonyms(f)),
+            None,
+        )
 
     def with_results(self, meanings: Mapping[str, ResultMeaning]) -> NameMapping:
         """Return a copy with the meanings of further functions' results."""

@@ -436,7 +436,7 @@ class _Reader:
     def _output(self, f: str, given: Any, beside: dict[str, Any]) -> Output:
         if self._lines.reading.is_raw:
             return Output(
-                OK, given, None, {StructField(self._written.get(name, name)): one for name, one in beside.items()}
+                OK, given, None, {StructField(self._written.get(name, name)): value for name, value in beside.items()}
             )
         if (response := etcd_output(given)) is not None:
             return response

@@ -11,7 +11,7 @@ from fencepost.histories.formats.scanning import BETWEEN_FORMS, Notation
 from fencepost.histories.formats.source import MAX_DEPTH, TOO_DEEP, Lines, is_comment
 
 #: Decodes the keywords in a value (see `json_keywords`).
-Unmark = Callable[[Any], Any]
+type Unmark = Callable[[Any], Any]
 
 _TEXT = re.compile(r'"[^"\\]*+(?:\\.[^"\\]*+)*+"?')
 _BLANKS = re.compile(r"\s*")

@@ -57,7 +57,7 @@ _PREDICATES = ("contains", "check")
 
 
 #: Invocations and completions, and the `Output.ok` of each.
-Batch = tuple[list[HistoryOp], list[bool | None]]
+type Batch = tuple[list[HistoryOp], list[bool | None]]
 
 
 class Output(NamedTuple):

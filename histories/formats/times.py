@@ -82,9 +82,9 @@ def with_time_field(ops: Iterator[HistoryOp], lines: Lines) -> Iterator[HistoryO
     of_calls, of_returns = _candidates(calls or returns, CALL), _candidates(returns or calls, RETURN)
     pairs = [
         (call, end)
-        for call, one in of_calls.items()
+        for call, invoked in of_calls.items()
         for end, other in of_returns.items()
-        if call == end or (one.unit_ns == other.unit_ns and (one.role == CALL or other.role == RETURN))
+        if call == end or (invoked.unit_ns == other.unit_ns and (invoked.role == CALL or other.role == RETURN))
     ]
     if not pairs or (len(pairs) > 1 and all(of_calls[call].is_vague for call, _ in pairs)):  # `secs` and `nanos`
         return chain(ahead, ops)

@@ -117,7 +117,9 @@ class _Command:
             initial, answers = self._initial_values(), list(map(self._answer, self._calls))
             written = Counter(map(literal, [*initial, *map(_written, history)]))
             values = [
-                (literal(one), call) for one, call in zip(answers, self._calls, strict=True) if one not in (None, "")
+                (literal(answer), call)
+                for answer, call in zip(answers, self._calls, strict=True)
+                if answer not in (None, "")
             ]
             echoes = [text for text, call in values if text == literal(_written(call))]
             if len(echoes) == len(values) or any(written[text] < 2 for text in echoes):
@@ -167,7 +169,7 @@ class _Command:
 
     def _bare(self, call: Call) -> Call:
         return call._replace(
-            result=None, extra_ok={name: one for name, one in call.extra_ok.items() if name != self._field}
+            result=None, extra_ok={name: value for name, value in call.extra_ok.items() if name != self._field}
         )
 
     def _in_doubt(self) -> list[Call]:

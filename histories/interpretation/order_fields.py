@@ -62,7 +62,7 @@ _PROCESSES = (
 )
 
 #: The lines that have a field, each with the field's value as a time.
-_Times = list[tuple[HistoryOp, int | Decimal]]
+type _Times = list[tuple[HistoryOp, int | Decimal]]
 
 
 def account_for_order(ops: Sequence[HistoryOp], used: Collection[str], reading: ReadContext) -> None:
@@ -407,7 +407,7 @@ def _beside_times(lines: Sequence[HistoryOp], name: Any, times: _Times, reading:
             f"same clock and in the same unit as the other times, add --field {name}=time"
         )
     disagrees = _first_step_back(sorted(times, key=lambda item: item[0].time or 0)) is not None
-    is_unsorted = any((one.time or 0) > (other.time or 0) for one, other in pairwise(lines))
+    is_unsorted = any((line.time or 0) > (other.time or 0) for line, other in pairwise(lines))
     if (disagrees or is_unsorted) and len(times) == len(lines) and _is_finer(times):
         raise LineError(
             f"line {lines[0].line}: the field {name} looks like a more exact time, and orders events "

@@ -26,15 +26,15 @@ def nearest(name: object, known: Iterable[str], other_words: Mapping[str, tuple[
     other_words: a common word -> our names for it. Only names in `known` are returned.
     """
     typed = str(name).strip().lower().replace("_", "-").replace(" ", "-")
-    names = {one.lower(): one for one in known}
-    meant = [one for one in (other_words or {}).get(typed, ()) if one.lower() in names]
+    names = {candidate.lower(): candidate for candidate in known}
+    meant = [other_word for other_word in (other_words or {}).get(typed, ()) if other_word.lower() in names]
     if meant:
         return meant
     parts = [name for name in names if len(typed) >= _MIN_SUBSTRING and typed in name]
     near = (
         parts if 0 < len(parts) <= _MOST_SHOWN else difflib.get_close_matches(typed, names, n=1, cutoff=_MIN_SIMILARITY)
     )
-    return [names[one] for one in near]
+    return [names[match] for match in near]
 
 
 def did_you_mean(

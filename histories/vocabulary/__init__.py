@@ -28,4 +28,6 @@ ENSEMBLE_OPERATIONS = declared_in(Section.ENSEMBLE_OPERATIONS)
 MARKS = declared_in(Section.MARKS)
 #: The observations by the part of the cluster that records them.
 SECTIONS = {section.value: declared_in(section) for section in Section if isinstance(section.value, str)}
-OBSERVATIONS: dict[str, type[Declared]] = {f: one for section in SECTIONS.values() for f, one in section.items()}
+OBSERVATIONS: dict[str, type[Declared]] = {
+    f: event_class for section in SECTIONS.values() for f, event_class in section.items()
+}

@@ -84,7 +84,7 @@ class Declared(Event):
 
     def __init_subclass__(cls, f: str | None = None, section: Section | None = None, key: str | None = None) -> None:
         cls.SECTION, cls.KEY = section or cls.SECTION, cls.KEY if key is None else key
-        fields = {name: one for base in cls.__bases__ for name, one in getattr(base, "FIELDS", EMPTY).items()}
+        fields = {name: field for base in cls.__bases__ for name, field in getattr(base, "FIELDS", EMPTY).items()}
         for attribute, annotation in inspect.get_annotations(cls).items():
             if attribute in Event._fields:  # it only narrows the type
                 continue
@@ -118,7 +118,7 @@ def _getter(field: Field, default: Any) -> Callable[[Event], Any]:
 def declared_in(section: Section) -> dict[str, type[Declared]]:
     """Return the events of a section by their `f`, in the order of their declarations."""
     classes: list[tuple[str, Any]] = [*CLASSES.items(), *FAULT_CLASSES.items()]
-    return {f: one for f, one in classes if one.SECTION is section}
+    return {f: event_class for f, event_class in classes if event_class.SECTION is section}
 
 
 class Observation(Declared):

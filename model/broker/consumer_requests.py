@@ -134,10 +134,12 @@ class ConsumerRequests:
         end_offset = partition.readable_end(request.read_committed)
         if request.timestamp != LATEST:
             time_us = request.timestamp
-            batches = [one for one in log.batches_of_both_tiers() if one.payload is None or one.payload.has_timestamps]
+            batches = [
+                batch for batch in log.batches_of_both_tiers() if batch.payload is None or batch.payload.has_timestamps
+            ]
             if time_us == MAX_TIMESTAMP:
                 time_us = max((batch.max_timestamp_us for batch in batches), default=0)
-            batch = next((one for one in batches if one.max_timestamp_us >= time_us and one.has_records), None)
+            batch = next((batch for batch in batches if batch.max_timestamp_us >= time_us and batch.has_records), None)
             if batch is not None and batch.end_offset <= end_offset:
                 return ListOffsetsResponse(None, max(batch.base_offset, log.start_offset), batch.leader_epoch, batch)
         if partition.high_watermark < partition.epoch_start_offset:

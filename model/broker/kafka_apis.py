@@ -358,9 +358,9 @@ class KafkaApis:
             replace(
                 response,
                 groups=tuple(
-                    one
-                    for one in response.groups
-                    if self.authorizer.authorise(request.principal, "DESCRIBE", "group", one.group)
+                    group
+                    for group in response.groups
+                    if self.authorizer.authorise(request.principal, "DESCRIBE", "group", group.group)
                 ),
             )
         )

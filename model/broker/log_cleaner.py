@@ -44,7 +44,7 @@ class _Dirty(NamedTuple):
     def before(cls, segment: Segment, log: ReplicaLog) -> _Dirty:
         """Return the empty sums to which this first segment is added."""
         batches, batch = log.batches(), segment.batches[0]
-        compacted_bytes = sum(one.size_bytes for one in batches[: log.batches_below(log.compacted_end)])
+        compacted_bytes = sum(batch.size_bytes for batch in batches[: log.batches_below(log.compacted_end)])
         time_us = batch.max_timestamp_us
         return cls(batches[0], log.compacted_end, compacted_bytes, batch, batch.base_offset, 0, time_us, time_us)
 

@@ -43,7 +43,11 @@ class LogManager:
 
     def online(self) -> dict[int, LogDirectory]:
         """The directories of log.dirs that have not failed, by index."""
-        return {index: one for index, one in enumerate(self.directories) if one.is_configured and not one.is_offline}
+        return {
+            index: directory
+            for index, directory in enumerate(self.directories)
+            if directory.is_configured and not directory.is_offline
+        }
 
     # --- starting and stopping ------------------------------------------------------------------------------------
 
@@ -52,7 +56,9 @@ class LogManager:
 
         Every directory must be online, and have the same clean-shutdown file (readBrokerEpochFromCleanShutdownFiles).
         """
-        first, *others = [None if one.is_offline else one.clean_shutdown for one in self._configured()]
+        first, *others = [
+            None if directory.is_offline else directory.clean_shutdown for directory in self._configured()
+        ]
         if first is None or any(other != first for other in others) or not self.has_all_directories(first):
             return -1
         return first.broker_epoch

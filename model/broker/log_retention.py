@@ -93,4 +93,4 @@ class LogRetention:
 
     def committed_segments(self, partition: Partition) -> Iterable[Segment]:
         """Return the segments that end at or below the high watermark. A later one may still be truncated."""
-        return (one for one in partition.log.segments() if one.end_offset <= partition.high_watermark)
+        return (segment for segment in partition.log.segments() if segment.end_offset <= partition.high_watermark)

@@ -146,7 +146,7 @@ class Partition(PartitionLog):
         if request.fetch_offset < log.start_offset or (
             request.fetch_offset > log.end_offset if diverging is None else diverging == UNDEFINED
         ):
-            earlier = tuple(one for one in log.epochs if one[1] < log.start_offset)
+            earlier = tuple(epoch for epoch in log.epochs if epoch[1] < log.start_offset)
             return FetchResponse(
                 errors.OFFSET_OUT_OF_RANGE, high_watermark, log.start_offset, (), (-1, log.end_offset), epochs=earlier
             )

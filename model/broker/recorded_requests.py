@@ -143,7 +143,9 @@ def _consumer_heartbeat(request: ConsumerGroupHeartbeatRequest) -> _Fields:
 
 def _commit(request: group.OffsetCommitRequest | transaction.TxnOffsetCommitRequest) -> _Fields:
     offsets = {partition_name(partition): offset for partition, offset, _ in request.offsets}
-    attached = attachments((one, epoch, request.metadata.get(one, "")) for one, _, epoch in request.offsets)
+    attached = attachments(
+        (partition, epoch, request.metadata.get(partition, "")) for partition, _, epoch in request.offsets
+    )
     fields = {"generation": request.generation, "offsets": offsets, **attached}
     if isinstance(request, transaction.TxnOffsetCommitRequest):
         return {"api": "txn-commit", **fields}
@@ -169,7 +171,9 @@ def _producer(response: InitProducerIdResponse | transaction.EndTxnResponse) -> 
 
 
 def _committed(response: group.OffsetCommitResponse | transaction.TxnOffsetCommitResponse) -> _Fields:
-    refused = sorted(one if isinstance(one, str) else partition_name(one) for one in response.refused)
+    refused = sorted(
+        partition if isinstance(partition, str) else partition_name(partition) for partition in response.refused
+    )
     return {"partial": True, "refused": refused} if refused else {}
 
 

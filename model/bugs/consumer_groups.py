@@ -247,7 +247,9 @@ class RefusesEarlyClaim(ConsumerGroups):
     def group_of_record(self, shard: GroupPartition, key: ConsumerKey, value: object) -> ConsumerGroup | None:
         group = super().group_of_record(shard, key, value)
         claimed = value.held if isinstance(value, CurrentAssignment) else ()
-        if group is not None and any(group.held.get(one, key.member_id) != key.member_id for one in claimed):
+        if group is not None and any(
+            group.held.get(partition, key.member_id) != key.member_id for partition in claimed
+        ):
             raise ReplayError(f"the record {key} claims a partition that another member holds")
         return group
 

@@ -49,7 +49,7 @@ class KeepsStoredLeadersAddress(RaftReplica):
         role = super().initial_role()
         if role.state == FOLLOWER and self.membership is not None and not self.is_voter:
             self._stored_epoch = role.epoch
-            self._address = next(one.address for one in self.voter_set if one.node_id == role.leader_id)
+            self._address = next(voter.address for voter in self.voter_set if voter.node_id == role.leader_id)
         return role
 
     def kept_leader_address(self) -> str | None:

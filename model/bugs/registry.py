@@ -178,10 +178,12 @@ def guards_of(bug: KnownBug) -> list[Guard]:
     """Return each method that the bug overrides, once. The list is empty for a bug that is only a setting."""
     found: dict[tuple[type, str], None] = {}
     for patch in bug.patches:
-        patch_classes = [one for one in patch.__mro__ if one.__module__.startswith(__package__ + ".")]
-        components = [one for one in patch.__mro__ if one not in patch_classes]
-        for name in dict.fromkeys(name for one in patch_classes for name in vars(one) if not name.startswith("__")):
-            component = next((one for one in components if name in vars(one)), None)
+        patch_classes = [base for base in patch.__mro__ if base.__module__.startswith(__package__ + ".")]
+        components = [base for base in patch.__mro__ if base not in patch_classes]
+        for name in dict.fromkeys(
+            name for patch_class in patch_classes for name in vars(patch_class) if not name.startswith("__")
+        ):
+            component = next((component for component in components if name in vars(component)), None)
             if component is not None:
                 found[component, name] = None
     return [_guard(component, name) for component, name in found]

@@ -85,14 +85,16 @@ class ClientNode(ClientProcess):
     def _retire(self, operation: Operation) -> None:
         super()._retire(operation)
         if operation.f == "produce" and operation.data.idempotent:
-            next(one for one in self._producers if one.last is operation).bump_epoch()
+            next(producer for producer in self._producers if producer.last is operation).bump_epoch()
         elif operation.f in ("commit-offsets", "subscribe") and not operation.data.offsets:
             self._consumer_of(operation).forget()
 
     # --- the producers --------------------------------------------------------------------------------------------
 
     def _produce(self, operation: Operation) -> None:
-        producer = next((one for one in self._producers if one.last is None or not one.last.is_open), None)
+        producer = next(
+            (producer for producer in self._producers if producer.last is None or not producer.last.is_open), None
+        )
         if producer is None:
             producer = self.composer(Producer)(self, len(self._producers))
             self._producers.append(producer)
@@ -110,12 +112,12 @@ class ClientNode(ClientProcess):
         """Return the subscribed consumers that record their partitions."""
         consumers = (self.consumer, self._second_consumer, self._transactions[MAIN].worker) if self.running else ()
         return [
-            one.member
-            for one in consumers
-            if one is not None
-            and isinstance(one.member, ListeningMember)
-            and one.member.topics
-            and not one.member.is_closed
+            consumer.member
+            for consumer in consumers
+            if consumer is not None
+            and isinstance(consumer.member, ListeningMember)
+            and consumer.member.topics
+            and not consumer.member.is_closed
         ]
 
     def _consumer_of(self, operation: Operation) -> Consumer:

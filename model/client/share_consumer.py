@@ -147,7 +147,12 @@ class ShareConsumer:
             is_served &= place in response.deliveries and not has_failed
             if has_failed:
                 client.metadata.forget_leader(client.metadata.topic_name(place[0]) or "", place[1])
-            values = {one.offset: one.value for batch in delivery.batches if not batch.marker for one in batch.records}
+            values = {
+                record.offset: record.value
+                for batch in delivery.batches
+                if not batch.marker
+                for record in batch.records
+            }
             for offset, deliveries in offsets_in(delivery.acquired):
                 if broker in self._sessions:
                     self._sessions[broker].held.setdefault(place, {})[offset] = offset in values

@@ -62,7 +62,7 @@ class DiskFaults:
     def log_directories(self, node_id: int) -> dict[int, list[str]]:
         """The index of each working log directory of a broker -> the topic-partitions in it."""
         online = self._logs(node_id).online()
-        return {index: [log.partition("/")[0] for log in sorted(one.logs)] for index, one in online.items()}
+        return {index: [log.partition("/")[0] for log in sorted(directory.logs)] for index, directory in online.items()}
 
     def survives_without(self, index: int) -> bool:
         """Return whether a broker keeps running when this log directory fails and another one works."""

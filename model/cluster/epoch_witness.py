@@ -159,8 +159,8 @@ class EpochWitness:
             kind, partition = stale.scope
             # The other partitions of the message may have current epochs.
             is_whole = kind != EpochKind.LEADER
-            changes = [one for one in events[first:] if isinstance(one, _CHANGE) and one.node == delivery.node]
-            change = next((one for one in changes if is_whole or one.key == partition), None)
+            changes = [event for event in events[first:] if isinstance(event, _CHANGE) and event.node == delivery.node]
+            change = next((change for change in changes if is_whole or change.key == partition), None)
             if change is not None:
                 self._record(delivery, stale, change.f)
             elif is_whole and disk.fsyncs > fsyncs:

@@ -33,7 +33,7 @@ _Reader = Callable[[Iterable[Any]], list[Authority]]
 
 def protocol_types() -> list[type]:
     """Return the classes of all messages, and of their parts."""
-    modules = [import_module(f"{protocol.__name__}.{one.name}") for one in iter_modules(protocol.__path__)]
+    modules = [import_module(f"{protocol.__name__}.{module.name}") for module in iter_modules(protocol.__path__)]
     return [
         kind
         for module in modules
@@ -67,7 +67,7 @@ def _reader(hint: Any) -> _Reader | None:
         raise TypeError(f"the epochs in {hint} cannot be read; put the parts of a message into a tuple")
     if len(readers) < 2:
         return readers[0] if readers else None
-    return lambda values: [one for value in values for read in readers for one in read((value,))]
+    return lambda values: [found for value in values for read in readers for found in read((value,))]
 
 
 def _of_part(get: Callable[[Any], Any], read: _Reader) -> _Reader:
@@ -81,13 +81,14 @@ def _of_field(owner: type, field: str, use: Fences) -> _Reader:
         return lambda values: [((kind, name), sent, topic_id) for name, sent, topic_id in map(parts, values)]
     if kind == _LEADER:
         return lambda values: [
-            ((kind, f"{one.topic}-{one.partition}"), epoch(one), getattr(one, "topic_id", None)) for one in values
+            ((kind, f"{value.topic}-{value.partition}"), epoch(value), getattr(value, "topic_id", None))
+            for value in values
         ]
     subject, unless = use.owner, use.unless
     return lambda values: [
-        ((kind, str(getattr(one, subject)) if subject else ""), epoch(one), None)
-        for one in values
-        if not (unless and getattr(one, unless))
+        ((kind, str(getattr(value, subject)) if subject else ""), epoch(value), None)
+        for value in values
+        if not (unless and getattr(value, unless))
     ]
 
 

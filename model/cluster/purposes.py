@@ -60,7 +60,9 @@ def _purpose(message: object) -> str:
 
 def _of_zookeeper(operation: Any) -> str:
     if isinstance(operation, MultiOp):
-        return ", ".join(dict.fromkeys(_of_zookeeper(one) for one in operation.operations if type(one) is not CheckOp))
+        return ", ".join(
+            dict.fromkeys(_of_zookeeper(part) for part in operation.operations if type(part) is not CheckOp)
+        )
     return f"{type(operation).__name__.removesuffix('Op')} {kind_of_znode(getattr(operation, 'path', ''))}".strip()
 
 

@@ -40,8 +40,10 @@ def witness_write(simulation: Simulation, server: int, tree: DataTree, transacti
     change = next(filter(_needs_epoch, changes_of(transaction.body)), None)
     if change is None:
         return
-    claims = (one for one in simulation.recorder.events if isinstance(one, ev.ControllerClaimed | ev.MigrationClaimed))
-    claim = next((one.index for one in claims if one.controller_epoch == int(stored.data)), None)
+    claims = (
+        event for event in simulation.recorder.events if isinstance(event, ev.ControllerClaimed | ev.MigrationClaimed)
+    )
+    claim = next((claim.index for claim in claims if claim.controller_epoch == int(stored.data)), None)
     value = stale_obeyed(f"write to {change.path}", sender.node, EpochKind.CONTROLLER, "accepted", claim)
     _record(simulation, server, value, sender.controller_epoch, int(stored.data))
 

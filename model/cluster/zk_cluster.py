@@ -48,7 +48,9 @@ class ZkCluster(SimulatedCluster):
             self.servers[node_id] = self.make_broker(node_id)
 
     def _on_committed(self, server: Node, transaction: ZkTransaction) -> None:
-        is_by_operator = any(transaction.session_id in one.shell_sessions for one in self.ensemble.values())
+        is_by_operator = any(
+            transaction.session_id in ensemble_server.shell_sessions for ensemble_server in self.ensemble.values()
+        )
         self._commits.on_committed(server, transaction, is_by_operator)
         peer = self.ensemble[server.node_id].peer
         assert peer is not None

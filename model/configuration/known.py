@@ -155,8 +155,8 @@ def reading_release(names: Iterable[str], scope: str, least: str, version: str |
     """
     later = RELEASES[RELEASES.index(least) :]
     if (wanted := version_of(version)) is not None:
-        return next((one for one in reversed(later) if tuple(map(int, one.split("."))) <= wanted), least)
-    first = {next((one for one in later if name in definitions(scope, one)), least) for name in names}
+        return next((release for release in reversed(later) if tuple(map(int, release.split("."))) <= wanted), least)
+    first = {next((release for release in later if name in definitions(scope, release)), least) for name in names}
     return max(first, key=RELEASES.index, default=least)
 
 

@@ -103,10 +103,13 @@ def _role_errors(
     advertised = listeners["advertised.listeners"] or listeners["listeners"]
     source = "advertised.listeners" if listeners["advertised.listeners"] else "listeners"
     # A controller listener may bind 0.0.0.0, because other nodes take its address from the list of voters.
-    if any(one.host == "0.0.0.0" and (source != "listeners" or one.name not in controllers) for one in advertised):
+    if any(
+        listener.host == "0.0.0.0" and (source != "listeners" or listener.name not in controllers)
+        for listener in advertised
+    ):
         yield source, "0.0.0.0 cannot be advertised; give the address by which clients reach the node"
     if roles != {"controller"}:
-        names = [one.name for one in advertised if one.name not in controllers]
+        names = [listener.name for listener in advertised if listener.name not in controllers]
         if not names:
             yield "listeners", "must have a listener for clients, in addition to the controller listeners"
             return

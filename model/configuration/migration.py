@@ -52,7 +52,7 @@ def migration_preconditions(given: GivenProperties, node: NodeShape) -> list[Pre
     others = (*_protocol(given, node), *_broker_id(given, node), *_for_kraft(given))
     for name, blocks, problem, remedy in (
         *refused,
-        *(one for one in others if all(one[0] != at for at, *_ in refused)),
+        *(other for other in others if all(other[0] != at for at, *_ in refused)),
     ):
         item = given.items.get(name)
         setting, origin = (name, given.source) if item is None else (shown(item), item.origin)

@@ -157,7 +157,9 @@ def nearest_release(version: tuple[int, int], given: Mapping[str, str]) -> Relea
     given: the cluster's properties. A release that lacks one of their features is left out.
     """
     fitting = [release for release in TABLE.values() if release.lacked(given) is None]
-    return next((one for one in reversed(fitting) if (version_of(one.name) or version) <= version), fitting[0])
+    return next(
+        (release for release in reversed(fitting) if (version_of(release.name) or version) <= version), fitting[0]
+    )
 
 
 def named_release(version: str, mode: Mode, option: str = "--kafka-version") -> Release:

@@ -72,7 +72,10 @@ class ReplicationControl(Component):
 
     def has_leaderships(self, broker_id: int) -> bool:
         """Return whether the broker leads any partition. Kafka looks only at those whose ISR has it."""
-        return any(one.leader == broker_id and broker_id in one.isr for one in self._image.partitions.values())
+        return any(
+            partition.leader == broker_id and broker_id in partition.isr
+            for partition in self._image.partitions.values()
+        )
 
     # --- partition changes caused by a broker's state ---------------------------------------------------------------
 

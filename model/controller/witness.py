@@ -80,8 +80,8 @@ class DecisionWitness:
         """Forget the heartbeats of an earlier epoch."""
         #: By (broker, broker epoch): when its last heartbeat arrived; when the controller took its session over.
         self._heard_us: dict[tuple[int, int], int] = {}
-        unfenced = (one for one in self._image.brokers.values() if not one.fenced)
-        self._inherited_us = {(one.broker_id, one.broker_epoch): self._node.now_us for one in unfenced}
+        unfenced = (broker for broker in self._image.brokers.values() if not broker.fenced)
+        self._inherited_us = {(record.broker_id, record.broker_epoch): self._node.now_us for record in unfenced}
         #: broker -> the metadata offset in its last heartbeat. Kafka forgets it at a record about that broker.
         self._reported: dict[int, int] = {}
         self._forgotten: set[int] = set()
@@ -182,7 +182,7 @@ class DecisionWitness:
             and request.want_shut_down
             and (
                 broker.in_controlled_shutdown
-                or any(getattr(one, "in_controlled_shutdown", None) for one in result.records)
+                or any(getattr(record, "in_controlled_shutdown", None) for record in result.records)
             )
         ):
             self._due.append(partial(self._note_shutdown, broker_id))
@@ -192,13 +192,13 @@ class DecisionWitness:
 
     def _active(self) -> list[int]:
         return [
-            one.broker_id
-            for one in self._image.brokers.values()
-            if not one.fenced and one.broker_id not in self._shutdowns
+            broker.broker_id
+            for broker in self._image.brokers.values()
+            if not broker.fenced and broker.broker_id not in self._shutdowns
         ]
 
     def _note_waiting(self, shutdown: _Shutdown) -> None:
-        offsets = (-1 if one in self._forgotten else self._reported.get(one, -1) for one in self._active())
+        offsets = (-1 if broker in self._forgotten else self._reported.get(broker, -1) for broker in self._active())
         lowest = min(offsets, default=self._last_offset)
         if shutdown.awaited is not None:
             shutdown.awaited = max(shutdown.awaited, lowest + 1) if lowest < shutdown.latest else None
@@ -250,6 +250,6 @@ class DecisionWitness:
         reporters: list[int],
         **more: object,
     ) -> None:
-        reported = [[one, self._reported.get(one, -1)] for one in reporters]
+        reported = [[reporter, self._reported.get(reporter, -1)] for reporter in reporters]
         value = {"broker": broker.broker_id, "state": state, "awaited_offset": awaited, "reported": reported, **more}
         self._add("broker-changed", value, broker_epoch=broker.broker_epoch)

@@ -57,7 +57,7 @@ def assigned_by(members: Iterable[object], unless_read: bool = False) -> set[str
 
 
 def _attribute_uses(code: CodeType, owner: tuple[str, ...]) -> Iterator[dis.Instruction]:
-    instructions = (one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG")
+    instructions = (instruction for instruction in dis.get_instructions(code) if instruction.opname != "EXTENDED_ARG")
     for load, use in pairwise(instructions):
         # One instruction may load two variables. `self.n += 1` copies and swaps the owner.
         loaded = load.argval[-1:] if isinstance(load.argval, tuple) else (load.argval,)

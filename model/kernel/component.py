@@ -157,5 +157,5 @@ class Component:
 
     def subject_of(self, arguments: tuple[Any, ...]) -> str | None:
         """Return the partition or the group that a decision with these arguments is about, if that is known."""
-        named = (getattr(one, name, None) for one in arguments for name in ("partition", "group", "group_id"))
+        named = (getattr(argument, name, None) for argument in arguments for name in ("partition", "group", "group_id"))
         return next((name for name in named if isinstance(name, str)), None)

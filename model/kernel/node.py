@@ -136,10 +136,14 @@ class Node(Process):
         messages = [entry for entry in backlog if isinstance(entry, UnreadMessage)]
         stream = self.simulation.streams(f"node {self.node_id}")
         unread = dict.fromkeys(message.connection for message in messages)
-        of_plugins = [one for one in unread if isinstance(one, Connection) and one.is_plugins]
-        connections = stream.shuffled([one for one in unread if one not in of_plugins])
-        for one in of_plugins:  # they must not change the order of the others
-            connections.insert(self.simulation.streams(f"plugin node {self.node_id}").between(0, len(connections)), one)
+        of_plugins = [
+            connection for connection in unread if isinstance(connection, Connection) and connection.is_plugins
+        ]
+        connections = stream.shuffled([connection for connection in unread if connection not in of_plugins])
+        for plugin_connection in of_plugins:  # they must not change the order of the others
+            connections.insert(
+                self.simulation.streams(f"plugin node {self.node_id}").between(0, len(connections)), plugin_connection
+            )
         reading_order = {connection: position for position, connection in enumerate(connections)}
         messages.sort(key=lambda message: reading_order[message.connection])
         for entry in [*timers, *messages] if stream.bits(1) else [*messages, *timers]:

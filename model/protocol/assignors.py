@@ -17,7 +17,9 @@ Assignments = dict[str, list[TopicPartition]]
 
 def _subscribers(subscriptions: Subscriptions, counts: Mapping[str, int]) -> dict[str, list[str]]:
     """Return the members of each topic that has some, in the order of the topics."""
-    by_topic = {topic: [one for one, topics in subscriptions.items() if topic in topics] for topic in sorted(counts)}
+    by_topic = {
+        topic: [member_id for member_id, topics in subscriptions.items() if topic in topics] for topic in sorted(counts)
+    }
     return {topic: members for topic, members in by_topic.items() if members}
 
 

@@ -334,7 +334,9 @@ class ControlRequests(Component):
         """
         manager, node_id = self._replica_manager, self._node.node_id
         if request.all_topics is not None:
-            self._unconfirmed = {name for name, one in manager.partitions.items() if one.leader_id == node_id}
+            self._unconfirmed = {
+                name for name, partition in manager.partitions.items() if partition.leader_id == node_id
+            }
         for state in request.partitions if self._unconfirmed else ():
             name = f"{state.topic}-{state.partition}"
             partition = manager.partitions.get(name) if name in self._unconfirmed else None

@@ -167,7 +167,9 @@ class PartitionReassignment:
         state = self._context.leadership.get(partition)
         if state is not None and state.leader == NO_LEADER:
             # An unclean election can choose a new replica. Without a state, that could never be stopped.
-            self._replicas.change([(partition, one) for one in self._context.assignment(partition).adding], NEW_REPLICA)
+            self._replicas.change(
+                [(partition, replica) for replica in self._context.assignment(partition).adding], NEW_REPLICA
+            )
             self._partitions.change([partition], ONLINE_PARTITION, elect_offline)
 
     def _decide(

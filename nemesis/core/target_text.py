@@ -215,7 +215,9 @@ def _by_ids(member: Member) -> list[dict[str, Any]]:
         raise InputError(f"{str(word)!r} has no meaning with the ids of nodes; leave one of them out")
     # Clients count from 0, as in the output. Servers have their ids.
     first = FIRST_CLIENT_ID if role == "client" else 0
-    return [{"role": "node", "id": first + one} | ({"type": role} if role in NODE_TYPES else {}) for one in member.ids]
+    return [
+        {"role": "node", "id": first + number} | ({"type": role} if role in NODE_TYPES else {}) for number in member.ids
+    ]
 
 
 def target_text(target: Mapping[str, Any]) -> str | None:

@@ -13,7 +13,7 @@ from fencepost.nemesis.generators.themes.opening import UNTIL_ENDED_US, Opening,
 from fencepost.nemesis.sequences.kraft import Target, hit_by
 
 #: Lists of operations. One client performs those of a list, in their order.
-Scripts = Sequence[Sequence[Op]]
+type Scripts = Sequence[Sequence[Op]]
 
 _SLOWDOWNS = ("late-timers", "late-timers", "slow-fsync", "slow-node")
 _MARK_US = 100
@@ -128,7 +128,9 @@ class BrokerHolder(Holder):
         others = [broker for broker in opening.brokers if broker != self._replicas[0]]
         if len(others) >= len(self._replicas):
             moved = [partition for partition in self._roles if opening.rng.chance(1, 4)]
-            self.perform([[_reassignment(one, opening.rng.shuffled(others)[: len(self._replicas)])] for one in moved])
+            self.perform(
+                [[_reassignment(partition, opening.rng.shuffled(others)[: len(self._replicas)])] for partition in moved]
+            )
 
     def _order(self, partitions: Sequence[str], leads: bool) -> None:
         order = self._replicas if leads else self._as_follower

@@ -281,8 +281,8 @@ STRESSED_GROUPS: dict[Stressed, GroupOf] = {
 }
 STRESSING = (
     *(
-        GeneratorEntry(one.__name__, 1, one)
-        for one in (bursts.churn, bursts.backlog, bursts.succession, bursts.attrition)
+        GeneratorEntry(generator.__name__, 1, generator)
+        for generator in (bursts.churn, bursts.backlog, bursts.succession, bursts.attrition)
     ),
     GeneratorEntry("forced-elections", 1, repeat(force_election, 1, 3)),
 )

@@ -135,7 +135,7 @@ def _leave(opening: Opening, holder: Holder, kind: str, changes: Changes) -> str
 Episode = Callable[[Opening, Holder, Changes], None]
 EPISODES: tuple[Episode, ...] = (slow_return, missed_changes, second_crash, leaderless_work)
 #: Returns the changes of a new episode, whose topic has these replicas.
-ChangesOf = Callable[[Sequence[int]], Changes]
+type ChangesOf = Callable[[Sequence[int]], Changes]
 
 
 class Turn(NamedTuple):

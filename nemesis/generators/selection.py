@@ -278,7 +278,7 @@ def generate_episodes(
     swarm, middle_us = _swarm_of(rng, timing, ALL), (timing.begin_us + timing.end_us) // 2
     swarms = [replace(swarm, entries=[(entry, 1)], groups=[(group, 1)]) for entry, group in episodes]
     swarms *= timing.scaled(1)
-    return [fault for one in swarms for fault in one.episode(rng.between(timing.begin_us, middle_us))[0]]
+    return [fault for swarm in swarms for fault in swarm.episode(rng.between(timing.begin_us, middle_us))[0]]
 
 
 def episodes_of_missing(
@@ -368,7 +368,7 @@ def with_lasting_fault(faults: Sequence[Fault], from_us: int) -> list[Fault]:
 
 def _generate_stressing(swarm: Swarm) -> list[Fault]:
     """Return one or two bursts of faults in the protocols of the run's features."""
-    groups = [(registry.STRESSED_GROUPS[one], 1) for one in swarm.timing.stressed]
+    groups = [(registry.STRESSED_GROUPS[timing], 1) for timing in swarm.timing.stressed]
     entries = [(entry, entry.weight) for entry in registry.STRESSING]
     faults = replace(swarm, entries=entries, groups=groups).scattered(swarm.rng.between(1, 2))
     return only_kinds(faults, _kinds(swarm.timing, ALL))

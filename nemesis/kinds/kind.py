@@ -43,7 +43,7 @@ FOR_APPLICATIONS = "`fencepost exec`, in a --schedule file"
 _RETRIED = Op(retry=True)
 
 #: A directed link: source, destination.
-Link = tuple[int, int]
+type Link = tuple[int, int]
 
 
 class Nodes(Protocol):

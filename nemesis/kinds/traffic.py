@@ -228,9 +228,9 @@ class Reset(OthersKind):
 
     def begin(self, injection: Injection) -> None:
         """Reset each pair of nodes once, although `links` has both directions."""
-        for one, other in injection.links:
-            if one in injection.nodes:
-                injection.cluster.reset_connections(one, other)
+        for node, other in injection.links:
+            if node in injection.nodes:
+                injection.cluster.reset_connections(node, other)
 
 
 def period(injection: Injection) -> int:

@@ -90,7 +90,7 @@ def _with_known_kind(line: str) -> str | None:
 def _respelt(word: str, known: Iterable[str]) -> list[str]:
     """Return the known word that this is a slip of the keyboard for, if any. "unpause" is none for "pause"."""
     typed = word.lower().replace("_", "-")
-    alike = [one for one in known if one[0] == typed[0] and abs(len(one) - len(typed)) <= 1]
+    alike = [known_word for known_word in known if known_word[0] == typed[0] and abs(len(known_word) - len(typed)) <= 1]
     return get_close_matches(typed, alike, n=1, cutoff=_MIN_LIKENESS) if typed.replace("-", "").isalpha() else []
 
 

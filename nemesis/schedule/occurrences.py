@@ -41,7 +41,7 @@ def _series(fault: Fault, rng: RandomSource, end_us: int | None) -> list[Fault]:
         if len(series) == MOST_REPEATS:
             raise InputError(f"{fault.kind}: a fault can occur at most {MOST_REPEATS} times; give a longer `every`")
         series.append(following)
-    return [replace(one, every_us=None, repeats=None) for one in series]
+    return [replace(repeated, every_us=None, repeats=None) for repeated in series]
 
 
 def drawn(fault: Fault, between: Callable[[int, int], int]) -> Fault:

@@ -12,7 +12,7 @@ from fencepost.nemesis.core.targets import Occurrence, TargetBindings, candidate
 #: Called with the fault's index and the occurrence that fired its trigger.
 OnFire = Callable[[int, Occurrence], None]
 #: Called with the point, the node, and for a message its receiver and its socket.
-Watcher = Callable[[str, int, int | None, Any], None]
+type Watcher = Callable[[str, int, int | None, Any], None]
 
 
 @dataclass(slots=True, eq=False)

@@ -12,7 +12,7 @@ from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
 
-FaultSequence = Callable[[RandomSource, FaultTiming, str, int], list[Fault]]
+type FaultSequence = Callable[[RandomSource, FaultTiming, str, int], list[Fault]]
 Target = Mapping[str, Any]
 
 ACTIVE: Target = {"role": "active-controller"}

@@ -170,9 +170,13 @@ class LogView:
         if key not in self._last_polled_sends:
             writers = self.writers[key]
             sends = [
-                writers[one] for one in self.polled.get(key, {}) if one in writers and not self.is_resent(key, one)
+                writers[polled_record]
+                for polled_record in self.polled.get(key, {})
+                if polled_record in writers and not self.is_resent(key, polled_record)
             ]
-            self._last_polled_sends[key] = dict(sorted(((one.process, one.number) for one in sends), key=itemgetter(1)))
+            self._last_polled_sends[key] = dict(
+                sorted(((send.process, send.number) for send in sends), key=itemgetter(1))
+            )
         return operation.number < self._last_polled_sends[key].get(operation.process, -1)
 
     def _index(self, operation: LogOperation) -> None:

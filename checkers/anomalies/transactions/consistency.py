@@ -240,7 +240,9 @@ def models() -> tuple[str, ...]:
     """Return all models, stronger ones first, and otherwise in alphabetical order."""
     rest, ordered = sorted(_IMPLIED_MODELS), []
     while rest:
-        ordered.append(next(one for one in rest if not any(one in _WEAKER.get(other, ()) for other in rest)))
+        ordered.append(
+            next(candidate for candidate in rest if not any(candidate in _WEAKER.get(other, ()) for other in rest))
+        )
         rest.remove(ordered[-1])
     return tuple(ordered)
 
@@ -299,7 +301,7 @@ def impossible(anomalies: Iterable[str]) -> list[str]:
 
 def implying(model: str) -> list[str]:
     """Return the model and all models that imply it, weaker ones first."""
-    return [one for one in reversed(models()) if model in _IMPLIED_MODELS[one]]
+    return [weaker for weaker in reversed(models()) if model in _IMPLIED_MODELS[weaker]]
 
 
 def weakest(consistency_models: Iterable[str]) -> list[str]:

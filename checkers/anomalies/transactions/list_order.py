@@ -17,7 +17,7 @@ from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.text.notation import key_name, literal
 
-Elements = tuple[Any, ...]
+type Elements = tuple[Any, ...]
 
 
 class ListOrder:

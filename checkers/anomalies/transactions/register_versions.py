@@ -25,7 +25,7 @@ from fencepost.histories.event import OK
 from fencepost.histories.text.notation import key_name
 
 #: (key, version, a later version)
-Ordered = tuple[Any, Any, Any]
+type Ordered = tuple[Any, Any, Any]
 
 _BECAUSE = {
     "initial-state": "",
@@ -186,10 +186,10 @@ def _version_cycles(later: dict[Any, dict[Any, str]]) -> list[list[Any]]:
     """Return the groups of versions that form a cycle."""
     number: dict[Any, int] = {}
     for version, following in later.items():
-        for one in (version, *following):
-            number.setdefault(one, len(number))
+        for successor in (version, *following):
+            number.setdefault(successor, len(number))
     versions = list(number)
-    edges = {number[version]: [number[one] for one in following] for version, following in later.items()}
+    edges = {number[version]: [number[successor] for successor in following] for version, following in later.items()}
     return [[versions[place] for place in component] for component in strong_components(edges)]
 
 

@@ -17,7 +17,7 @@ from fencepost.checkers.anomalies.transactions.search import Effort, shortest_cy
 from fencepost.checkers.core.budget import Spend, paced
 
 #: state -> following state -> the kind of the edge; 0 between the two states of one transaction.
-_States = dict[int, dict[int, int]]
+type _States = dict[int, dict[int, int]]
 #: How many edges may be visited to shorten one cycle.
 _EFFORT = 100_000
 

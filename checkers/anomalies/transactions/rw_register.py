@@ -175,10 +175,10 @@ class KernelCheck:
     def of_transactions(self, found: Sequence[Transaction]) -> IsolationReport:
         """Return the report for transactions that are parsed already."""
         self._require_long(len(found))
-        for one in paced(found, self._findings.budget.spend):
-            if one.mismatch:
+        for finding in paced(found, self._findings.budget.spend):
+            if finding.mismatch:
                 raise NotCoveredError
-            self.columns.add(one.number, one.process, one.type, one.operations)
+            self.columns.add(finding.number, finding.process, finding.type, finding.operations)
         self.finish()
         return self.report()
 

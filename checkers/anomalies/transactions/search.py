@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fencepost.checkers.core.budget import Spend, no_limit, paced
 
 #: A directed graph: node -> the nodes that its edges lead to.
-Adjacency = dict[int, list[int]]
+type Adjacency = dict[int, list[int]]
 
 #: Targets whose reachability is computed together, one bit each.
 _TARGETS_AT_ONCE = 4096

@@ -25,7 +25,7 @@ from fencepost.checkers.core.budget import Spend, paced
 from fencepost.histories.event import OK
 
 #: A transaction that wrote the key of the read, is visible to it, and is not its source.
-Visible = tuple[int, CommittedRead]
+type Visible = tuple[int, CommittedRead]
 
 #: Transactions whose visibility is computed together, one bit each. Vector clocks would need an entry for every
 #: process, and Jepsen starts a new process after every timeout; without sessions they do not apply at all.

@@ -141,7 +141,7 @@ class VisibilityExplanation:
 
     def _anomaly(self) -> Anomaly:
         named = {name: self._seen.transactions[node] for node, name in self._names.items()}
-        lines = [f"{name} is {one.words()}: {one.content(self._keys)}" for name, one in named.items()]
+        lines = [f"{name} is {version.words()}: {version.content(self._keys)}" for name, version in named.items()]
         headline = _HEADLINES[self._kind.removesuffix(PROCESS)]
         return Anomaly(
             self._kind,

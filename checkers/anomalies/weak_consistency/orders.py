@@ -66,9 +66,9 @@ class OrderConstraints:
         # Searching the whole graph would cost its full size for each component.
         inner = networkx.DiGraph()
         inner.add_edges_from(
-            (one, other)
-            for one, other in paced(graph.edges, self.spend)
-            if component_of.get(one, -1) == component_of.get(other)
+            (node, other)
+            for node, other in paced(graph.edges, self.spend)
+            if component_of.get(node, -1) == component_of.get(other)
         )
         found: dict[int, list[OrderStep]] = {}
         for (before, after), because in paced(self._reasons.items(), self.spend):

@@ -203,7 +203,7 @@ def _wrong_values(register: Register, calls: list[Call], initial: Any) -> Iterat
         if call.f not in _READS and (call.type != OK or call.extra_ok.get("version") is None)
     }
     oldest = next((version for version in register.values if version in register.writers), None)
-    for access in (one for session in register.sessions.values() for one in session):
+    for access in (access for session in register.sessions.values() for access in session):
         value = hashable(access.call.result)
         if access.call.f not in _READS or value is None:
             continue

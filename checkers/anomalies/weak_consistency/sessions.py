@@ -36,10 +36,10 @@ from fencepost.histories.pairing import Call
 from fencepost.histories.text.notation import literal
 
 #: Yields pairs of accesses of one session. The first value must not come after the second.
-Constraints = Callable[[Sequence[Access]], Iterator[tuple[Access, Access]]]
+type Constraints = Callable[[Sequence[Access]], Iterator[tuple[Access, Access]]]
 
 #: Value -> (the first value of its chain, its position in the chain). See `_chains`.
-_Chains = dict[Hashable, tuple[Hashable, int]]
+type _Chains = dict[Hashable, tuple[Hashable, int]]
 
 SEQUENTIAL, UNWRITTEN = "sequential", "unwritten-read"
 
@@ -241,7 +241,7 @@ def _add_write_times(order: OrderConstraints, register: Register) -> None:
     for value, call in paced(begins, order.spend):
         while place < len(returned) and returned[place][0] < call.call:
             _, earlier, writer = returned[place]
-            latest = [(one, by) for one, by in latest if by.ret is not None and by.ret >= writer.call]
+            latest = [(seen, by) for seen, by in latest if by.ret is not None and by.ret >= writer.call]
             latest.append((earlier, writer))
             place += 1
         for earlier, writer in latest:
@@ -309,7 +309,7 @@ def _compare_and_sets(register: Register) -> Iterator[Anomaly]:
                 "compare-and-sets replaced "
                 + ", ".join(map(register.words, cycle))
                 + " with each other in a cycle, so none can be first",
-                [replaced[one] for one in cycle],
+                [replaced[version] for version in cycle],
             )
 
 
@@ -329,7 +329,7 @@ def _inside_sessions(register: Register, chains: _Chains) -> Iterator[Anomaly]:
                     [before.call, access.call],
                 )
         for first, then in pairwise(session):
-            (start, place), (other, later) = (chains.get(one.value, (one.value, 0)) for one in (first, then))
+            (start, place), (other, later) = (chains.get(step.value, (step.value, 0)) for step in (first, then))
             if start == other and later < place:
                 yield _violation(
                     SEQUENTIAL,

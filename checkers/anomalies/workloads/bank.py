@@ -33,7 +33,7 @@ _FUNCTIONS = Functions(
     "a bank", {"read": (*READS, "read-all", "balances"), "transfer": ()}, negative_answers=EMPTY_READS
 )
 
-_Balances = dict[Any, int | None]
+type _Balances = dict[Any, int | None]
 
 
 def analyse(

@@ -96,7 +96,7 @@ def _sums(certain: int, indeterminate: Counter[int], check: Check) -> set[int] |
         left, bundle = times, 1
         while left:
             taken = min(bundle, left)
-            sums.update([one + taken * amount for one in paced(sums, check.spend)])
+            sums.update([total + taken * amount for total in paced(sums, check.spend)])
             if len(sums) > _MOST_SUMS:
                 return None
             left, bundle = left - taken, 2 * bundle

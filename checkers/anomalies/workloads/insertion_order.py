@@ -51,7 +51,9 @@ class _Writes:
         writes = [(element_of(call), call) for call in calls if call.f == "write" and call.type != FAIL]
         self.begun = dict(reversed(writes))
         self.acknowledged: dict[Hashable, Call] = {}
-        for value, call in sorted((write for write in writes if write[1].type == OK), key=lambda one: one[1].ret or 0):
+        for value, call in sorted(
+            (write for write in writes if write[1].type == OK), key=lambda placed: placed[1].ret or 0
+        ):
             self.acknowledged.setdefault(value, call)
         self._returns = [call.ret or 0 for call in self.acknowledged.values()]
         self._rank = {value: rank for rank, value in enumerate(self.acknowledged)}

@@ -28,9 +28,9 @@ _FUNCTIONS = Functions(
 _ONCE = "nothing can be inferred unless each key is written once"
 
 #: A read, and the value of each key that it found written.
-_Seen = tuple[Call, dict[Hashable, Hashable]]
+type _Seen = tuple[Call, dict[Hashable, Hashable]]
 #: The reads of each group of keys.
-_Groups = dict[tuple[Hashable, ...], list[_Seen]]
+type _Groups = dict[tuple[Hashable, ...], list[_Seen]]
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:

@@ -40,7 +40,7 @@ _REDELIVERED = "a broadcast may deliver a message twice, as in Maelstrom"
 _NO_FINAL_READ = "no final read returned, and earlier reads may lag"
 
 #: A read with its elements. A call begins at the time `call`, and returns at `ret`.
-_Read = tuple[Call, tuple[Hashable, ...]]
+type _Read = tuple[Call, tuple[Hashable, ...]]
 
 
 def analyse(

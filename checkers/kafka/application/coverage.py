@@ -27,7 +27,7 @@ from fencepost.histories.vocabulary import AppProduce
 
 _MOST_TOPICS = 4
 #: A phrase, and the names for its `{}`. It is left out if there are none.
-_Limit = tuple[str, list[str]]
+type _Limit = tuple[str, list[str]]
 
 
 def own_records(losses: Mapping[Partition, Losses]) -> Counter[str]:

@@ -78,46 +78,48 @@ class ServerFaults(BaseChecker):
             return False
         if _OF_DRIVER in text and any(words in text for words in _FENCED):
             # The merged view of a migration has no `migration-claimed`.
-            claims = (one for one in timeline.all(ev.MigrationState) if one.state == "BECOME_CONTROLLER")
-            owners = [one.node for one in claims if one.time_us <= fault.at_us]
+            claims = (state for state in timeline.all(ev.MigrationState) if state.state == "BECOME_CONTROLLER")
+            owners = [claim.node for claim in claims if claim.time_us <= fault.at_us]
             return bool(owners) and owners[-1] != fault.node
         return any(words in text for words in _EXPIRED) and any(
-            one.error is None
-            and not {fault.node, *self.header.zookeepers}.isdisjoint(one.nodes)
-            and one.time_us <= fault.at_us <= one.time_us + one.duration_us + _AFTER_US
-            for one in timeline.all(ev.Injected)
+            other.error is None
+            and not {fault.node, *self.header.zookeepers}.isdisjoint(other.nodes)
+            and other.time_us <= fault.at_us <= other.time_us + other.duration_us + _AFTER_US
+            for other in timeline.all(ev.Injected)
         )
 
     def _flushes_deleted_log(self, fault: ev.ServerFault) -> bool:
         text = " ".join(fault.lines[:2])
         return "scheduled task 'flush-log'" in text and any(
-            one.deleted and 0 <= fault.at_us - one.time_us <= _AFTER_US and f"for {one.key} is already closed" in text
-            for one in self.state.timeline.all(ev.ReplicaStopped, node=fault.node)
+            stop.deleted
+            and 0 <= fault.at_us - stop.time_us <= _AFTER_US
+            and f"for {stop.key} is already closed" in text
+            for stop in self.state.timeline.all(ev.ReplicaStopped, node=fault.node)
         )
 
     def _is_explained(self, fault: ev.ServerFault) -> bool:
         timeline, at_us = self.state.timeline, fault.at_us
-        stop = next((one for one in timeline.all(ev.NodeStopped, node=fault.node) if one.time_us >= at_us), None)
-        hits = [one for one in timeline.all(ev.Injected) if one.error is None and fault.node in one.nodes]
-        failures_us = [one.time_us for one in hits if has_trait(one.f, _OF_DISKS) and one.time_us > at_us]
+        stop = next((stop for stop in timeline.all(ev.NodeStopped, node=fault.node) if stop.time_us >= at_us), None)
+        hits = [other for other in timeline.all(ev.Injected) if other.error is None and fault.node in other.nodes]
+        failures_us = [hit.time_us for hit in hits if has_trait(hit.f, _OF_DISKS) and hit.time_us > at_us]
         if stop is not None and stop.exit_code is not None and stop.time_us < min([at_us + _AFTER_US, *failures_us]):
             return True
         starts = timeline.all(ev.NodeStarted, node=fault.node)
-        started_us = max((one.time_us for one in starts if one.time_us <= at_us), default=0)
+        started_us = max((start.time_us for start in starts if start.time_us <= at_us), default=0)
         is_shut_down = stop is not None and stop.how == "shutdown"
         is_upgraded = any(
-            started_us <= one.time_us <= at_us for one in timeline.all(ev.UpgradeRestart, node=fault.node)
+            started_us <= restart.time_us <= at_us for restart in timeline.all(ev.UpgradeRestart, node=fault.node)
         )
         if is_shut_down and (is_upgraded or is_stopped_by_step(timeline, fault.node, started_us, at_us)):
             return True
-        for one in hits:
-            if one.time_us > at_us:
+        for hit in hits:
+            if hit.time_us > at_us:
                 continue
-            end_us = one.time_us + one.duration_us
-            if has_trait(one.f, _OF_DISKS) and at_us <= end_us + _AFTER_US:
+            end_us = hit.time_us + hit.duration_us
+            if has_trait(hit.f, _OF_DISKS) and at_us <= end_us + _AFTER_US:
                 return True
-            if has_trait(one.f, Trait.FAILS_LOG_DIRECTORY) and started_us <= one.time_us:
+            if has_trait(hit.f, Trait.FAILS_LOG_DIRECTORY) and started_us <= hit.time_us:
                 return True  # Only a restart repairs it.
-            if has_trait(one.f, _OF_SHUTDOWNS) and stop is not None and (started_us <= one.time_us or at_us <= end_us):
+            if has_trait(hit.f, _OF_SHUTDOWNS) and stop is not None and (started_us <= hit.time_us or at_us <= end_us):
                 return True
         return False

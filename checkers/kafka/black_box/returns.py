@@ -92,7 +92,7 @@ class Returns(BaseChecker):
         self.compared(RETURNS, len(polled) + len(timeline.all(ev.NodeStopped)))
         removed = self.state.metadata.removed
         self.compared(ISR, len(list(_last_states(timeline, removed))))
-        examined = {one.node: one for one in timeline.all(ev.ServerExamined)}
+        examined = {examined.node: examined for examined in timeline.all(ev.ServerExamined)}
         found = {absence.node: absence for absence in _hung(examined.values())}
         # A partition that has lost its last possible leader is not reported again, so its last report is outdated.
         keys = {seen.key for seen in _last_states(timeline, removed)} if heal.outside else ()
@@ -125,7 +125,9 @@ class Returns(BaseChecker):
         return super().finish()
 
     def _is_leaderless(self, key: str) -> bool:
-        return any(key_of(name) == key and one.leader < 0 for name, one in self.state.metadata.partitions.items())
+        return any(
+            key_of(name) == key and partition.leader < 0 for name, partition in self.state.metadata.partitions.items()
+        )
 
     def _note_unexamined(self, examined: Mapping[int, ev.ServerExamined], settled: Container[int]) -> None:
         header = self.header
@@ -141,20 +143,26 @@ class Returns(BaseChecker):
 
 
 def _hung(examined: Iterable[ev.ServerExamined]) -> Iterator[Absence]:
-    for one in examined:
-        if one.unanswered:
-            yield Absence(RETURNS, one.node, f"did not serve {' or '.join(one.unanswered)}", one, one.since_us)
-        elif one.stuck_in not in (None, "result"):
-            yield Absence(RETURNS, one.node, "was stuck", one, one.since_us)
+    for examination in examined:
+        if examination.unanswered:
+            yield Absence(
+                RETURNS,
+                examination.node,
+                f"did not serve {' or '.join(examination.unanswered)}",
+                examination,
+                examination.since_us,
+            )
+        elif examination.stuck_in not in (None, "result"):
+            yield Absence(RETURNS, examination.node, "was stuck", examination, examination.since_us)
 
 
-def _thread_words(one: ev.ServerExamined | None) -> str:
+def _thread_words(examined: ev.ServerExamined | None) -> str:
     """Return a sentence about the server's stuck thread, with the full stop before it, or nothing."""
-    if one is None or one.stuck_in is None:
+    if examined is None or examined.stuck_in is None:
         return ""
     return (
-        f". Its thread {one.thread} had {_STUCK[one.stuck_in]} since {seconds(one.since_us or 0)}, at {one.place} "
-        f"(logs/{one.node}.threads)"
+        f". Its thread {examined.thread} had {_STUCK[examined.stuck_in]} since {seconds(examined.since_us or 0)}, "
+        f"at {examined.place} (logs/{examined.node}.threads)"
     )
 
 
@@ -178,7 +186,7 @@ def absences(
     """
     found: dict[int, Absence] = {}
     silent = _silent(events, heal, polled, patience_us)
-    out_of_sync = (one for one in _out_of_sync(events, heal, removed) if one.shown_by.key not in offline)
+    out_of_sync = (absence for absence in _out_of_sync(events, heal, removed) if absence.shown_by.key not in offline)
     for absence in (*_stopped(events), *silent, *out_of_sync):
         if absence.node not in heal.outside:
             found.setdefault(absence.node, absence)
@@ -219,9 +227,13 @@ def _last_states(events: EventIndex, removed: Container[str]) -> Iterator[ev.Lea
         reports.setdefault((seen.key, seen.topic_id), []).append(seen)
     for (key, topic_id), own in reports.items():
         # A broker that lags can report a topic for the first time when it is already deleted.
-        created = (one for one in events.all(ev.CreateTopic, key=topic_of(key)) if one.topic_id == topic_id)
+        created = (
+            creation for creation in events.all(ev.CreateTopic, key=topic_of(key)) if creation.topic_id == topic_id
+        )
         known_from = min(own[0].index, next(created, own[0]).index) if topic_id else own[0].index
         deletions = events.all(ev.DeleteTopic, key=topic_of(key))
-        is_deleted = any(one.may_act_later or (one.type == OK and one.index > known_from) for one in deletions)
+        is_deleted = any(
+            deletion.may_act_later or (deletion.type == OK and deletion.index > known_from) for deletion in deletions
+        )
         if not is_deleted and topic_id not in removed:
             yield max(own, key=lambda seen: (seen.leader_epoch, seen.told_by == seen.node, seen.index))

@@ -100,7 +100,7 @@ class Services(BaseChecker):
 
     def _lost_decision(self, group: str) -> Cause:
         """Explain offsets that stay pending by a loss in the logs that must end their transaction."""
-        home, ends = self.state.metadata.home, (one.completion for one in self.state.transactions.all)
+        home, ends = self.state.metadata.home, (transaction.completion for transaction in self.state.transactions.all)
         coordinators = [home(TRANSACTIONS_TOPIC, end.key) for end in ends if end.group == group and end.offsets]
         subject = FindingBasis([home(OFFSETS_TOPIC, group), *coordinators], {}, since=0)
         cause = cause_for(self.header, self.state, subject) if coordinators else NO_CAUSE

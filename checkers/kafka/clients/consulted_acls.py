@@ -35,7 +35,7 @@ CONSULTED = Rule(
 )
 
 #: principal, operation, permission
-_Acl = tuple[str, str, str]
+type _Acl = tuple[str, str, str]
 
 
 class _Created(NamedTuple):
@@ -92,7 +92,11 @@ class ConsultedAcls(BaseChecker):
 
     def is_due(self, event: Event) -> bool:
         timeline, resource = self.state.timeline, f"topic:{topic_of(event.key or '')}"
-        created = {_acl(one) for one in timeline.earlier(event.index, ev.CreateAcl, key=resource) if one.type == OK}
+        created = {
+            _acl(creation)
+            for creation in timeline.earlier(event.index, ev.CreateAcl, key=resource)
+            if creation.type == OK
+        }
         return event.type == OK and not created <= set(map(_acl, timeline.all(ev.DeleteAcl, key=resource)))
 
     @handles()
@@ -156,7 +160,7 @@ class ConsultedAcls(BaseChecker):
             if not certain:
                 self.withdraw(CONSULTED, NOT_OBSERVED)
                 continue
-            spread_us, created = min((self._spread_us(one, invocation), one.event) for one in certain)
+            spread_us, created = min((self._spread_us(change, invocation), change.event) for change in certain)
             if not self.is_exempt(
                 CONSULTED, exemptions.not_yet_due(resource, created, spread_us - 1), event, resource, began=invocation
             ):
@@ -181,7 +185,7 @@ class ConsultedAcls(BaseChecker):
         if header.mode == KRAFT and created.event.index < request.index:
             running = [broker for broker in brokers if not timeline.stopped(broker, request.index)]
             last = [timeline.earlier(request.index, ev.MetadataApplied, node=broker) for broker in running]
-            ends = [next((one.end_offset for one in each if one.role == "broker"), -1) for each in last]
+            ends = [next((applied.end_offset for applied in each if applied.role == "broker"), -1) for each in last]
             return request.time_us + 1 if min(ends, default=-1) < created.end else request.time_us
         if header.mode != ZK or created.event.key in self._unnotified:
             return request.time_us + 1

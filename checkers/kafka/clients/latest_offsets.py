@@ -75,12 +75,18 @@ class LatestOffsets(BaseChecker):
     def _check_lower_bound(self, event: ev.ListOffsets, invoked: int, words: str) -> None:
         # The ledger has the checkers' own record of a partition, once for each topic of that name.
         partitions = [partition for partition in self.state.ledger.partitions.values() if partition.key == event.key]
-        led = [one for one in partitions if len(partitions) > 1 and self._was_led(one, event.leader_epoch, invoked)]
+        led = [
+            partition
+            for partition in partitions
+            if len(partitions) > 1 and self._was_led(partition, event.leader_epoch, invoked)
+        ]
         missed = []
         for partition in led or partitions[-1:]:
             # A mark says that the leader of `epoch` had committed up to `end` by the event with the index `event`.
             earlier = (mark for mark in reversed(partition.marks) if mark.event < invoked)
-            mark = next((one for one in earlier if one.epoch <= event.leader_epoch and event.offset < one.end), None)
+            mark = next(
+                (commit for commit in earlier if commit.epoch <= event.leader_epoch and event.offset < commit.end), None
+            )
             if mark is None:
                 return
             missed.append((partition, mark))

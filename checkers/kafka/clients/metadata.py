@@ -208,7 +208,7 @@ class ClientMetadata(SearchingChecker):
                     f"committed metadata lacks it, but has the later {latest.argument}."
                 )
                 self.report(LINEARIZABLE, message, done, (call.index,))
-            elif all(one.invocation.index > done.index for one in self._writes.get(("delete-topic", done.key), ())):
+            elif all(write.invocation.index > done.index for write in self._writes.get(("delete-topic", done.key), ())):
                 creation = Operation(call.time_us, done.time_us, "create", done.topic_id, None, call.process)
                 names.setdefault(done.key, []).append(creation)
 

@@ -39,7 +39,7 @@ from fencepost.histories.text.durations import seconds
 BROKER_CACHE = "broker cache"
 _LEADER_DURING_DELETE = -2
 #: The values that a row may have, the expected one first. None means that it is absent.
-_Allowed = tuple[Any, ...]
+type _Allowed = tuple[Any, ...]
 _ABSENT: _Allowed = (None,)
 _Receipt = ev.UpdateAccepted | ev.SettingsReceived | ev.AclsReceived | ev.NodeStarted
 
@@ -97,7 +97,9 @@ class _Cache:
             self._brokers = event.brokers
             # The request has no epochs or incarnations of brokers.
             self._replace("broker/", "", {f"broker/{broker}": -1 for broker in event.brokers})
-            self._replace("broker state/", "", {f"broker state/{one}": ["", False, False] for one in event.brokers})
+            self._replace(
+                "broker state/", "", {f"broker state/{broker}": ["", False, False] for broker in event.brokers}
+            )
         if event.topics is not None:
             for name in _names(self.rows, "topic/", ""):
                 if event.topics.get(topic := name.removeprefix("topic/")) != self.rows[name][0]:
@@ -193,7 +195,7 @@ class BrokerCaches(RowChecker):
         unsettled = {broker for broker, time_us in self._changed_us.items() if time_us >= event.time_us - GRACE_US}
         known = [broker for broker in self.state.metadata.brokers if broker not in unsettled]
         expected = {f"broker/{broker}": -1 for broker in known if not self.state.metadata.brokers[broker].fenced}
-        for report in (one for one in self._reports.values() if one.time_us == event.time_us):
+        for report in (report for report in self._reports.values() if report.time_us == event.time_us):
             names = set(_names(report.rows, "broker/", "")) - {f"broker/{broker}" for broker in unsettled}
             rows = {name: report.rows[name] for name in sorted(names)}
             source = "the registrations with the quorum"
@@ -210,7 +212,7 @@ class BrokerCaches(RowChecker):
 
     def _check_read(self, event: ev.DescribeTopics | ev.DescribeAcls) -> None:
         if isinstance(event, ev.DescribeTopics):
-            prefix, suffix, shown = "topic/", "", {f"topic/{name}": one for name, one in event.topics.items()}
+            prefix, suffix, shown = "topic/", "", {f"topic/{name}": topic for name, topic in event.topics.items()}
         else:
             prefix, suffix, shown = _acl_rows(event.key, [acl.rsplit(" ", 2) for acl in event.entries])
         rows = self._caches[event.node_].since(self._invoked[event.process])

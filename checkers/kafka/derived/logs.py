@@ -209,7 +209,7 @@ class DerivedFromLogs(RowChecker):
         if event.producers and log.absent:
             self.skip(LOG_STATE, NOT_OBSERVED)
         elif event.producers is not None and not log.absent:
-            expected = {f"producer/{id_}": list(one) for id_, one in replays.producers.up_to(log.end).by_id.items()}
+            expected = {f"producer/{id_}": list(entry) for id_, entry in replays.producers.up_to(log.end).by_id.items()}
             self.compare(LOG_STATE, event, event.producers, expected, "a replay of its log")
 
     def _coordinator_replays(self, event: ev.DerivedState) -> _Replays:
@@ -246,7 +246,9 @@ class DerivedFromLogs(RowChecker):
         for removal in timeline.later(load.index if load else -1, ev.GroupMemberRemoved, node=event.node):
             if removal.restored is not None and (name := f"group/{escaped(removal.key)}") in expected:
                 generation, members = expected[name]
-                restored = (escaped(removal.restored) if one == escaped(removal.member) else one for one in members)
+                restored = (
+                    escaped(removal.restored) if member == escaped(removal.member) else member for member in members
+                )
                 expected[name] = [generation, sorted(restored)]
 
 

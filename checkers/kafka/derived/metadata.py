@@ -107,7 +107,9 @@ class Images(RowChecker):
             self.skip(METADATA, NOT_OBSERVED)
 
     def _voters_at(self, snapshot: ev.DerivedState) -> Rows:
-        records = (one for one in self.state.timeline.all(ev.RaftVotersCommitted) if one.offset < snapshot.offset)
+        records = (
+            commit for commit in self.state.timeline.all(ev.RaftVotersCommitted) if commit.offset < snapshot.offset
+        )
         last = max(records, key=lambda record: record.offset, default=None)
         return {} if last is None else {f"voter/{node}": named for node, *named in last.voters}
 

@@ -61,7 +61,7 @@ class ResumedReplay[S: Summary]:
         most = max(0, min(unchanged_end, log.end - 1))
         if most < self._end or (self._empty.skips_absent and self._removals != log.removals):
             self._summary, self._end = self._empty.copy(), min(most, self._end)
-            self._taken = self._feed(self._summary, [one for one in self._taken if one.offset < self._end])
+            self._taken = self._feed(self._summary, [entry for entry in self._taken if entry.offset < self._end])
         self._cuts, self._removals = len(log.cuts), log.removals
 
     def _feed(self, summary: S, entries: list[LogEntry]) -> list[LogEntry]:
@@ -170,7 +170,9 @@ class Offsets(Summary):
         elif "/" in key:  # Only the key of an offset has a slash.
             self.latest[key] = entry.offset, value
             if value == TOMBSTONE:
-                self.pending = {(owner, name): one for (owner, name), one in self.pending.items() if name != key}
+                self.pending = {
+                    (owner, name): pending for (owner, name), pending in self.pending.items() if name != key
+                }
 
     def _end_transaction(self, producer_id: int, is_committed: bool) -> None:
         for name in [name for owner, name in self.pending if owner == producer_id]:

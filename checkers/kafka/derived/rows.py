@@ -28,7 +28,7 @@ from fencepost.histories.header import Header
 from fencepost.histories.text.durations import seconds
 
 #: `table/key` -> value
-Rows = dict[str, Any]
+type Rows = dict[str, Any]
 
 #: A message names at most this many rows.
 _NAMED_ROWS = 3

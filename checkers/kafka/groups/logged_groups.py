@@ -118,7 +118,9 @@ class LoggedGroups(ExchangeChecker):
         if len(earlier) > 1:
             self.compared(FOLLOWS)
             waiting = self.state.exchanges.possible_causes(ev.GroupRequest, snapshot)
-            own: list[ev.GroupRequest | None] = [one for one in waiting if one.member in ("", snapshot.member)]
+            own: list[ev.GroupRequest | None] = [
+                request for request in waiting if request.member in ("", snapshot.member)
+            ]
             problems = [change_problem(earlier[-2], snapshot, request) for request in own or [None]]
             if all(problems):
                 self.report_coordinator(FOLLOWS, str(problems[0]), snapshot, earlier[-2])
@@ -202,7 +204,9 @@ def _heartbeat_problem(
 ) -> str | None:
     """Return what is wrong with a response. is_dropped: the group has been downgraded or deleted since the request."""
     name, epoch = response.member or request.member, request.generation
-    entitled = (at for at, one in enumerate(states) if is_entitled(one, name, request.instance, epoch, request.owned))
+    entitled = (
+        at for at, state in enumerate(states) if is_entitled(state, name, request.instance, epoch, request.owned)
+    )
     if (first := next(entitled, None)) is None:
         return f"although it had no right to epoch {epoch} or to its instance id"
     members = [state.members.get(name) for state in states[first:]]
@@ -220,7 +224,7 @@ def _heartbeat_problem(
 
 
 def _classic_problem(group: _Group, request: ev.GroupRequest, response: ev.GroupResponse) -> str | None:
-    shown = next((one for one in reversed(group.generations) if one.index < request.index), None)
+    shown = next((generation for generation in reversed(group.generations) if generation.index < request.index), None)
     if shown is not None and request.generation < shown.generation:
         return f"which had generation {request.generation}. Generation {shown.generation} had begun"
     stored = group.assignments.get(request.generation)

@@ -44,7 +44,7 @@ SILENT = timed_rule(
 _MARGIN_US = 300_000
 _ELECTION_US = 1_100_000
 #: (group, member id)
-_Member = tuple[str, str]
+type _Member = tuple[str, str]
 _INTERVAL: TimingName = "group_consumer_heartbeat_interval_us"
 _SESSION = "consumer.session.timeout.ms"
 
@@ -197,7 +197,7 @@ class Sessions(ExchangeChecker, DeadlineChecker):
 
     def _was_replaced(self, undoing: ev.GroupMemberRemoved) -> bool:
         earlier = self.state.timeline.earlier(undoing.index, ev.GroupMemberRemoved, node=undoing.node, key=undoing.key)
-        last = next((one for one in earlier if one.member == undoing.restored), None)
+        last = next((request for request in earlier if request.member == undoing.restored), None)
         return last is not None and (last.why, last.instance) == ("replaced", undoing.instance)
 
     def _check_upgrade(self, event: ev.ConsumerGroupChanged) -> None:

@@ -99,7 +99,7 @@ class Guarantees(BaseChecker):
             self.found(self.lost_rule, damage)
         # A loss that the policy has not seen is one that `--allow` accepts.
         reason = None if checks.violated > violations else next(iter(checks.tolerated - tolerated), ALLOWED.name)
-        self.lost |= {one.send.records[one.place]: reason for one in losses.lost}
+        self.lost |= {missing.send.records[missing.place]: reason for missing in losses.lost}
 
     def _own_records(self, sends: Iterable[Send | None]) -> int:
         return sum(len(send.records) for send in sends if send is not None and self.is_own(send))

@@ -105,7 +105,9 @@ def find_losses(partition: Partition) -> Losses:
     if lost:
         # With a proven loss, the missing tail needs no mention of its own.
         del unchecked[BEYOND_END]
-    return Losses(sorted(lost.values(), key=lambda one: (one.send.sent.index, one.place)), +unchecked, due, unsure)
+    return Losses(
+        sorted(lost.values(), key=lambda missing: (missing.send.sent.index, missing.place)), +unchecked, due, unsure
+    )
 
 
 def promised_sends(sends: Sequence[Send]) -> Iterator[Send]:
@@ -156,10 +158,10 @@ def _why_unchecked(missing: Missing, newest: int) -> str | None:
 
 def explain_losses(partition: Partition, lost: Sequence[Missing], reader: Reader) -> Iterator[Damage]:
     """Yield one finding for each cause."""
-    causes = {send: reader.why_lost(partition, send) for send in dict.fromkeys(one.send for one in lost)}
+    causes = {send: reader.why_lost(partition, send) for send in dict.fromkeys(missing.send for missing in lost)}
     groups: dict[tuple[Cause, bool], list[Missing]] = {}
-    for one in lost:
-        groups.setdefault((causes[one.send][0], _overwritten_by(one) is None), []).append(one)
+    for missing in lost:
+        groups.setdefault((causes[missing.send][0], _overwritten_by(missing) is None), []).append(missing)
     for group in groups.values():
         send, place, _ = group[0]
         damage = _damage(partition, group, *causes[send])
@@ -199,7 +201,7 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
         f"{partition.key} lost {count(len(lost), f'{verb} record')}. At {seconds(send.promise.time_us)} "
         f"{described(send, place)} was {verb} with acks={acks}{where}. {log.source} {_instead(lost[0])}"
     )
-    records = references([(one.send, one.place) for one in lost])
+    records = references([(missing.send, missing.place) for missing in lost])
     if (other := _overwritten_by(lost[0])) is not None:
         assert send.sequenced is not None
         blame = Party.LIBRARY.blamed(
@@ -228,7 +230,7 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
         records=records,
         details=Details(
             nodes=() if log.broker is None else (log.broker,),
-            times_us=tuple(one.time_us for one in (send.promise, leader) if one is not None),
+            times_us=tuple(event.time_us for event in (send.promise, leader) if event is not None),
         ),
     )
 

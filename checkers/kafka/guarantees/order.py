@@ -51,7 +51,7 @@ def find_reordered(partition: Partition, log: Log, reader: Reader, within_keys: 
         channels = [first.channel] if first.is_idempotent else [first.channel, kept.channel]
         ahead = max(
             (latest[channel] for channel in channels if channel in latest),
-            key=lambda one: one.first.number,
+            key=lambda group: group.first.number,
             default=None,
         )
         if ahead is None or first.number >= ahead.first.number or _is_in_sequence(ahead.first, first):
@@ -76,13 +76,13 @@ def _sent_after(first: Send, channels: Sequence[Hashable], records: Iterable[_Pl
 def _wrongly_ahead(placed: _Placed, overtaking: Iterable[_Placed], reader: Reader, within_keys: bool) -> _Placed | None:
     """Return the first of the `overtaking` records that had to come after `placed` in the log, or None."""
     is_new = _is_made_again(placed.first, placed.stored)
-    for one in overtaking:
-        offset, send, place = one.stored
-        records = (Stored(offset + step, send, place + step) for step in range(one.size))
+    for overtaker in overtaking:
+        offset, send, place = overtaker.stored
+        records = (Stored(offset + step, send, place + step) for step in range(overtaker.size))
         for record in records:
             is_exempt = within_keys and is_new and reader.have_same_key(record, placed.stored) is False
             if not is_exempt and not reader.may_overtake(record, placed.stored, is_new):
-                return one._replace(stored=record)
+                return overtaker._replace(stored=record)
     return None
 
 
@@ -141,7 +141,9 @@ def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]],
     ahead = overtaking.stored
     # Two causes can explain it: a loss in the transaction's logs, or a leader that lacked the producer's state.
     cause = reader.why_misplaced(partition, first) if first.is_transactional else NO_CAUSE
-    if cause == NO_CAUSE and all(reader.why_unaware(partition, one.stored, other.stored).reason for one, other in late):
+    if cause == NO_CAUSE and all(
+        reader.why_unaware(partition, overtaker.stored, other.stored).reason for overtaker, other in late
+    ):
         cause = reader.why_unaware(partition, stored, ahead)
     return Damage(
         f"{partition.key} has {count(sum(placed.size for placed, _ in late), 'record')} out of order. The "

@@ -34,7 +34,7 @@ from fencepost.histories.text.plurals import count
 from fencepost.histories.vocabulary import ACKS_ALL
 
 #: The invocation and the `ok` of some final reads.
-_Finals = list[tuple[Event, ev.FinalRead]]
+type _Finals = list[tuple[Event, ev.FinalRead]]
 
 
 class RealReader(OperationReader):
@@ -112,7 +112,9 @@ class RealReader(OperationReader):
         self, partition: Partition, life: Life, sends: list[Send], reads: list[PolledRecords], finals: _Finals
     ) -> tuple[list[Send], list[PolledRecords], _Finals]:
         """Leave out the sends and reads of a re-created topic that can have reached one of its predecessors."""
-        predecessor = [one for one in self.state.lives.of(partition.topic) if one.end < life.begin][-1]
+        predecessor = [
+            earlier_life for earlier_life in self.state.lives.of(partition.topic) if earlier_life.end < life.begin
+        ][-1]
         gone = {send.records[0] for send in sends if _within(send, Life(end=predecessor.end)).is_acknowledged}
         stale = [read for _, read in finals if any(record in gone for _, record in read.records)]
         if not partition.is_deleted:
@@ -206,7 +208,7 @@ class RealReader(OperationReader):
         cause, start = self._in_logs(partition, send.records)
         # Polls show only the next leader, which may still have had the record.
         before = [leader for leader in partition.leaders if leader.index < send.promise.index]
-        epoch = max((one.leader_epoch for one in before), default=-1)
+        epoch = max((start.leader_epoch for start in before), default=-1)
         successor = next((leader for leader in partition.leaders if leader.leader_epoch > epoch), None)
         return cause or self._cause(partition, send.sent, send.acks), start or successor
 

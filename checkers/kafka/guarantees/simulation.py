@@ -120,7 +120,7 @@ class SimulationReader(OperationReader):
         self._promise(ledger, partition, sends)
         if sends:
             forked = frozenset(offset for fork in ledger.forks for offset in fork.offsets)
-            pairs = ((one.offset, one.record) for one in ledger.committed if one.offset not in forked)
+            pairs = ((entry.offset, entry.record) for entry in ledger.committed if entry.offset not in forked)
             partition.log = Log(batches_of(pairs, sends, False), self._last, forked=forked)
         partition.finals = [
             final_log(invocation, read, sends)
@@ -200,7 +200,7 @@ class SimulationReader(OperationReader):
             end = request.invoked
         start = max(
             (start for start in reversed(ledger.starts) if start.event.index < end),
-            key=lambda one: one.epoch,
+            key=lambda start: start.epoch,
             default=None,
         )
         if start is None:

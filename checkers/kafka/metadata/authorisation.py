@@ -35,7 +35,7 @@ ACL_ENFORCED = Rule(
 
 
 #: principal, operation, permission, resource type, resource name
-Acl = tuple[str, str, str, str, str]
+type Acl = tuple[str, str, str, str, str]
 
 
 class AclEnforced(BaseChecker):

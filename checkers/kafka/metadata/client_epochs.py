@@ -30,7 +30,7 @@ from fencepost.histories.header import Header
 from fencepost.histories.seen_epochs import EpochKind, Scope, SeenEpoch
 
 #: The newest epochs in one replica's log, or in one coordinator's group.
-_Epochs = dict[Scope, SeenEpoch]
+type _Epochs = dict[Scope, SeenEpoch]
 #: The default of `producer.id.expiration.ms`.
 _EXPIRATION_MS = 86_400_000
 

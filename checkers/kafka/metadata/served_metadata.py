@@ -151,7 +151,7 @@ def outdated(
         leader = state.leader if state and metadata.is_unfenced(state.leader) else NO_LEADER
         newest = state and (state.topic_id, _words(leader, state.leader_epoch, state.isr, state.replicas))
         if (served := own and (topic_id if is_stand_in_id(topic_id) else own[0], _words(*own[1:]))) != newest:
-            has, should = (one[1] if one else "no state" for one in (served, newest))
+            has, should = (state[1] if state else "no state" for state in (served, newest))
             yield f"served {key} with {has}, but {should} is committed"
     for topic, settings in described.topics.items():
         yield from _differences(f"topic {topic}", settings, metadata.own_settings("topic", topic))
@@ -177,7 +177,9 @@ def _differences(owner: str, own: Mapping[str, str | None], committed: Mapping[s
 def _parsed(text: str | None) -> list[str | Decimal]:
     """The log has a value as its client wrote it, and a broker describes what it has parsed: `0.50` becomes `0.5`."""
     items = [item.strip() for item in (text or "").split(",")]
-    return [Decimal(one) if _NUMBER.fullmatch(one) else one.lower() if one.lower() in _FLAGS else one for one in items]
+    return [
+        Decimal(item) if _NUMBER.fullmatch(item) else item.lower() if item.lower() in _FLAGS else item for item in items
+    ]
 
 
 def _words(leader: int, epoch: int, isr: Sequence[int], replicas: Sequence[int]) -> str:

@@ -105,7 +105,7 @@ class SplitBrain(BaseChecker):
             return
         self.compared(NO_SPLIT_BRAIN)
         epoch = write.controller_epoch
-        own = sorted((*self._writes.get(epoch, ()), write), key=lambda one: one.base_offset)
+        own = sorted((*self._writes.get(epoch, ()), write), key=lambda appended: appended.base_offset)
         self._writes[epoch] = own[0], own[-1]
         for other_epoch, (first, last) in self._writes.items():
             deposed, successor = (write, first) if epoch < other_epoch else (last, write)

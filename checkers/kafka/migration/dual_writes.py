@@ -163,7 +163,7 @@ class DualWrites(MigrationChecker, DeadlineChecker):
         if mark is None:
             return
         earlier = timeline.earlier(mark.index, ev.MetadataWrite, node=writer)
-        for write in reversed(list(takewhile(lambda one: one.end_offset > self._known_end, earlier))):
+        for write in reversed(list(takewhile(lambda applied: applied.end_offset > self._known_end, earlier))):
             if write.controller_epoch == mark.leader_epoch and write.end_offset <= mark.high_watermark:
                 numbered = enumerate(write.records, write.base_offset)
                 records = [(offset, kind, fields) for offset, (kind, fields) in numbered]
@@ -267,7 +267,7 @@ class DualWrites(MigrationChecker, DeadlineChecker):
     def _commit_of(self, offset: int) -> Event | None:
         """Return the first event that shows the quorum's record at this offset."""
         applied = (event for event in self.state.timeline.all(ev.MetadataApplied) if event.node not in self._ensemble)
-        return next((one for one in applied if any(record[0] == offset for record in one.records)), None)
+        return next((commit for commit in applied if any(record[0] == offset for record in commit.records)), None)
 
     def _is_by_quorum(self, entry: Entry) -> bool:
         """Whether a KRaft controller has made the last change of an entry in ZooKeeper."""

@@ -61,7 +61,7 @@ class FirstUpdates(MigrationChecker):
     def _on_state(self, event: ev.MigrationState) -> None:
         metadata = self.state.metadata
         if event.state == "WAIT_FOR_CONTROLLER_QUORUM":
-            live = {broker for broker, one in metadata.brokers.items() if one.eligible}
+            live = {broker for broker, registration in metadata.brokers.items() if registration.eligible}
             self._owed[event.node] = event, {broker for broker in live if metadata.on_zookeeper.get(broker)}
         elif event.state == "DUAL_WRITE" and event.node in self._owed:
             since, brokers = self._owed.pop(event.node)

@@ -24,7 +24,7 @@ from fencepost.histories.zxids import QUORUM_BASE
 
 _OF_SUCCESSION = frozenset({ev.MigrationReleased.F, ev.MigrationStep.F, ev.StepBegan.F, ev.MetadataLogAbandoned.F})
 #: offset, kind, fields
-Record = tuple[int, str, ev.RecordFields]
+type Record = tuple[int, str, ev.RecordFields]
 
 
 class _Side(MetadataTables):

@@ -112,7 +112,9 @@ class DuringMigration(DuringFaults):
         elif event.step == "finalise-controller":
             self._is_finalised = True
             registered = self.state.metadata.on_zookeeper
-            self._stop_managing([one for one in registered if registered[one] and one not in self._in_kraft_mode])
+            self._stop_managing(
+                [broker for broker in registered if registered[broker] and broker not in self._in_kraft_mode]
+            )
 
     def _stop_managing(self, brokers: list[int]) -> None:
         self._unmanaged.update(dict.fromkeys(brokers))
@@ -155,7 +157,8 @@ class DuringMigration(DuringFaults):
         states = self.state.timeline.earlier(NOW, ev.MigrationState)
         claim = next((state for state in states if state.state in ("BECOME_CONTROLLER", "ZK_MIGRATION")), None)
         return claim is not None and all(
-            one.node in self.header.controllers for one in self.state.timeline.later(claim.index, ev.ControllerClaimed)
+            later_claim.node in self.header.controllers
+            for later_claim in self.state.timeline.later(claim.index, ev.ControllerClaimed)
         )
 
     def _managed_us(self, node: int) -> int:

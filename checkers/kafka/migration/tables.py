@@ -10,7 +10,7 @@ from typing import Any
 
 from fencepost.checkers.state.metadata_view import PRE_MIGRATION
 
-Entry = tuple[Any, ...]
+type Entry = tuple[Any, ...]
 
 #: The value of PartitionChangeRecord.leader that keeps the leader and its epoch.
 _NO_LEADER_CHANGE = -2

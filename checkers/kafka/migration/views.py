@@ -18,7 +18,7 @@ from fencepost.histories.modes import HistoryMode
 _FIRST_ZXID = 2**32
 
 #: Returns an event as it appears in a view, or None if the view hides it.
-EventView = Callable[[Event], Event | None]
+type EventView = Callable[[Event], Event | None]
 
 #: The observations that controllers of both modes make.
 _BY_CONTROLLERS = ("controller-claimed", "controller-renounced", "metadata-write", "alter-partition")

@@ -108,7 +108,7 @@ class CommitRequests(ExchangeChecker):
     @handles()
     def _on_accepted(self, event: ev.OffsetsAccepted) -> None:
         waiting = self.state.exchanges.waiting(ev.GroupRequest, event.node, event.key)
-        requests = self._requested[event.index] = {one.index for one in waiting if _asks_for(one, event)}
+        requests = self._requested[event.index] = {request.index for request in waiting if _asks_for(request, event)}
         for index in sorted(requests):
             self._appended.setdefault(index, []).append(event)
         if self._is_complete and event.store == ev.KAFKA:
@@ -117,7 +117,7 @@ class CommitRequests(ExchangeChecker):
                 self.report_coordinator(
                     AS_SENT, f"appended {_words(event)}, but no request had asked for that", event, *waiting[-1:]
                 )
-        own = [one for one in waiting if one.index in requests and one.time_us <= event.decided_us]
+        own = [request for request in waiting if request.index in requests and request.time_us <= event.decided_us]
         retention_us = own[-1].retention_us if own else None
         for partition, offset in (event.record_offsets or {}).items():
             entry = entry_at(self.state.ledger.named.get(event.partition), event.node, offset)
@@ -142,7 +142,7 @@ class CommitRequests(ExchangeChecker):
         granted = {name for name in request.offsets if name not in refused and split_partition(name)[0] not in refused}
         if is_definite_refusal(response):
             granted.clear()
-        if response.error is None and not granted <= {name for one in appends for name in one.offsets}:
+        if response.error is None and not granted <= {name for append in appends for name in append.offsets}:
             did = f"acknowledged {_words(request)}, but had appended no such commit"
             self.report_coordinator(AS_SENT, did, response, request)
         for append in appends:
@@ -158,12 +158,17 @@ class CommitRequests(ExchangeChecker):
             return
         for name, offset in fetch.offsets.items():
             commits = [
-                one.event for one in self._commits.get((fetch.key, name), ()) if one.event.offsets[name] == offset
+                commit.event
+                for commit in self._commits.get((fetch.key, name), ())
+                if commit.event.offsets[name] == offset
             ]
             if offset < 0 or not commits:
                 continue
             self.compared(WITH_EPOCH)
-            epoch, stored = fetch.leader_epochs.get(name, -1), [one.attached.get(name, (-1,))[0] for one in commits]
+            epoch, stored = (
+                fetch.leader_epochs.get(name, -1),
+                [commit.attached.get(name, (-1,))[0] for commit in commits],
+            )
             if epoch not in stored:
                 message = (
                     f"At {seconds(fetch.time_us)} group {fetch.key} fetched its offset {offset} of {name} with the "

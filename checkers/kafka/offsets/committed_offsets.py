@@ -135,9 +135,9 @@ class CommittedOffsets(BaseChecker):
         kept = (other for other in reversed(replacements) if other.entry not in fetch.compacted)
         # A transaction that has not committed replaces nothing.
         shown = next((other for other in kept if self._kafka.exposed_by(other, fetch) != NEVER), commit)
-        for one in (commit,) if shown is commit else (commit, shown):
-            if (offset := self._kafka.exposed_by(one, fetch)) is not None:
-                lag = exemptions.unexposed_commit(self.state, one.accepted, offset, fetch.answer)
+        for candidate in (commit,) if shown is commit else (commit, shown):
+            if (offset := self._kafka.exposed_by(candidate, fetch)) is not None:
+                lag = exemptions.unexposed_commit(self.state, candidate.accepted, offset, fetch.answer)
                 if self.is_exempt(READABLE, lag, fetch.answer, began=fetch.invocation):
                     return True
         return False

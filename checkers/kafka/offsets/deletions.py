@@ -190,7 +190,9 @@ class OffsetDeletions(BaseChecker):
         request = self.state.exchanges.handled_at(ev.GroupRequest, event)
         if request is not None and request.is_deletion:
             self._written[request.index] = event
-        if processes := {one.process for one in self._requests.get(event.key, ()) if deletes(one, event.of)}:
+        if processes := {
+            request.process for request in self._requests.get(event.key, ()) if deletes(request, event.of)
+        }:
             self._unconfirmed.append((event, processes))
             return True
         return self._is_late_effect(event)
@@ -198,7 +200,7 @@ class OffsetDeletions(BaseChecker):
     @handles(*COMPLETIONS)
     def _check_refusal(self, answer: ev.DeleteOffsets | ev.DeleteGroup) -> None:
         """Report the tombstones of a request that has failed, unless another one can have asked for them."""
-        for tombstone, processes in [one for one in self._unconfirmed if answer.process in one[1]]:
+        for tombstone, processes in [pending for pending in self._unconfirmed if answer.process in pending[1]]:
             processes.remove(answer.process)
             if answer.type != FAIL:
                 processes.clear()
@@ -208,7 +210,7 @@ class OffsetDeletions(BaseChecker):
                     f"but coordinator {tombstone.node} had written its tombstone"
                 )
                 self.report(REQUESTED, message, answer, (tombstone.index,))
-        self._unconfirmed = [one for one in self._unconfirmed if one[1]]
+        self._unconfirmed = [pending for pending in self._unconfirmed if pending[1]]
 
     @handles()
     def _check_response(self, response: ev.GroupResponse) -> None:
@@ -244,7 +246,9 @@ class OffsetDeletions(BaseChecker):
             return True
         # A deletion counts from the first metadata that the coordinator had not applied at the last commit.
         applied = timeline.earlier(commits[-1].index, ev.MetadataApplied, node=event.node)
-        known_end = next((one.end_offset for one in applied if one.role == "broker" and _precedes(one, commits[-1])), 0)
+        known_end = next(
+            (commit.end_offset for commit in applied if commit.role == "broker" and _precedes(commit, commits[-1])), 0
+        )
         unknown = (event.index for event in timeline.all(ev.MetadataApplied) if event.end_offset > known_end)
         return self.state.may_be_deleted(topic_of(partition), next(unknown, event.index))
 

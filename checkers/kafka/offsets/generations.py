@@ -185,7 +185,7 @@ class Generations(BaseChecker):
         of_instance = event.current_member_of_instance
         if has_changed_in_batch(self.state, event):  # The event's own fields are those of the decision.
             self.skip(OWNER, NOT_OBSERVED)
-            removed = {name: one for name, one in group.removed.items() if one.time_us < event.decided_us}
+            removed = {name: removal for name, removal in group.removed.items() if removal.time_us < event.decided_us}
             group = _GroupState(removed=removed)
         removal = group.removed.get(member or "")
         if removal is not None:

@@ -140,7 +140,11 @@ class OffsetOwners(BaseChecker):
 
     def _author(self, group: str | None, partition: str, offset: int) -> ev.CommitOffsets | None:
         """Return the open commit that matches a write in ZooKeeper, or None unless exactly one matches."""
-        commits = [one for one in self._open.values() if isinstance(one, ev.CommitOffsets) and one.key == group]
+        commits = [
+            operation
+            for operation in self._open.values()
+            if isinstance(operation, ev.CommitOffsets) and operation.key == group
+        ]
         found = [commit for commit in commits if (commit.offsets or {}).get(partition) == offset]
         return found[0] if len(found) == 1 else None
 
@@ -175,7 +179,7 @@ class OffsetOwners(BaseChecker):
             found = stores[ZOOKEEPER][partition]
             if found == offset:
                 continue
-            is_committing = any(one.offsets is None or partition in one.offsets for one in overlapping)
+            is_committing = any(commit.offsets is None or partition in commit.offsets for commit in overlapping)
             may_lag = is_committing or (last is not None and last.zxid > zxids[partition])
             if may_lag and self.is_exempt(
                 AGREE, exemptions.not_yet_due(event.key, last or event, event.time_us), event

@@ -123,8 +123,8 @@ class ServedOffsets(BaseChecker):
                 if (known_by := self._known_by(commit, answer)) is not None:
                     required, rule = commit, known_by
                     break
-        for one in dict.fromkeys((READABLE, rule)):
-            self.compared(one)
+        for broken in dict.fromkeys((READABLE, rule)):
+            self.compared(broken)
         self._check_pending(answer, possible)
         matching = [commit for commit in possible if commit.offset == answer.offset]
         if visible := [commit for commit in matching if commit.is_visible_in(log)]:

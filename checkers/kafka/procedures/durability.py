@@ -17,7 +17,9 @@ from fencepost.histories.header import Header
 _UNCLEAN, _REPLICATION = "unclean.leader.election.enable", "default.replication.factor"
 _ELR = "eligible.leader.replicas.version"
 #: A topic's setting -> the property that is its default.
-_OF_TOPICS = {one.name: one.of_brokers for one in (MIN_ISR, FLUSH_MESSAGES, FLUSH_TIME)} | {_UNCLEAN: _UNCLEAN}
+_OF_TOPICS = {setting.name: setting.of_brokers for setting in (MIN_ISR, FLUSH_MESSAGES, FLUSH_TIME)} | {
+    _UNCLEAN: _UNCLEAN
+}
 #: Kafka reads these only when it creates that topic.
 _OF_CREATION = {
     "offsets.topic.replication.factor": OFFSETS_TOPIC,

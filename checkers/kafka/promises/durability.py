@@ -100,7 +100,7 @@ class Promises(BaseChecker):
         # The key names the lost file. These two hold the KRaft vote and ZooKeeper's accepted epoch.
         promises = self._votes, self._accepted
         is_forgotten = event.key in ("quorum-state", "zookeeper-accepted-epoch") and any(
-            event.node in one for one in promises
+            event.node in promise for promise in promises
         )
         if is_forgotten and self.is_exempt_in_advance([KEPT], exemptions.wiped_promise(event), event):
             for kept in promises:

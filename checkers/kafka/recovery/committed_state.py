@@ -76,14 +76,14 @@ class CommittedRecovery(BaseChecker):
         self.compared(ISR)
         self.compared(LEADER_ELECTED, int(not is_zookeeper))
         self.compared(REASSIGNED, int(not is_zookeeper))
-        for one in unrecovered(state.metadata, state.timeline, self.header.brokers, is_zookeeper):
-            words = f"All faults ended at {seconds(heal.time_us)}, but at {seconds(end.time_us)} {one.words}"
-            due_us = min(one.due_us, heal.time_us + heal.quiet_us)
+        for pending in unrecovered(state.metadata, state.timeline, self.header.brokers, is_zookeeper):
+            words = f"All faults ended at {seconds(heal.time_us)}, but at {seconds(end.time_us)} {pending.words}"
+            due_us = min(pending.due_us, heal.time_us + heal.quiet_us)
             if end.time_us < due_us or not self.header.recovery_checked:
                 self.gap(f"{words}. The run does not show whether it recovers by {seconds(due_us)}")
             else:
-                shown = (heal.index, *one.shown_by)
-                self.report(one.rule, words, end, shown, one.node, one.key, cause=lost_majority(state))
+                shown = (heal.index, *pending.shown_by)
+                self.report(pending.rule, words, end, shown, pending.node, pending.key, cause=lost_majority(state))
         return super().finish()
 
 
@@ -118,7 +118,9 @@ def unrecovered(
         # In ZooKeeper mode, a topic loses its leaders before it is removed.
         created = metadata.created[partition.topic_id]
         deletions = events.all(ev.DeleteTopic, key=topic_of(name)) if is_zookeeper else ()
-        if not any(one.may_act_later or (one.type == OK and one.index > created) for one in deletions):
+        if not any(
+            deletion.may_act_later or (deletion.type == OK and deletion.index > created) for deletion in deletions
+        ):
             words = f"partition {key_of(name)} had no leader (ISR {list(partition.isr)})"
             if partition.leader >= 0:
                 state = f"leader {partition.leader}, ISR {list(partition.isr)}"

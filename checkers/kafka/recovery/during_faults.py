@@ -308,7 +308,9 @@ class DuringFaults(DeadlineChecker):
         """Take over a change of the voter sets. A voter that lost its disk gets a negative id, which is never up."""
         voters = self.state.voters
         if voters.changed:
-            self._quorums = [tuple(-one if one in voters.lost else one for one in each) for each in voters.counted]
+            self._quorums = [
+                tuple(-voter if voter in voters.lost else voter for voter in each) for each in voters.counted
+            ]
             self._contested_us = event.time_us
 
     @handles()
@@ -493,7 +495,11 @@ class DuringFaults(DeadlineChecker):
         """Return who must be healthy: the elected leader, or a clean candidate that can replace it."""
         state, faults = self.state.metadata.partitions[clock.key], self.state.faults
         leader, candidates = state.leader, filter(state.may_elect, state.replicas)
-        members = [one for one in candidates if one not in self._unregistered and not faults.is_offline(clock.key, one)]
+        members = [
+            candidate
+            for candidate in candidates
+            if candidate not in self._unregistered and not faults.is_offline(clock.key, candidate)
+        ]
         if leader < 0 or not self._stays_leader(leader):
             return self._with_controller(clock, [(member,) for member in members])
         if faults.is_offline(clock.key, leader):
@@ -600,7 +606,11 @@ class DuringFaults(DeadlineChecker):
         )
 
     def _online_isr(self, name: str) -> list[int]:
-        return [one for one in self.state.metadata.partitions[name].isr if not self.state.faults.is_offline(name, one)]
+        return [
+            replica
+            for replica in self.state.metadata.partitions[name].isr
+            if not self.state.faults.is_offline(name, replica)
+        ]
 
     def _is_up(self, node: int) -> bool:
         return self.state.faults.is_up(node) and self._managed_us(node) < FOREVER_US

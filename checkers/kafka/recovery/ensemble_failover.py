@@ -64,7 +64,7 @@ class EnsembleFailover:
         if leader is None or attached is None or not self._state.metadata.is_unfenced(broker):
             return FOREVER_US
         # A server that changes its state closes the connections of its clients.
-        if any(any(timeline.later(attached.index, ev.ZkState, node=one)) for one in (leader, attached.node)):
+        if any(any(timeline.later(attached.index, ev.ZkState, node=server)) for server in (leader, attached.node)):
             return FOREVER_US
         healthy_us = self._state.faults.majorities_since([self._servers], (broker, attached.node, leader))
         return max(attached.time_us, healthy_us)

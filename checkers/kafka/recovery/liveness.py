@@ -249,7 +249,9 @@ class Liveness(RecoveryChecker):
     def _present_voters(self) -> list[int]:
         """Return the surviving voters that have not lost their disks."""
         voters = self.state.voters
-        return [one for one in voters.in_force if one not in voters.lost and one not in self.state.faults.failed]
+        return [
+            voter for voter in voters.in_force if voter not in voters.lost and voter not in self.state.faults.failed
+        ]
 
     def _check_quorum(self) -> None:
         """Check that all voters follow one leader in the highest epoch, and that this is the active controller."""

@@ -246,7 +246,7 @@ class LateOperations(EventRouter):
                 and (bool(event.member) or self._has_members(event.key))
             )
         if isinstance(event, ev.CreateTopic) and event.error == "INVALID_REPLICA_ASSIGNMENT" and event.assignments:
-            usable = {broker for broker, one in self._state.metadata.brokers.items() if one.eligible}
+            usable = {broker for broker, registration in self._state.metadata.brokers.items() if registration.eligible}
             factor = max(1, *map(len, event.assignments))
             return any(len(usable.intersection(replicas)) < factor for replicas in event.assignments)
         return False
@@ -336,7 +336,9 @@ class LateOperations(EventRouter):
             return False
         last = timeline.last(NOW, ev.GroupAssignment, key=poll.group)
         owners = [member for member, share in last.assignment.items() if key in share] if last else []
-        sending = {one.member: one.sending for one in timeline.all(ev.GroupHeartbeats, key=poll.group)}
+        sending = {
+            heartbeats.member: heartbeats.sending for heartbeats in timeline.all(ev.GroupHeartbeats, key=poll.group)
+        }
         return any(not sending.get(owner) for owner in owners)
 
     def position(self, key: str) -> int:
@@ -364,7 +366,9 @@ class LateOperations(EventRouter):
 
     def answered(self) -> list[tuple[str, bool]]:
         """Return the operation of each (operation, key) with a final answer, and whether an attempt succeeded."""
-        return [(operation, one.has_succeeded) for (operation, _), one in self._attempts.items() if one.answered]
+        return [
+            (operation, attempt.has_succeeded) for (operation, _), attempt in self._attempts.items() if attempt.answered
+        ]
 
     def count_consumed(self) -> int:
         """Count the partitions that had a late write, and from which a late poll returned records."""

@@ -208,9 +208,9 @@ class UnfinishedWork(RecoveryChecker):
     def _check_rebalances(self, end: Event, heal: Event) -> None:
         timeline = self.state.timeline
         joins: dict[str, list[ev.GroupGeneration]] = {}
-        for one in timeline.later(heal.index, ev.GroupGeneration):
-            if one.members and one.time_us <= end.time_us - WORK_GRACE_US:
-                joins.setdefault(one.key, []).append(one)
+        for generation in timeline.later(heal.index, ev.GroupGeneration):
+            if generation.members and generation.time_us <= end.time_us - WORK_GRACE_US:
+                joins.setdefault(generation.key, []).append(generation)
         for group, due in joins.items():
             is_assigned = any(timeline.later(heal.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group))
             is_late = due[-1].time_us >= (self.state.faults.late_us or 0)
@@ -219,9 +219,9 @@ class UnfinishedWork(RecoveryChecker):
                 continue
             self.compared(REBALANCE, len(due))
             led = [
-                one
-                for one in due
-                if not self.is_exempt(REBALANCE, exemptions.silent_group_leader(self.state, one), one)
+                generation
+                for generation in due
+                if not self.is_exempt(REBALANCE, exemptions.silent_group_leader(self.state, generation), generation)
             ]
             if len(led) >= _FRUITLESS_GENERATIONS:
                 what = f"group {group} has completed {len(due)} joins since the faults, but never got an assignment"
@@ -235,8 +235,8 @@ class UnfinishedWork(RecoveryChecker):
     def _check_additions(self, heal: ev.Heal) -> None:
         timeline = self.state.timeline
         expiries: dict[tuple[int, int], list[ev.RaftAdditionExpired]] = {}
-        for one in timeline.later(heal.index, ev.RaftAdditionExpired):
-            expiries.setdefault((one.node, one.voter), []).append(one)
+        for expiry in timeline.later(heal.index, ev.RaftAdditionExpired):
+            expiries.setdefault((expiry.node, expiry.voter), []).append(expiry)
         for (leader, voter), expired in expiries.items():
             first, last = expired[0], expired[-1]
             if last.time_us - first.time_us > WORK_GRACE_US and len(expired) >= _FRUITLESS_ATTEMPTS:

@@ -37,9 +37,12 @@ def _is_stale(request: FailedRequest, commit: ev.GroupRequest) -> bool:
 def may_be_full(request: FailedRequest) -> bool:
     """The group has had as many members as its type allows, at some time since the operation began."""
     if isinstance(request.invocation, ev.SharePoll):
-        name, sizes = "group.share.max.size", [len(one.topics) for one in _states(request, ev.ShareGroupChanged)]
+        name, sizes = "group.share.max.size", [len(change.topics) for change in _states(request, ev.ShareGroupChanged)]
     else:
-        name, sizes = "group.consumer.max.size", [len(one.members) for one in _states(request, ev.ConsumerGroupChanged)]
+        name, sizes = (
+            "group.consumer.max.size",
+            [len(change.members) for change in _states(request, ev.ConsumerGroupChanged)],
+        )
     return max(sizes, default=0) >= _max_size(request, name) or _may_be_full_unseen(request)
 
 
@@ -91,10 +94,10 @@ def _refused(request: FailedRequest) -> Sequence[ev.GroupRequest]:
 def has_shared_instance(request: FailedRequest) -> bool:
     """Another member has used the refused member's instance id since that member's first request."""
     requests = request.state.timeline.all(ev.GroupRequest, key=request.group)
-    for own in (one for one in _refused(request) if one.instance):
-        first = next(one for one in requests if one.member == own.member) if own.member else own
-        later = (one for one in requests if one.index > first.index and one.instance == own.instance)
-        if any(not own.member or one.member != own.member for one in later):
+    for own in (refused for refused in _refused(request) if refused.instance):
+        first = next(other for other in requests if other.member == own.member) if own.member else own
+        later = (other for other in requests if other.index > first.index and other.instance == own.instance)
+        if any(not own.member or other.member != own.member for other in later):
             return True
     return False
 
@@ -102,7 +105,7 @@ def has_shared_instance(request: FailedRequest) -> bool:
 def has_invalid_session_timeout(request: FailedRequest) -> bool:
     """The refused join has asked for a session timeout outside the broker's limits."""
     low_us, high_us = (_limit_us(request, f"group.{end}.session.timeout.ms") for end in ("min", "max"))
-    asked_us = (one.session_timeout_us for one in _refused(request))
+    asked_us = (refused.session_timeout_us for refused in _refused(request))
     return low_us is None or high_us is None or any(not low_us <= us <= high_us for us in asked_us if us is not None)
 
 
@@ -110,14 +113,16 @@ def has_invalid_transaction_timeout(request: FailedRequest) -> bool:
     """Its producer's timeout is not positive, or exceeds `transaction.max.timeout.ms`."""
     asked, limit_us = request.invocation, _limit_us(request, "transaction.max.timeout.ms")
     starts = request.state.timeline.earlier(request.completion.index, ev.InitTransactions, key=request.key)
-    own = (one for one in starts if isinstance(asked, ev.TransactionalOperation) and one.producer == asked.producer)
-    return limit_us is None or any(not 0 < one.timeout_us <= limit_us for one in islice(own, 1))
+    own = (
+        start for start in starts if isinstance(asked, ev.TransactionalOperation) and start.producer == asked.producer
+    )
+    return limit_us is None or any(not 0 < start.timeout_us <= limit_us for start in islice(own, 1))
 
 
 def may_want_other_assignor(request: FailedRequest) -> bool:
     """The refused member has asked for an assignor that `group.consumer.assignors` does not have."""
     offered = request.header.properties.get("group.consumer.assignors", "uniform,range").lower()
-    wanted = [one.assignor for one in _refused(request) if one.assignor]
+    wanted = [refused.assignor for refused in _refused(request) if refused.assignor]
     # Earlier releases have not recorded it.
     return not wanted or any(not re.search(rf"\b{re.escape(name)}(assignor)?\b", offered) for name in wanted)
 

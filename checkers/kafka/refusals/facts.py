@@ -66,10 +66,17 @@ def may_be_denied(request: FailedRequest) -> bool:
     asked = request.invocation
     if isinstance(asked, ev.TransactionalOperation):  # These clients keep a denial.
         since = min(
-            [since, *(one for one in timeline.all(ev.TransactionalOperation) if one.producer == asked.producer)]
+            [
+                since,
+                *(
+                    operation
+                    for operation in timeline.all(ev.TransactionalOperation)
+                    if operation.producer == asked.producer
+                ),
+            ]
         )
     elif isinstance(asked, ev.SharePoll):
-        since = min([since, *(one for one in timeline.all(ev.SharePoll) if one.consumer == asked.consumer)])
+        since = min([since, *(poll for poll in timeline.all(ev.SharePoll) if poll.consumer == asked.consumer)])
     since_us = since.time_us - request.header.recovery_us.get("clients", 0)
     for decision in timeline.earlier(request.completion.index, ev.Authorised):
         if decision.time_us < since_us:
@@ -215,10 +222,11 @@ def may_have_enough_partitions(request: FailedRequest) -> bool:
             metadata = request.state.metadata
             created = max(map(metadata.created.__getitem__, metadata.ids_of(asked.key)), default=0)
             counts = [
-                one.asked.count_
-                for one in request.rivals(ev.CreatePartitions)
-                if isinstance(one.asked, ev.CreatePartitions)
-                if request.may_overlap(one) or (one.is_acknowledged and one.answer and one.answer.index > created)
+                creation.asked.count_
+                for creation in request.rivals(ev.CreatePartitions)
+                if isinstance(creation.asked, ev.CreatePartitions)
+                if request.may_overlap(creation)
+                or (creation.is_acknowledged and creation.answer and creation.answer.index > created)
             ]
             is_known = None not in request.states(f"{asked.key}-0") and request.completion.open_attempts <= 1
             return (

@@ -147,7 +147,9 @@ class FailedRequest:
 
     def rivals(self, kind: type[ev.KafkaOperation]) -> list[Request]:
         """Return the other requests of a kind with the same key that did not fail."""
-        return [one for one in requests_in(self.state.timeline, kind, self.key) if one.asked is not self.invocation]
+        return [
+            other for other in requests_in(self.state.timeline, kind, self.key) if other.asked is not self.invocation
+        ]
 
     def _settled_before(self, time_us: int) -> int:
         return time_us - self._spread_us if self.is_on_time else -1

@@ -14,7 +14,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK
 
 #: A client, one of its producers, and a partition.
-_Writer = tuple[int, int, str]
+type _Writer = tuple[int, int, str]
 
 
 class Sequences:

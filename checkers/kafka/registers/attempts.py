@@ -124,7 +124,8 @@ class RequestPaths:
             return True
         # A partition gets its first record some time after the write that has added it to its topic's znode.
         return isinstance(invocation, ev.CreateTopic | ev.CreatePartitions) and any(
-            has_unanswered_topic_write(timeline, invocation.key, range(one.request.index, one.end)) for one in attempts
+            has_unanswered_topic_write(timeline, invocation.key, range(attempt.request.index, attempt.end))
+            for attempt in attempts
         )
 
     @staticmethod

@@ -120,7 +120,7 @@ class Effects:
         versions = self._registers.versions(RegisterKey(Kind.TOPIC, "", request.key))
         # In ZooKeeper mode, the controller gives a partition its first state some time after the request's write. The
         # broker waits until its cache has leaders, but these may belong to another topic of that name.
-        has_waited = success is not None and sum(one.index < success.index for one in versions[1:]) == 1
+        has_waited = success is not None and sum(version.index < success.index for version in versions[1:]) == 1
         counts = self._default_counts if count < 0 else [count]
         for life in (version for version in versions if version.value and topic_id in (None, version.value)):
             assignments = self._registers.entries(Kind.ASSIGNMENT, life.value)
@@ -164,18 +164,22 @@ class Effects:
         if topic_id is None:
             return _write(entry, None)
         versions = self._registers.versions(entry)
-        removal = next((one for one in versions if one.before == topic_id and one.value is None), None)
+        removal = next(
+            (candidate for candidate in versions if candidate.before == topic_id and candidate.value is None), None
+        )
         if removal is None or not (
             self._is_on_zookeeper(removal) or self._is_on_zookeeper(versions[removal.number - 1])
         ):
             return Effect(entry, None, lambda version: version is removal, None)
         # In ZooKeeper mode a deletion marks the name, and succeeds once the topic that it had found is gone.
-        return Effect(entry, None, lambda version: version.value is None, lambda one: one.number >= removal.number)
+        return Effect(
+            entry, None, lambda version: version.value is None, lambda candidate: candidate.number >= removal.number
+        )
 
     def _of_reassignment(self, request: ev.Reassign, topic_id: str | None) -> Iterator[Effect]:
         topic, index = split_partition(request.key)
-        for one in [topic_id] if topic_id else self._registers.ids_of(topic):
-            entry = RegisterKey(Kind.ASSIGNMENT, one, index)
+        for known_id in [topic_id] if topic_id else self._registers.ids_of(topic):
+            entry = RegisterKey(Kind.ASSIGNMENT, known_id, index)
             if request.replicas is None:
                 yield Effect(entry, "cancellation", _is_cancellation, _is_at_rest)
             else:

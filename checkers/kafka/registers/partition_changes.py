@@ -80,16 +80,16 @@ class PartitionChanges:
         # A proposal that completes a reassignment also drops the replicas that this removes.
         dropped, isr = set(before.replicas).difference(after.replicas), set(after.isr)
         attempts = self._proposals.get((after.topic_id, split_partition(key)[1], before.partition_epoch), ())
-        if earlier := [one for one in attempts if one.request.index < change.event.index]:
-            fitting = (one for one in earlier if set(one.request.isr) - dropped == isr)
-            return any(self._attempts.may_have_written(one, change.event) for one in fitting)
+        if earlier := [attempt for attempt in attempts if attempt.request.index < change.event.index]:
+            fitting = (attempt for attempt in earlier if set(attempt.request.isr) - dropped == isr)
+            return any(self._attempts.may_have_written(attempt, change.event) for attempt in fitting)
         # Before AlterPartition (KIP-497), a leader writes its proposal to ZooKeeper itself.
         return (
             self._is_on_zookeeper(change)
             and after.leader_epoch == before.leader_epoch
             and any(
-                one.partition_epoch == before.partition_epoch and set(one.isr) == isr
-                for one in self._timeline.earlier(change.event.index, ev.IsrProposed, key=key)
+                proposal.partition_epoch == before.partition_epoch and set(proposal.isr) == isr
+                for proposal in self._timeline.earlier(change.event.index, ev.IsrProposed, key=key)
             )
         )
 
@@ -119,19 +119,27 @@ class PartitionChanges:
         if member in change.before.removing or (member in change.before.adding and self._asked(change, ev.Reassign.F)):
             return True
         topic = topic_of(change.partition)
-        deletions = (one for one in self._attempts.of(ev.DeleteTopic.F, change.event.index) if one.request.key == topic)
+        deletions = (
+            attempt
+            for attempt in self._attempts.of(ev.DeleteTopic.F, change.event.index)
+            if attempt.request.key == topic
+        )
         shutdowns = self._attempts.of("controlled-shutdown", change.event.index)
-        return any(not one.is_refused for one in deletions) or lost.was_lost(
-            member, (one.request for one in shutdowns if not one.is_refused)
+        return any(not deletion.is_refused for deletion in deletions) or lost.was_lost(
+            member, (shutdown.request for shutdown in shutdowns if not shutdown.is_refused)
         )
 
     def _has_lost_directory(self, member: int, change: CommittedChange) -> bool:
         """Whole Kafka's history does not say which directory has a replica."""
-        faults = (one for one in self._timeline.all(ev.Injected) if one.index < change.event.index and not one.error)
-        last = next((one for one in reversed(list(faults)) if member in one.nodes and has_trait(one.f, _FAILS)), None)
+        faults = (
+            fault for fault in self._timeline.all(ev.Injected) if fault.index < change.event.index and not fault.error
+        )
+        last = next(
+            (fault for fault in reversed(list(faults)) if member in fault.nodes and has_trait(fault.f, _FAILS)), None
+        )
         registered = (index for index, nodes in self._state.metadata.registered.items() if member in nodes)
         repaired_us = None if last is None or not last.duration_us else last.time_us + last.duration_us
-        applied = {one.index: one.time_us for one in self._timeline.all(ev.MetadataApplied)}
+        applied = {commit.index: commit.time_us for commit in self._timeline.all(ev.MetadataApplied)}
         is_back = any(
             repaired_us and repaired_us < applied[index] and index < change.event.index for index in registered
         )
@@ -156,10 +164,10 @@ class PartitionChanges:
         key, now = key_of(change.partition), change.event.index
         if self._timeline.header.is_tapped:  # A broker forwards these in an envelope, which is not opened.
             asked = self._timeline.all(ev.Reassign if api == ev.Reassign.F else ev.ElectLeader, key=key)
-            return any(one.index < now for one in asked)
+            return any(attempt.index < now for attempt in asked)
         return any(
-            f"{one.request.key}-{one.request.partition}" == key
-            and now < one.end
-            and self._attempts.may_have_written(one, change.event)
-            for one in self._attempts.of(api, now)
+            f"{attempt.request.key}-{attempt.request.partition}" == key
+            and now < attempt.end
+            and self._attempts.may_have_written(attempt, change.event)
+            for attempt in self._attempts.of(api, now)
         )

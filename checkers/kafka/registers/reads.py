@@ -161,7 +161,7 @@ class MetadataReads(_ReadChecker):
 
     def _check_age(self, event: _Read) -> None:
         earlier = self.state.timeline.earlier(self._invoked.get(event.process, 0), ev.MetadataApplied, node=event.node_)
-        applied = next((one.end_offset - 1 for one in earlier if one.role == "broker"), -1)
+        applied = next((applied.end_offset - 1 for applied in earlier if applied.role == "broker"), -1)
         if event.offset < applied:
             named, known = event.offset % QUORUM_BASE, applied % QUORUM_BASE
             self._report(event, f"from metadata offset {named}, although it had applied offset {known}")

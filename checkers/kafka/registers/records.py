@@ -120,14 +120,14 @@ class RequestedRecords(BaseChecker):
                 self._records.append(_Record(event, self._decision(event, offset, copied), kind, fields))
         if view.changes is not None:
             self._changes += self._changes_of(
-                event, [one for one in view.changes.partitions if one.offset not in copied]
+                event, [partition for partition in view.changes.partitions if partition.offset not in copied]
             )
 
     def _decision(self, event: ev.MetadataApplied, offset: int, copied: range) -> int:
         """Kafka answers a broker during the copy's transaction, but that record takes effect only with its end."""
         is_held = self.header.is_tapped and not self._on_zookeeper and offset in copied
         writes = self.state.timeline.earlier(event.index, ev.MetadataWrite) if is_held else ()
-        return next((one.index for one in writes if one.base_offset <= offset < one.end_offset), event.index)
+        return next((write.index for write in writes if write.base_offset <= offset < write.end_offset), event.index)
 
     def _copied_offsets(self) -> range:
         """Return the new records of a migration's handover or dual writes, which are compared with their source."""
@@ -149,15 +149,15 @@ class RequestedRecords(BaseChecker):
             for _, kind, fields in view.new_records
             if kind == "BrokerRegistrationChangeRecord" and fields["fenced"]
         }
-        for one in changes:
-            before, after = one.before, one.after
+        for change in changes:
+            before, after = change.before, change.after
             if before and after and (before.isr, before.leader) != (after.isr, after.leader):
                 members = *before.isr, before.leader
                 lost = frozenset(
-                    member for member in members if member in fenced or not view.is_usable(member, one.partition)
+                    member for member in members if member in fenced or not view.is_usable(member, change.partition)
                 )
-                allows_unclean = view.is_on(topic_of(one.partition), "unclean.leader.election.enable")
-                yield CommittedChange(event, one.partition, before, after, lost, allows_unclean)
+                allows_unclean = view.is_on(topic_of(change.partition), "unclean.leader.election.enable")
+                yield CommittedChange(event, change.partition, before, after, lost, allows_unclean)
 
     @handles()
     def _on_znodes(self, event: ev.ZkCommitted) -> None:
@@ -192,7 +192,7 @@ class RequestedRecords(BaseChecker):
                 self._report(change.event, what, key_of(change.partition), public_instead(self.header, decision))
         for event, topic in self._marks:
             deletions = self._attempts.of(ev.DeleteTopic.F, event.index)
-            if not any(one.request.key == topic and not one.is_refused for one in deletions):
+            if not any(deletion.request.key == topic and not deletion.is_refused for deletion in deletions):
                 self._report(event, f"marked the topic {topic} for deletion", topic)
         self._check_internal_topics()
         self._is_finished = True
@@ -204,30 +204,34 @@ class RequestedRecords(BaseChecker):
 
         def is_asked(api: str, fits: Callable[[ev.ControllerRequest], object] = bool) -> bool:
             return any(
-                sender in (None, one.request.from_)
-                and now < one.end
-                and fits(one.request)
-                and self._attempts.may_have_written(one, record.event)
-                for one in self._attempts.of(api, now)
+                sender in (None, attempt.request.from_)
+                and now < attempt.end
+                and fits(attempt.request)
+                and self._attempts.may_have_written(attempt, record.event)
+                for attempt in self._attempts.of(api, now)
             )
 
         match record.kind:
             case "RegisterBrokerRecord":
                 return self._on_zookeeper or is_asked(
-                    "register-broker", lambda one: one.incarnation_id == fields["incarnation_id"]
+                    "register-broker", lambda request: request.incarnation_id == fields["incarnation_id"]
                 )
             case "ZkBrokerRecord":
-                return is_asked("register-broker", lambda one: one.is_migrating_zk_broker == fields["is_migrating"])
+                return is_asked(
+                    "register-broker", lambda request: request.is_migrating_zk_broker == fields["is_migrating"]
+                )
             case "SupportedLevelRecord":
                 return is_asked(
-                    f"register-{fields['role']}", lambda one: one.supported.get(fields["name"]) == fields["level"]
+                    f"register-{fields['role']}",
+                    lambda request: request.supported.get(fields["name"]) == fields["level"],
                 )
             case "BrokerRegistrationChangeRecord":
                 # NoSpuriousFencing checks a fencing.
-                return bool(fields["fenced"]) or is_asked("heartbeat", lambda one: _asks_for(one, fields))
+                return bool(fields["fenced"]) or is_asked("heartbeat", lambda request: _asks_for(request, fields))
             case "OfflineReplicasRecord":
                 return is_asked(
-                    "heartbeat", lambda one: {*map(tuple, one.offline_replicas)} >= {*map(tuple, fields["replicas"])}
+                    "heartbeat",
+                    lambda request: {*map(tuple, request.offline_replicas)} >= {*map(tuple, fields["replicas"])},
                 )
             case "ClearElrRecord":
                 return any(kind == "ConfigRecord" for _, kind, _ in record.event.records)
@@ -235,10 +239,13 @@ class RequestedRecords(BaseChecker):
                 return is_asked("allocate-producer-ids")
             case "FeatureLevelRecord" if self.header.is_tapped:  # A broker forwards the request in an envelope.
                 requests = self.state.timeline.earlier(now, ev.UpdateFeature, key=fields["name"])
-                return self._is_first_level(record) or any(one.value_ == str(fields["level"]) for one in requests)
+                return self._is_first_level(record) or any(
+                    request.value_ == str(fields["level"]) for request in requests
+                )
             case "FeatureLevelRecord":
                 return self._is_first_level(record) or is_asked(
-                    ev.UpdateFeature.F, lambda one: (one.key, one.level) == (fields["name"], fields["level"])
+                    ev.UpdateFeature.F,
+                    lambda request: (request.key, request.level) == (fields["name"], fields["level"]),
                 )
         return record.kind == "ZkMigrationStateRecord" and self.header.is_migration
 
@@ -291,7 +298,7 @@ class RequestedRecords(BaseChecker):
             return
         if response.request not in self._requests:
             # After a rollback the quorum gets new checkers, and only the shared state has the earlier requests.
-            self._requests |= {one.request: one for one in self.state.timeline.all(ev.ControllerRequest)}
+            self._requests |= {request.request: request for request in self.state.timeline.all(ev.ControllerRequest)}
         request = self._requests[response.request]
         is_own = not self.header.is_migration or (response.node in self.header.controllers) != self._on_zookeeper
         if response.error is not None or not is_own or (answer := self._answer(request, response)) is None:
@@ -327,15 +334,15 @@ class RequestedRecords(BaseChecker):
             case "register-controller":
                 levels = [{"name": name, "level": level} for name, level in request.supported.items() if level]
                 return "its registration", all(
-                    self._has_record(None, role="controller", node_id=broker, **one) for one in levels
+                    self._has_record(None, role="controller", node_id=broker, **level) for level in levels
                 )
             case "controlled-shutdown" if not response.remaining and self._claim and self._claim.node == response.node:
                 return "the end of its leaderships", not any(
-                    one.leader == broker
-                    and len(one.isr) > 1
-                    and len(one.replicas) - len(one.removing) - len(one.adding) > 1
+                    partition.leader == broker
+                    and len(partition.isr) > 1
+                    and len(partition.replicas) - len(partition.removing) - len(partition.adding) > 1
                     and not self.state.is_deletion_requested(name)
-                    for name, one in self.state.metadata.partitions.items()
+                    for name, partition in self.state.metadata.partitions.items()
                 )
             case "allocate-producer-ids":
                 end = response.producer_id_start + response.producer_id_length
@@ -349,7 +356,10 @@ class RequestedRecords(BaseChecker):
         return None
 
     def _has_record(self, kind: str | None = None, **fields: object) -> bool:
-        return any(kind in (None, one.kind) and fields.items() <= one.fields.items() for one in reversed(self._records))
+        return any(
+            kind in (None, record.kind) and fields.items() <= record.fields.items()
+            for record in reversed(self._records)
+        )
 
     def _has_state(self, request: ev.ControllerRequest, response: ev.ControllerResponse) -> bool:
         view = self.state.metadata
@@ -358,8 +368,8 @@ class RequestedRecords(BaseChecker):
         name = identity(f"{view.name_of(request.topic_id)}-{request.partition}", request.topic_id)
         said = response.partition_epoch, response.leader_id, response.leader_epoch, set(response.isr)
         return any(
-            (one.partition_epoch, one.leader, one.leader_epoch, set(one.isr)) == said
-            for _, one in reversed(view.states.get(name, ()))
+            (state.partition_epoch, state.leader, state.leader_epoch, set(state.isr)) == said
+            for _, state in reversed(view.states.get(name, ()))
         )
 
     def _has_election(self, request: ev.ControllerRequest) -> bool:

@@ -161,7 +161,9 @@ class MetadataEntries(SearchingChecker):
                     writes.setdefault(effect.entry, []).extend(self._optional(request, effect, attempts))
         for entry, operations in writes.items():
             self._check_entry(entry, operations)
-            if any(isinstance(self._requests[one.call].invocation, ev.CreatePartitions) for one in operations):
+            if any(
+                isinstance(self._requests[operation.call].invocation, ev.CreatePartitions) for operation in operations
+            ):
                 for version in self._registers.versions(entry)[1:2]:
                     if effects.lacks_older_partitions(entry, version):
                         self.withdraw(LINEARIZABLE, NOT_OBSERVED)
@@ -229,9 +231,10 @@ class MetadataEntries(SearchingChecker):
         """Report each operation that fits no order, and go on without it, so that it cannot hide a later one."""
         violations = 0
         while violations < _REPORTS_PER_ENTRY:
-            states = tuple(EntryVersion(one.number, _words(one.value), one.duty) for one in versions)
+            states = tuple(EntryVersion(version.number, _words(version.value), version.duty) for version in versions)
             commits = [
-                Operation(one.index, one.index, "commit", states[one.number], None, LOG_PROCESS) for one in versions[1:]
+                Operation(version.index, version.index, "commit", states[version.number], None, LOG_PROCESS)
+                for version in versions[1:]
             ]
             failed = self.search(LINEARIZABLE, str(entry), [*writes, *commits], EntryModel(states))
             if failed is None:
@@ -239,10 +242,17 @@ class MetadataEntries(SearchingChecker):
             culprit = failed.counterexample.operation
             if isinstance(culprit.argument, EntryVersion):
                 reached = max(state.number for state in failed.counterexample.states)
-                unexplained = [one for one in versions[1:] if one.index <= culprit.call and one.duty is None]
+                unexplained = [
+                    version for version in versions[1:] if version.index <= culprit.call and version.duty is None
+                ]
                 # One batch can have several versions.
                 version = next(
-                    (one for one in unexplained if one.index == culprit.call and one.number > reached), unexplained[-1]
+                    (
+                        operation
+                        for operation in unexplained
+                        if operation.index == culprit.call and operation.number > reached
+                    ),
+                    unexplained[-1],
                 )
                 reason, version.duty = self._report_change(entry, version, writes), "not requested"
             else:

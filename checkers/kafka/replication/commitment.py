@@ -161,7 +161,7 @@ class Commitment(BaseChecker):
             self.skip(ANSWERED, NOT_OBSERVED)
             return
         self.compared(ANSWERED)
-        lacking, entry = min(known, key=lambda one: len(one[0]))
+        lacking, entry = min(known, key=lambda candidate: len(candidate[0]))
         if lacking:
             self.report(
                 ANSWERED,

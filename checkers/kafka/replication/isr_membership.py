@@ -233,7 +233,9 @@ class IsrMembership(BaseChecker):
         """Whether a leader resends a proposal that was checked, and that a newer committed state has made void."""
         state = self.state.metadata.partitions.get(partition.name)
         is_void = state is not None and state.partition_epoch > event.partition_epoch
-        return is_void and any((one.isr, one.broker_epochs) == (event.isr, event.broker_epochs) for one in earlier)
+        return is_void and any(
+            (proposal.isr, proposal.broker_epochs) == (event.isr, event.broker_epochs) for proposal in earlier
+        )
 
     def _in_sync(self, partition: PartitionLedger, event: ev.IsrProposed) -> None:
         """Check that the replicas that a leader proposes have caught up.
@@ -337,8 +339,8 @@ class IsrMembership(BaseChecker):
             f"{after.leader_epoch} and partition epoch {before.partition_epoch}"
         )
         earlier = self.state.timeline.earlier(event.index, ev.IsrProposed, key=key)
-        of_topic = (one for one in earlier if identity(key, one.topic_id) == change.partition)
-        stale = next((one for one in of_topic if sorted(one.isr) == sorted(after.isr)), None)
+        of_topic = (proposal for proposal in earlier if identity(key, proposal.topic_id) == change.partition)
+        stale = next((proposal for proposal in of_topic if sorted(proposal.isr) == sorted(after.isr)), None)
         if stale is not None:
             message += (
                 f". Broker {stale.node} had proposed it for leader epoch {stale.leader_epoch} "

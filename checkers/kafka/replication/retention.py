@@ -213,7 +213,7 @@ class Retention(BaseChecker):
             offset = request.asked.offset
             if offset < 0:  # It asks for the high watermark.
                 appends = self.state.timeline.earlier(request.last_effect, ev.LogAppend, key=event.key)
-                offset = max((one.base_offset + len(one.records) for one in appends), default=0)
+                offset = max((append.base_offset + len(append.records) for append in appends), default=0)
             if created < request.last_effect and event.log_start_offset <= offset:
                 return True
         return False
@@ -248,7 +248,7 @@ class Retention(BaseChecker):
     @handles(OK)
     def _on_acknowledged(self, event: ev.DeleteRecords) -> None:
         self.compared(DELETED)
-        starts = (one.log_start_offset for one in self.state.timeline.all(ev.LogStart, key=event.key))
+        starts = (raised.log_start_offset for raised in self.state.timeline.all(ev.LogStart, key=event.key))
         highest = max(starts, default=0)
         words = f"At {seconds(event.time_us)} the deletion of {event.key} below offset {event.offset} succeeded"
         if (start := min(event.low_watermark, highest)) < event.offset:
@@ -367,11 +367,15 @@ class Retention(BaseChecker):
         if not isinstance(deletion, ev.LogStart) or deletion.topic_id != leader.topic_id:
             return
         stops = list(timeline.later(deletion.index, ev.NodeStopped, node=node))
-        asked = next(one for one in timeline.earlier(read.index, ev.FinalRead, key=read.key) if one.type == INVOKE)
-        if not stops or any(one.how != "shutdown" for one in stops) or asked.index < leader.index:
+        asked = next(
+            invocation
+            for invocation in timeline.earlier(read.index, ev.FinalRead, key=read.key)
+            if invocation.type == INVOKE
+        )
+        if not stops or any(stop.how != "shutdown" for stop in stops) or asked.index < leader.index:
             return
-        faults = (one for one in timeline.all(ev.Injected) if node in one.nodes and has_trait(one.f, _OF_DISKS))
-        if any(one.remains or deletion.time_us <= one.time_us + one.duration_us for one in faults):
+        faults = (fault for fault in timeline.all(ev.Injected) if node in fault.nodes and has_trait(fault.f, _OF_DISKS))
+        if any(fault.remains or deletion.time_us <= fault.time_us + fault.duration_us for fault in faults):
             self.skip(STAY_DELETED, NOT_OBSERVED)
             return
         self.compared(STAY_DELETED)

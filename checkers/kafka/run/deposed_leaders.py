@@ -16,7 +16,7 @@ from fencepost.histories.text.durations import seconds
 
 #: A leader that is told of its successor learns it sooner than this, with Kafka's timeouts.
 _PROMPTLY_US = 1_000_000
-_Span = tuple[int, int]
+type _Span = tuple[int, int]
 
 
 class DeposedLeader(NamedTuple):
@@ -69,7 +69,7 @@ def _deposed(timeline: Timeline, partition: str, faults: list[ev.Injected]) -> I
         for broker, (began, successor) in list(unaware.items()):
             if leading.get(broker) is not began:
                 del unaware[broker]
-                fault = next((one for one in faults if _hits(timeline, one, broker, successor.time_us)), None)
+                fault = next((fault for fault in faults if _hits(timeline, fault, broker, successor.time_us)), None)
                 if fault is not None and fault.fault is not None:
                     yield DeposedLeader(began, successor, event, fault.fault)
         if isinstance(event, ev.LeaderStart):

@@ -128,11 +128,11 @@ class ServedClients(BaseChecker):
         if not (creations and heal):
             return False
         return all(
-            one.answer.type == INFO
-            and one.asked.index < heal.index
+            creation.answer.type == INFO
+            and creation.asked.index < heal.index
             and any(
-                fault.index < one.answer.index and one.asked.time_us <= fault.time_us + fault.duration_us
+                fault.index < creation.answer.index and creation.asked.time_us <= fault.time_us + fault.duration_us
                 for fault in faults
             )
-            for one in creations
+            for creation in creations
         )

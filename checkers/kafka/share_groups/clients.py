@@ -145,7 +145,10 @@ class ShareClients(BaseChecker):
         for first, last, deliveries in event.ranges:
             for offset in range(first, last + 1):
                 fetched.setdefault(offset, []).append((deliveries, event))
-        if any(key_of(name) == event.key and one.leader != event.node for name, one in metadata.partitions.items()):
+        if any(
+            key_of(name) == event.key and partition.leader != event.node
+            for name, partition in metadata.partitions.items()
+        ):
             self._of_deposed.add(event.index)
 
     @handles()
@@ -249,8 +252,8 @@ class ShareClients(BaseChecker):
     ) -> ev.ShareFetched | None:
         """Return the first response that can have brought a record. A Java consumer fetches ahead of its polls."""
         clients, began = self.header.clients, self._group(poll.key).first[poll.consumer].index
-        own = (one for number, one in fetches if number == deliveries and one.index > began)
-        return next((one for one in own if one.client == clients[poll.process % len(clients)]), None)
+        own = (fetch for number, fetch in fetches if number == deliveries and fetch.index > began)
+        return next((fetch for fetch in own if fetch.client == clients[poll.process % len(clients)]), None)
 
     def _cause_of(self, fetch: ev.ShareFetched, done: Event, offset: int) -> Cause:
         if fetch.index in self._of_deposed:
@@ -270,8 +273,8 @@ class ShareClients(BaseChecker):
         faults = self._faults_between(asked.time_us, done.time_us)
         seen = [event for event in self.state.timeline.all(ev.LeaderSeen) if event.key == key]
         if faults and seen:
-            before = max((one.leader_epoch for one in seen if one.index < faults[0].index), default=0)
-            if any(one.leader_epoch > before for one in seen):
+            before = max((sighting.leader_epoch for sighting in seen if sighting.index < faults[0].index), default=0)
+            if any(sighting.leader_epoch > before for sighting in seen):
                 return Cause(DEPOSED_LEADER, f"{key} had got another leader", (faults[0].index,))
         return NO_CAUSE
 

@@ -156,8 +156,8 @@ class ShareCoordinators(BaseChecker):
     def _on_assignment(self, event: ev.ShareGroupChanged) -> None:
         self._note_subscription(event)
         topics = event.topics.get(event.member or "", ())
-        unwanted = [one for one in event.assignment if one.partition("@")[0] not in topics]
-        wrong = [f"{one} to {event.member}, which has unsubscribed from its topic" for one in unwanted]
+        unwanted = [partition for partition in event.assignment if partition.partition("@")[0] not in topics]
+        wrong = [f"{partition} to {event.member}, which has unsubscribed from its topic" for partition in unwanted]
         if event.assignment_epoch == event.group_epoch:
             self.compared(ASSIGNED)
             wrong += _wrong_targets(event)
@@ -231,8 +231,8 @@ def _wrong_targets(event: ev.ShareGroupChanged) -> list[str]:
     given = {partition for target in event.targets.values() for partition in target}
     wrong = [f"{partition} to nobody" for partition in event.assignable if partition not in given]
     for member, target in event.targets.items():
-        wanted = [one for one in event.assignable if one.partition("@")[0] in event.topics[member]]
-        wrong += [f"{one} to {member}, which cannot read it" for one in target if one not in wanted]
+        wanted = [partition for partition in event.assignable if partition.partition("@")[0] in event.topics[member]]
+        wrong += [f"{partition} to {member}, which cannot read it" for partition in target if partition not in wanted]
         wrong += [f"nothing to {member}"] if wanted and not target else []
     return wrong
 

@@ -271,9 +271,9 @@ class ShareRecords(BaseChecker):
         """Check the deliveries against the transactions, whose markers may come later."""
         appended = self.state.transaction_logs.appended.values() if self._reads else ()
         records = {
-            (one.event.key, one.event.topic_id, one.entry.offset): one
-            for one in appended
-            if one.verdict is None and one.partition.is_committed(one.entry)
+            (appended_record.event.key, appended_record.event.topic_id, appended_record.entry.offset): appended_record
+            for appended_record in appended
+            if appended_record.verdict is None and appended_record.partition.is_committed(appended_record.entry)
         }
         for read in self._reads:
             for offset, _ in offsets_in(read.ranges):
@@ -291,7 +291,7 @@ class ShareRecords(BaseChecker):
     def _check_visibility(
         self, read: ev.ShareAcquired | ev.ShareReleased, offset: int, record: Appended | None
     ) -> None:
-        markers = [one for one in record.ended_by if one.event.index < read.index] if record else []
+        markers = [marker for marker in record.ended_by if marker.event.index < read.index] if record else []
         if isinstance(read, ev.ShareAcquired):
             self.compared(ONLY_COMMITTED)
             is_hidden = read.read_committed and not any(marker.verdict == COMMIT for marker in markers)

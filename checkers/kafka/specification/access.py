@@ -58,7 +58,9 @@ class Access(ObjectChecker):
 
     def collect(self) -> None:
         principals = dict(zip(self.header.clients, self.header.principals, strict=True))
-        principals = {client: one for client, one in principals.items() if one not in self._super_users}
+        principals = {
+            client: principal for client, principal in principals.items() if principal not in self._super_users
+        }
         is_in_zookeeper = self.header.consumer_config.get("offsets.storage") == ev.ZOOKEEPER
         for call in self.state.calls.of(*Checked.__args__):
             if is_in_zookeeper and isinstance(call.asked, ev.CommitOffsets | ev.FetchOffsets):
@@ -102,7 +104,11 @@ class Access(ObjectChecker):
             else []
         )
         if not call.is_ok:  # The error names only the type of the resource.
-            needed = [one for one in needed if call.answer.error == f"{one[1].upper()}_AUTHORIZATION_FAILED"]
+            needed = [
+                permission
+                for permission in needed
+                if call.answer.error == f"{permission[1].upper()}_AUTHORIZATION_FAILED"
+            ]
         if not call.is_ok and len(needed) != 1:
             return
         for action, kind, name in needed:

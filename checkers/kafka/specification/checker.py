@@ -84,7 +84,7 @@ def answering(state: SharedState, answer: Event) -> set[int]:
         return set()
     if isinstance(answer, ev.Produce):
         # A broker checks the ACLs before it looks for the partition, so any broker may deny a write.
-        return {one.node for one in state.timeline.all(ev.LeaderStart, key=answer.key) if answer.type == OK}
+        return {start.node for start in state.timeline.all(ev.LeaderStart, key=answer.key) if answer.type == OK}
     return {answer.node_} if isinstance(answer, ev.MetadataRead) and answer.type == OK else set()
 
 
@@ -133,8 +133,10 @@ class ObjectChecker(SearchingChecker):
     def review(self, earlier: Sequence[Result]) -> None:
         """Note the reads that the servers' witnesses have shown to be wrong, so that each is reported once."""
         for result in earlier:
-            self._reported |= {(one.rule, one.events[-1]): False for one in result.excused if one.events}
-            self._reported |= {(one.rule, one.events[-1]): True for one in result.violations if one.events}
+            self._reported |= {(loss.rule, loss.events[-1]): False for loss in result.excused if loss.events}
+            self._reported |= {
+                (violation.rule, violation.events[-1]): True for violation in result.violations if violation.events
+            }
 
     def finish(self) -> Result:
         self.collect()
@@ -172,12 +174,14 @@ class ObjectChecker(SearchingChecker):
         since_us = read.began.time_us if span is None else min(span.from_us, read.began.time_us)
         spread_us = self.state.limits.spread_us if read.is_of_copy else 0
         # Staleness matters only if there is a write to miss.
-        missable = [one for one in writes if one.began < read.began and one.ended.time_us + spread_us >= since_us]
+        missable = [
+            write for write in writes if write.began < read.began and write.ended.time_us + spread_us >= since_us
+        ]
         if not missable or (span is None and not read.is_of_copy):
             return read.began.index
-        about, first = str(subject), min(missable, key=lambda one: one.began.index)
+        about, first = str(subject), min(missable, key=lambda sighting: sighting.began.index)
         if span is None:
-            last = max(one.ended.time_us for one in missable)
+            last = max(sighting.ended.time_us for sighting in missable)
             found = exemptions.not_yet_due(about, first.began, last + spread_us)
         else:
             found = exemptions.recent_fault(about, span.until_us, first.began.index)
@@ -197,8 +201,10 @@ class ObjectChecker(SearchingChecker):
     def _is_violation(self, subject: KafkaObject, read: Sighting, failed: FailedSearch) -> bool:
         """Report a read that fits no order, unless the history leaves that open."""
         oldest = failed.counterexample.operation.call
-        earlier = [one for one in self.writes[subject] if one.is_certain and one.words and one.ended.index < oldest]
-        missed = max(earlier, key=lambda one: one.ended.index, default=None)
+        earlier = [
+            write for write in self.writes[subject] if write.is_certain and write.words and write.ended.index < oldest
+        ]
+        missed = max(earlier, key=lambda sighting: sighting.ended.index, default=None)
         doubt = read.doubt or self._too_soon(subject, read)
         if doubt or self.lacks_evidence(subject, read):
             self.withdraw(read.rule, NOT_OBSERVED)
@@ -227,7 +233,9 @@ class ObjectChecker(SearchingChecker):
 
     def _too_soon(self, subject: KafkaObject, read: Sighting) -> str:
         since_us = read.began.time_us - self.state.limits.spread_us
-        is_spreading = any(one.began < read.began and one.ended.time_us >= since_us for one in self.writes[subject])
+        is_spreading = any(
+            write.began < read.began and write.ended.time_us >= since_us for write in self.writes[subject]
+        )
         is_open = read.is_final and read.is_of_copy and is_spreading
         return (
             f"the last read of {subject} missed a write, but came too soon after it to show a loss" if is_open else ""
@@ -240,7 +248,7 @@ class ObjectChecker(SearchingChecker):
         else:
             yield f"But {missed.words} at {seconds(missed.ended.time_us)}, and no later request explains that."
         since = missed.ended.index if missed else -1
-        seen = [one for one in self.reads[subject] if since < one.ended.index < read.began.index]
+        seen = [sighting for sighting in self.reads[subject] if since < sighting.ended.index < read.began.index]
         if seen and (seen[-1].f, seen[-1].words) != (read.f, read.words):
             yield f"At {seconds(seen[-1].ended.time_us)} {seen[-1].words}."
 

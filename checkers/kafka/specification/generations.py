@@ -69,8 +69,8 @@ class KeptGenerations(ObjectChecker):
         deletions = (call.asked for call in self.state.calls.of(ev.DeleteGroup) if not call.has_failed)
         states = self.state.timeline.all(ev.ConsumerState, key=group)
         may_expire = until.time_us + self.state.disturbances.clock_error_us >= offsets_retention_us(self.header)
-        is_deleted = any(one.key == group and one < until for one in deletions)
-        return not (may_expire or is_deleted or any(one.protocol != "classic" for one in states))
+        is_deleted = any(deletion.key == group and deletion < until for deletion in deletions)
+        return not (may_expire or is_deleted or any(state.protocol != "classic" for state in states))
 
     def cause_of(self, subject: Generation, read: Sighting, missed: Write | None) -> Cause:
         steps: list[Sighting | Write] = [*self.writes[subject], *self.reads[subject]]

@@ -78,14 +78,20 @@ class JavaCalls(BaseChecker):
             return False
         self.compared(CLOSES)
         leaves = [
-            one for one in timeline.all(ev.GroupRequest, key=group) if one.member == closed.member and _leaves(one)
+            request
+            for request in timeline.all(ev.GroupRequest, key=group)
+            if request.member == closed.member and _leaves(request)
         ]
         removals = timeline.all(ev.GroupMemberRemoved, key=group)
         if has_timed_out:
             self._report(close, f"waited for its timeout of {seconds(_CLOSE_US)}")
         elif close.asked.membership == "remain" and any(close.asked < leave for leave in leaves):
             self._report(close, "left its group")
-        elif close.asked.membership == "leave" and not leaves and all(one.member != closed.member for one in removals):
+        elif (
+            close.asked.membership == "leave"
+            and not leaves
+            and all(removal.member != closed.member for removal in removals)
+        ):
             self._report(close, "sent no request to leave its group")
         return True
 

@@ -123,7 +123,7 @@ class KeptLogs(ObjectChecker):
         self.compared(LISTED)
         appends = [append for append in self._appends[log] if found in append.offsets]
         # Kafka's timestamps are whole milliseconds.
-        if appends and all(one.stamped.until_us + error_us + 1_000 < asked.time_us - ago_us for one in appends):
+        if appends and all(append.stamped.until_us + error_us + 1_000 < asked.time_us - ago_us for append in appends):
             acknowledged, cause = appends[-1].write.answer, loss_at(self.state, log.key, found)
             message = (
                 f"At {seconds(call.answer.time_us)} {searched}, although that record had been acknowledged at "

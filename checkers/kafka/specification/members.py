@@ -90,9 +90,9 @@ class KeptMembers(BaseChecker):
             self.state.limits.setting_us("heartbeat.interval.ms", 3_000),
             self.state.limits.setting_us("group.consumer.heartbeat.interval.ms", 5_000),
             *(
-                int(str(one.value_)) * 1_000
-                for one in self.state.timeline.all(ev.AlterGroupConfig, key=group)
-                if one.name == "consumer.heartbeat.interval.ms" and str(one.value_).isdecimal()
+                int(str(change.value_)) * 1_000
+                for change in self.state.timeline.all(ev.AlterGroupConfig, key=group)
+                if change.name == "consumer.heartbeat.interval.ms" and str(change.value_).isdecimal()
             ),
         )
         learn_us = heartbeat_us + self.state.limits.spread_us
@@ -102,12 +102,12 @@ class KeptMembers(BaseChecker):
                 polls.setdefault(poll.answer.consumer, poll)
         changes = sorted(self.state.timeline.all(ev.ConsumerState, ev.ConsumerRebalanced, key=group))
         for consumer, poll in polls.items():
-            own = [one for one in changes if one.consumer == consumer and one < poll.answer]
+            own = [change for change in changes if change.consumer == consumer and change < poll.answer]
             if poll.answer.partitions and own and own[-1] < call.asked:
                 span = Span(call.asked.time_us, poll.answer.time_us)
                 spans = (
                     *disturbances.of_requests(poll.client, (OFFSETS_TOPIC,)),
                     *disturbances.of_coordinator(group, span),
                 )
-                if not any(one.from_us <= span.until_us and span.from_us <= one.until_us for one in spans):
+                if not any(window.from_us <= span.until_us and span.from_us <= window.until_us for window in spans):
                     yield own[-1], poll.answer

@@ -226,12 +226,14 @@ class KeptMetadata(ObjectChecker):
     def _is_unread(self, setting: Setting) -> bool:
         """Whether the last read omits a written setting, or all reads after its last change and the heal failed."""
         life, heal = self._life_of(setting), self.state.faults.heal
-        writes = [one for one in self.writes[setting] if one.is_certain and life and one.began.index >= life.asked]
+        writes = [
+            write for write in self.writes[setting] if write.is_certain and life and write.began.index >= life.asked
+        ]
         reads = [
             call for call in self.state.calls.of(ev.DescribeConfig) if _resource_of(call.asked) == setting.resource
         ]
         described = [call.answer.entries for call in reads if call.is_ok]
-        changed = max((one.began.index for one in writes if one.f == "alter"), default=None)
+        changed = max((write.began.index for write in writes if write.f == "alter"), default=None)
         late = [
             call
             for call in reads
@@ -245,7 +247,7 @@ class KeptMetadata(ObjectChecker):
         if last is None or last.argument is not Special.PRESENT or not isinstance(last.ended, ev.DescribeTopics):
             return False
         ids = [write.argument for write in self.writes[topic]], map(_id_or_present, last.ended.topics.values())
-        return all(any(not isinstance(one, Special) for one in each) for each in ids)
+        return all(any(not isinstance(value, Special) for value in each) for each in ids)
 
 
 def _resource_of(operation: ev.KeyedOperation) -> str:

@@ -271,4 +271,4 @@ class Acls(KafkaObject):
         own = {(acl.permission, acl.operation) for acl in acls if acl.principal in (principal, "User:*")}
         enough = allowing(action)
         is_denied = ("DENY", action) in own or ("DENY", "ALL") in own
-        return not is_denied and any(("ALLOW", one) in own for one in enough) if acls else self.is_open
+        return not is_denied and any(("ALLOW", permission) in own for permission in enough) if acls else self.is_open

@@ -109,7 +109,7 @@ class KeptOffsets(ObjectChecker):
             self._take_commit(commit)  # type: ignore[arg-type]
         for deletion in calls.of(ev.DeleteOffsets, ev.DeleteGroup):
             asked = deletion.asked
-            for subject in (one for one in self.reads if one.group == asked.key and one.consumer is None):
+            for subject in (read for read in self.reads if read.group == asked.key and read.consumer is None):
                 if not isinstance(asked, ev.DeleteOffsets) or subject.key in asked.partitions:
                     self.add_write(subject, "set", Stored(NO_OFFSET), deletion, "it was deleted")
         if self._commits_unseen:
@@ -121,7 +121,7 @@ class KeptOffsets(ObjectChecker):
             # The search need not try an indeterminate write that no read can have seen.
             writes = self.writes[subject]
             writes[:] = [
-                one for one in writes if one.is_certain or any(_may_show(read, one.argument) for read in reads)
+                write for write in writes if write.is_certain or any(_may_show(read, write.argument) for read in reads)
             ]
 
     # --- writes -------------------------------------------------------------------------------------------------------
@@ -155,7 +155,7 @@ class KeptOffsets(ObjectChecker):
         responses = {response.request: response for response in timeline.all(ev.GroupResponse)}
         #: The invocations of which an attempt has arrived.
         arrived: set[int] = set()
-        for request in (one for one in timeline.all(ev.GroupRequest) if one.api == "commit"):
+        for request in (request for request in timeline.all(ev.GroupRequest) if request.api == "commit"):
             response = responses.get(request.request)
             if response is not None and is_definite_refusal(response):
                 continue
@@ -191,11 +191,18 @@ class KeptOffsets(ObjectChecker):
     def _first_members_us(self) -> dict[str | None, int]:
         calls = self.state.calls.of(ev.Poll, ev.Txn, ev.Subscribe)
         events = sorted((call.asked for call in calls), key=lambda event: -event.index)
-        return {one.group if isinstance(one, ev.Poll | ev.Txn) else one.key: one.time_us for one in events}
+        return {
+            operation.group if isinstance(operation, ev.Poll | ev.Txn) else operation.key: operation.time_us
+            for operation in events
+        }
 
     @cached_property
     def _own_retentions_us(self) -> dict[str, int]:
-        requests = [(one.retention_us, one.key) for one in self.state.timeline.all(ev.GroupRequest) if one.retention_us]
+        requests = [
+            (request.retention_us, request.key)
+            for request in self.state.timeline.all(ev.GroupRequest)
+            if request.retention_us
+        ]
         return {group: retention_us for retention_us, group in sorted(requests, reverse=True)}
 
     def _deletion(self, topic: str, commit: Event) -> int:
@@ -328,7 +335,9 @@ class KeptOffsets(ObjectChecker):
     def note_finding(self, subject: Offset, read: Sighting, missed: Write | None, reason: Reason | None) -> None:
         if missed and read.f == "fetch":
             self._balance.lost(missed.ended.index, reason)
-        if subject.consumer is None and any(one is not NO_CAUSE for one in self._lost_records(subject, read, missed)):
+        if subject.consumer is None and any(
+            lost_record is not NO_CAUSE for lost_record in self._lost_records(subject, read, missed)
+        ):
             return  # The consumer went back to where the logs diverge (KIP-320), which moves no group's offset.
         # The loss has left this offset, so later reads may show it too.
         offset = read.argument.first if isinstance(read.argument, Resumed) else read.argument[0]
@@ -339,9 +348,9 @@ class KeptOffsets(ObjectChecker):
             return
         for subject, writes in self.writes.items():
             life = self.state.lives.lasting(topic_of(subject.key))
-            kept = [one for one in writes if one.is_certain and life and one.began.index >= life.known_from]
+            kept = [write for write in writes if write.is_certain and life and write.began.index >= life.known_from]
             finals = [read for read in self.reads.get(subject, ()) if read.is_final and not read.doubt]
-            is_asked = any(isinstance(one.began, ev.CommitOffsets | ev.Txn) for one in kept)
+            is_asked = any(isinstance(write.began, ev.CommitOffsets | ev.Txn) for write in kept)
             if is_asked and subject.consumer is None and not finals and not self._is_offline(subject.group):
                 self.gap(f"a write was not read back at the end: {subject}", about=[subject.group])
             elif kept and finals and self._may_have_expired(subject, kept[-1], finals[-1]):
@@ -353,7 +362,7 @@ class KeptOffsets(ObjectChecker):
         is_gone = final.argument[0] == NO_OFFSET != commit.argument.offset
         # OffsetKeptForRetention, OffsetInUseNeverExpires and DeletionRequested check each tombstone.
         tombstones = self.state.timeline.later(commit.began.index, ev.Tombstone, key=subject.group)
-        is_shown = any(one.of == subject.key and one.index < final.ended.index for one in tombstones)
+        is_shown = any(tombstone.of == subject.key and tombstone.index < final.ended.index for tombstone in tombstones)
         return is_gone and not is_shown and self._expiry(subject.group, commit.began) <= final.ended.index
 
     def _is_offline(self, group: str) -> bool:

@@ -240,7 +240,9 @@ class Polls:
             # A new member may first have to pass aborted records, one fetch at a time.
             has_moved = has_records or (own not in self._positions and bool(call.answer.advanced))
             is_own = own.key in named or not names_all
-            is_behind = is_own and not has_moved and any(one < self._end_before(own.key, call.asked) for one in waiting)
+            is_behind = (
+                is_own and not has_moved and any(offset < self._end_before(own.key, call.asked) for offset in waiting)
+            )
             self.idle[own].append((call, is_behind))
 
     def _furthest_start(self, own: Offset, poll: Event) -> int | None:

@@ -116,9 +116,11 @@ class Rebalances:
             before = [report for report in reports if report.time_us <= span.until_us]
             consumers = timeline.consumers.at(before[-1].index).values() if before else ()
             # A first join has no member id. It tells its sender only if no other consumer has lacked one.
-            unnamed = {one.consumer for one in reports if not one.member and one.time_us >= span.from_us}
+            unnamed = {report.consumer for report in reports if not report.member and report.time_us >= span.from_us}
             unnamed.update(consumer.name for consumer in consumers if consumer.group == group and not consumer.member)
-            arrived = [one for one in requests if one.time_us > safe_us and (one.member or len(unnamed) == 1)]
+            arrived = [
+                request for request in requests if request.time_us > safe_us and (request.member or len(unnamed) == 1)
+            ]
             for consumer in consumers:
                 is_classic = consumer.state is None or consumer.state.protocol == "classic"
                 # Only a simulated consumer reports that it joins again.
@@ -126,8 +128,16 @@ class Rebalances:
                 if consumer.group != group or not is_classic or has_joined:
                     continue
                 signs = (
-                    *(one for one in reports if one.consumer == consumer.name and one.time_us > span.until_us),
-                    *(one for one in arrived if one.member == consumer.member and (one.member or one.api == "join")),
+                    *(
+                        report
+                        for report in reports
+                        if report.consumer == consumer.name and report.time_us > span.until_us
+                    ),
+                    *(
+                        request
+                        for request in arrived
+                        if request.member == consumer.member and (request.member or request.api == "join")
+                    ),
                 )
                 if (next_us := min((sign.time_us for sign in signs), default=NEVER)) > span.until_us:
                     yield Span(span.until_us, min(next_us, span.until_us + join_us))

@@ -163,7 +163,11 @@ class Disruptions(BaseChecker):
     @handles()
     def _on_session_expired(self, event: ev.ZkSessionExpired) -> None:
         timeline = self.state.timeline
-        for broker in {one.node: None for one in timeline.all(ev.BrokerRegistered) if one.session == event.session}:
+        for broker in {
+            registration.node: None
+            for registration in timeline.all(ev.BrokerRegistered)
+            if registration.session == event.session
+        }:
             last = timeline.last(event.index, ev.BrokerRegistered, ev.NodeStarted, node=broker)
             if isinstance(last, ev.BrokerRegistered) and last.session == event.session:
                 what = f"the ZooKeeper session of broker {broker} expired"
@@ -241,7 +245,7 @@ class Disruptions(BaseChecker):
         A former coordinator's expulsions have no effect. A client may ask any broker for its coordinator.
         """
         partitions = self.state.metadata.partitions.items()
-        home = next((one for name, one in partitions if key_of(name) == event.partition), None)
+        home = next((state for name, state in partitions if key_of(name) == event.partition), None)
         if home is None or home.leader != event.node:
             return
         involved = (sending.node, *home.replicas, *self._servers())
@@ -260,9 +264,11 @@ class Disruptions(BaseChecker):
         """
         timeline, limits_us = self.state.timeline, self.header.recovery_us
         requests = (
-            one for one in timeline.earlier(event.index, ev.GroupRequest, key=event.key) if one.member == event.member
+            request
+            for request in timeline.earlier(event.index, ev.GroupRequest, key=event.key)
+            if request.member == event.member
         )
-        join = next((one for one in requests if one.api in ("join", "sync", "heartbeat")), None)
+        join = next((request for request in requests if request.api in ("join", "sync", "heartbeat")), None)
         if join is None or join.api != "join" or not timeline.following(join, ev.NodeStopped):
             return -1
         return join.time_us + (join.rebalance_timeout_us or 0) + limits_us["clients"] + limits_us["groups"]
@@ -274,8 +280,15 @@ class Disruptions(BaseChecker):
         """
         heard = self._heard.get((event.key, event.member), sending)
         decisions = list(self.state.timeline.later(heard.index, ev.Authorised, key=f"group:{event.key}"))
-        own = next((one.principal for one in decisions if (one.index - 1, one.node) == (heard.index, heard.node)), None)
-        denied = (one for one in decisions if not one.allowed and one.operation == "DESCRIBE")
+        own = next(
+            (
+                decision.principal
+                for decision in decisions
+                if (decision.index - 1, decision.node) == (heard.index, heard.node)
+            ),
+            None,
+        )
+        denied = (decision for decision in decisions if not decision.allowed and decision.operation == "DESCRIBE")
         return any(own in (None, denial.principal) for denial in denied)
 
     def _had_found_coordinator(self, event: ev.GroupMemberExpired, unsettled_us: int) -> bool:

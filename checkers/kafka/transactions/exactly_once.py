@@ -58,7 +58,7 @@ class _Output(NamedTuple):
 
 
 #: By the partition and the offset of their input.
-_Outputs = dict[tuple[str, int], list[_Output]]
+type _Outputs = dict[tuple[str, int], list[_Output]]
 
 
 class ExactlyOnce(TransactionChecker):
@@ -170,7 +170,9 @@ class ExactlyOnce(TransactionChecker):
             and all(
                 transaction.completion.index < began or not transaction.completion.sends for transaction in transactions
             )
-            and not any(isinstance(one, ev.Txn | ev.Poll) and one.group == group for one in history.open)
+            and not any(
+                isinstance(operation, ev.Txn | ev.Poll) and operation.group == group for operation in history.open
+            )
         )
 
     def _check_uncommitted_inputs(self, group: str, partition: str, outputs: _Outputs, final: ev.FinalOffsets) -> None:
@@ -217,7 +219,7 @@ class ExactlyOnce(TransactionChecker):
         ]
         deleted = self._with_deleted_output(partition, transactions)
         deleted.update(offset for offset, _ in skipped if self._was_deleted_first(partition, offset, transactions))
-        for unknown in [one for one in skipped if one[0] in deleted]:
+        for unknown in [skip for skip in skipped if skip[0] in deleted]:
             self.skip(EXACTLY_ONCE, causes.NOT_OBSERVED)
             skipped.remove(unknown)
         more = f", like {len(skipped) - 1} more" if len(skipped) > 1 else ""

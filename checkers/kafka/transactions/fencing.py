@@ -56,8 +56,10 @@ class ReplacedProducers(TransactionChecker):
         replaced = []
         for each in self.state.transactions.all:
             later = successors.get((each.id, each.completion.producer), ())
-            earlier = (one for one in later if one.completion.time_us < each.ending_us)
-            if (successor := next((one for one in earlier if not self._has_expired(one, each)), None)) is not None:
+            earlier = (other for other in later if other.completion.time_us < each.ending_us)
+            if (
+                successor := next((other for other in earlier if not self._has_expired(other, each)), None)
+            ) is not None:
                 replaced.append((each, successor))
         return replaced
 
@@ -68,7 +70,7 @@ class ReplacedProducers(TransactionChecker):
         for position, own in enumerate(calls):
             key, ended = own.completion.key, own.completion.index
             if later := [
-                one for one in calls[position + 1 :] if one.completion.key == key and one.invocation.index > ended
+                call for call in calls[position + 1 :] if call.completion.key == key and call.invocation.index > ended
             ]:
                 found[key, own.completion.producer] = later
         return found
@@ -78,7 +80,9 @@ class ReplacedProducers(TransactionChecker):
         asked, end = successor.invocation, transaction.completion
         written = iter(self.state.timeline.later(asked.index, ev.TxnStateWritten, key=transaction.id))
         # Each search continues the one before.
-        own, dead, new = (next((one for one in written if one.state == state), None) for state in (EMPTY, DEAD, EMPTY))
+        own, dead, new = (
+            next((logged for logged in written if logged.state == state), None) for state in (EMPTY, DEAD, EMPTY)
+        )
         if own is None or dead is None or new is None or new.index > end.index:
             return False
         error_us = self.state.coordinators_clock_error_us(dead.partition, own._replace(time_us=asked.time_us), dead)

@@ -183,7 +183,9 @@ class TransactionReads(TransactionChecker):
                 first, last = final.start, final.stable - 1
             between = known[bisect_left(known, first) : bisect_right(known, last)]
             missing = (offset for offset in between if offset not in returned)
-            skipped = next((one for one in missing if not self._is_compacted(read, committed[log][one][0])), None)
+            skipped = next(
+                (record for record in missing if not self._is_compacted(read, committed[log][record][0])), None
+            )
             if skipped is not None:
                 self._report_skip(read, first, last, skipped, *committed[log][skipped])
 
@@ -287,8 +289,10 @@ class TransactionReads(TransactionChecker):
         partition, record, final = missing[0]
         markers, harm = self._markers_of(partition, record), None
         if seen is None or transaction.completion.type == OK:
-            aborts = (one for one in self.state.timeline.all(ev.LogAppend, key=partition) if one.index in markers)
-            harm = next((one.index for one in aborts if one.marker and one.marker[0] == "ABORT"), None)
+            aborts = (
+                append for append in self.state.timeline.all(ev.LogAppend, key=partition) if append.index in markers
+            )
+            harm = next((abort.index for abort in aborts if abort.marker and abort.marker[0] == "ABORT"), None)
             proof = f"was acknowledged as committed at {seconds(transaction.completion.time_us)}"
         else:  # either marker may be the wrong one
             proof, markers = "must have committed", [*markers, *self._markers_of(visible[seen].partition, seen)]
@@ -308,7 +312,7 @@ class TransactionReads(TransactionChecker):
         """Return the events of the markers that have decided a record, if the history shows the logs."""
         appended = self.state.transaction_logs.appended
         written = (appended[entry] for _, entry in self.state.ledger.written(partition, record) if entry in appended)
-        return [marker.event.index for one in written if (marker := one.final_marker)]
+        return [marker.event.index for appended in written if (marker := appended.final_marker)]
 
 
 def _covers(final: FinalReadCommitted, transaction: ClientTransaction, offset: int | None) -> bool:

@@ -189,18 +189,18 @@ class TransactionRequests(ExchangeChecker):
         if new.name == ONGOING:
             self._added.update((new.producer_id, new.producer_epoch, partition) for partition in new.partitions)
         causes = self.state.exchanges.possible_causes(ev.TxnRequest, event)
-        requests: list[ev.TxnRequest | None] = [one for one in causes if one.api in _CAUSED_BY.get(new.why, ())]
+        requests: list[ev.TxnRequest | None] = [cause for cause in causes if cause.api in _CAUSED_BY.get(new.why, ())]
         request = requests[-1] if requests else None
         self.compared(FOLLOWS)
         possible = self._possible(event.key, event.node, event.index)
         if new.why in _CAUSED_BY and request is None:
             why = "No request had asked for that"
-        elif any(self._follows(new, old, one) for old in possible for one in requests or [request]):
+        elif any(self._follows(new, old, asked) for old in possible for asked in requests or [request]):
             return
         else:
             cause = f"its reason ({new.why})" if request is None else _request(request)
             why = f"That does not follow from {_state(possible[0])} and {cause}"
-        shown = [one.index for one in (request, possible[0] and possible[0].event) if one]
+        shown = [shown.index for shown in (request, possible[0] and possible[0].event) if shown]
         message = f"At {seconds(event.time_us)} broker {event.node} wrote {_state(new)} for {event.key}. {why}"
         self.report(FOLLOWS, message, event, shown)
 
@@ -246,23 +246,23 @@ class TransactionRequests(ExchangeChecker):
             if request.api not in ("add", "verify") and (given := _Producer(*response.producer)).id >= 0:
                 did = f"gave producer id {given.id} and epoch {given.epoch} in response to"
                 is_last_epoch = given.epoch >= self._highest_epoch
-            replicated = (one for one in seen if one and self.state.may_be_replicated(one))
-            confirming = [one for one in replicated if self._confirms(one, request, response)]
+            replicated = (candidate for candidate in seen if candidate and self.state.may_be_replicated(candidate))
+            confirming = [candidate for candidate in replicated if self._confirms(candidate, request, response)]
             if confirming and request.api != "verify":  # That one may be answered from a pending state.
-                self._confirmed.add(min(confirming, key=lambda one: one.event.index))
+                self._confirmed.add(min(confirming, key=lambda candidate: candidate.event.index))
             if not confirming:
                 why = "no replicated state in its log says so. It had"
             elif is_last_epoch:
                 why = "no higher epoch is left to fence that producer. It had"
             else:
                 return
-        elif response.error in _FINAL_ERRORS and all(self._entitles(one, request) for one in seen):
+        elif response.error in _FINAL_ERRORS and all(self._entitles(candidate, request) for candidate in seen):
             did, why = f"sent {response.error} in response to", "it had"
         elif response.error == "CONCURRENT_TRANSACTIONS" and self._is_busy_without_work(seen, response):
             did, why = f"kept sending {response.error} in response to", "no change was in progress. It had"
         else:
             return
-        last = max(filter(None, seen), key=lambda one: one.event.index, default=None)
+        last = max(filter(None, seen), key=lambda candidate: candidate.event.index, default=None)
         message = (
             f"At {seconds(response.time_us)} broker {response.node} {did} {_request(request)} for {request.key}, "
             f"but {why} {_state(last)}"
@@ -273,7 +273,7 @@ class TransactionRequests(ExchangeChecker):
     def _check_description(self, described: ev.TxnDescribed) -> None:
         possible = self._possible(described.key, described.node)
         self.compared(TRUE_RESPONSE)
-        if not any(self._is_described(one, described) for one in possible):
+        if not any(self._is_described(candidate, described) for candidate in possible):
             partitions = f" with {', '.join(described.partitions)}" if described.partitions else ""
             message = (
                 f"At {seconds(described.time_us)} broker {described.node} described {described.key} as "

@@ -194,7 +194,7 @@ class TransactionTimeouts(AfterFaults):
         if cause is None:
             # The producer's epoch is as old as its last success.
             earlier = self.state.timeline.earlier(event.index, ev.Txn, ev.InitTransactions, key=event.key)
-            since = next((one.index for one in earlier if one.type == OK and one.producer == event.producer), 0)
+            since = next((start.index for start in earlier if start.type == OK and start.producer == event.producer), 0)
             cause = self.cause_of(transaction, since=since)
             self._disturbed[event.producer] = cause.reason
         kind = "the fatal error" if event.fatal else "the error"
@@ -315,7 +315,7 @@ class TransactionTimeouts(AfterFaults):
             f"A transaction of producer {record.producer_id} hangs in {partition.key} from offset "
             f"{first.entry.offset}: its coordinator {known}, so no marker will end it"
         )
-        shown = [one.event.index for one in (first, state) if one]
+        shown = [shown.event.index for shown in (first, state) if shown]
         cause = self.cause_in([partition.key], [key], first.event)
         self.report(HANGING, message, end, shown, key=partition.key, cause=cause, decisive=first.event)
 

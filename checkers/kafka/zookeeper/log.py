@@ -437,7 +437,12 @@ class ZooKeeperLog(BaseChecker):
         """Check that a serving server has applied what its own or an earlier leader had committed by that time."""
         commits = self.state.timeline.earlier(tree.index, ev.ZkCommitted)
         due = next(
-            (one for one in commits if one.time_us < until_us and _epoch_of(one.zxid) <= role.current_epoch), None
+            (
+                commit
+                for commit in commits
+                if commit.time_us < until_us and _epoch_of(commit.zxid) <= role.current_epoch
+            ),
+            None,
         )
         self.compared(DURABLE)
         if due is not None and tree.offset < due.zxid:

@@ -86,7 +86,7 @@ class UnorderedQueue(Nondeterministic):
                 # The number of enqueues that this dequeue needs, after the copies that were there from the start.
                 number = position - there[element]
                 if number > 0 and (number > len(calls) or calls[number - 1] > _returned(operation)):
-                    others = [one for one in (*enqueues.get(element, ()), *taken) if one is not operation]
+                    others = [other for other in (*enqueues.get(element, ()), *taken) if other is not operation]
                     # The method's name, the verdict, the operations that prove it, and the message.
                     return PartOutcome(
                         "any order",

@@ -144,7 +144,7 @@ def _choices(add: Operation | None, remove: Operation | None) -> list[tuple[Oper
     """Return the possible (add, remove) pairs. A crashed operation may not have happened."""
     kept = [add] if add is None or add.ret is not None else [add, None]
     gone = [remove] if remove is None or remove.ret is not None else [remove, None]
-    return [(one, other) for one in kept for other in gone]
+    return [(element, other) for element in kept for other in gone]
 
 
 def _possible(

@@ -16,7 +16,7 @@ from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation
 
 #: Maps a level to the lowest level, at or above it, that an operation may see.
-Choice = Callable[[int], int]
+type Choice = Callable[[int], int]
 
 
 class Contradiction(NamedTuple):

@@ -24,9 +24,12 @@ MAX_FRONTIER_ENTRIES = 8
 def failure_point_at(part: Part, window: Window, frontier: Sequence[Configuration]) -> FailurePoint:
     """Return the failure point at the window's return, which no configuration of the frontier allows."""
     assert window.returning is not None
-    ordered = sorted(frontier, key=lambda one: (one.crashed.bit_count(), one.state, one.done, one.crashed))
+    ordered = sorted(
+        frontier,
+        key=lambda candidate: (candidate.crashed.bit_count(), candidate.state, candidate.done, candidate.crashed),
+    )
     # The pending reads (`pure`) and writes (`active`). An operation is its index in the part.
-    pending = sorted([*window.pure, *window.active], key=lambda one: one.operation)
+    pending = sorted([*window.pure, *window.active], key=lambda candidate: candidate.operation)
     frontier_entries = []
     first: list[int] = []
     for configuration in ordered[:MAX_FRONTIER_ENTRIES]:
@@ -38,14 +41,14 @@ def failure_point_at(part: Part, window: Window, frontier: Sequence[Configuratio
         frontier_entries.append(
             FrontierEntry(
                 state=part.transitions.values[configuration.state],
-                taken=[one.operation for one in pending if configuration.done & one.bit],
+                taken=[candidate.operation for candidate in pending if configuration.done & candidate.bit],
                 crashed_used=_crashed_used(part, configuration),
                 shared=shared,
                 rest=order[shared:],
             )
         )
         first = first or order
-    waiting = [one.operation for one in pending if one is not window.returning]
+    waiting = [candidate.operation for candidate in pending if candidate is not window.returning]
     waiting += [
         index for crashed, called in zip(part.crashed, window.called, strict=True) for index in crashed.members[:called]
     ]

@@ -66,7 +66,9 @@ class Lookahead:
         Return False if there are too many transitions, or if a class produces more than one state.
         """
         transitions = self._part.transitions
-        classes = dict.fromkeys(one.class_id for one in (*self._part.pendings, *self._part.crashed) if one is not None)
+        classes = dict.fromkeys(
+            candidate.class_id for candidate in (*self._part.pendings, *self._part.crashed) if candidate is not None
+        )
         self._needs = dict.fromkeys(classes, _NONE)
         self._gives = dict.fromkeys(classes, _NONE)
         accepted = dict.fromkeys(classes, 0)
@@ -132,8 +134,8 @@ class Lookahead:
             return True
         done = configuration.done
         return any(
-            one.deadline < again and not done & one.bit and self._needs[one.class_id] == state
-            for one in self._pending()
+            candidate.deadline < again and not done & candidate.bit and self._needs[candidate.class_id] == state
+            for candidate in self._pending()
         )
 
     def _is_stuck(self, configuration: Configuration) -> bool:
@@ -150,15 +152,18 @@ class Lookahead:
                 until = timeline.calls[number]
         done = configuration.done
         return until != _NONE and any(
-            one.deadline < until
-            and not done & one.bit
-            and self._needs[one.class_id] not in (_NONE, configuration.state)
-            for one in self._pending()
+            candidate.deadline < until
+            and not done & candidate.bit
+            and self._needs[candidate.class_id] not in (_NONE, configuration.state)
+            for candidate in self._pending()
         )
 
     def _is_supplied(self, configuration: Configuration, state: int) -> bool:
         """Return whether a pending operation that produces the state is not linearized yet."""
-        if any(self._gives[one.class_id] == state and not configuration.done & one.bit for one in self._window.active):
+        if any(
+            self._gives[candidate.class_id] == state and not configuration.done & candidate.bit
+            for candidate in self._window.active
+        ):
             return True
         for crashed, called in zip(self._part.crashed, self._window.called, strict=True):
             if not called or self._gives[crashed.class_id] != state:

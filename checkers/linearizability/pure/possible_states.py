@@ -48,7 +48,7 @@ class PossibleStates(SteppedSearch):
     def _steps(self) -> Steps:
         window = self._window
         while (returning := window.returning) is not None:
-            pending = sum(one.bit for one in (*window.pure, *window.active))
+            pending = sum(candidate.bit for candidate in (*window.pure, *window.active))
             called = pending & ~self._known
             for state in self._open:
                 self._open[state] |= called
@@ -71,7 +71,7 @@ class PossibleStates(SteppedSearch):
         window, memo, ask = self._window, self._part.transitions.memo, self._part.transitions.ask
         # A move is (the operation's bit, its class of equal operations). A crashed operation has no bit, so it can be
         # used any number of times once it is called. `memo` caches the next states that `ask` gets from the model.
-        moves = [(one.bit, one.class_id) for one in (*window.pure, *window.active)]
+        moves = [(candidate.bit, candidate.class_id) for candidate in (*window.pure, *window.active)]
         moves += [
             (0, crashed.class_id) for crashed, called in zip(self._part.crashed, window.called, strict=True) if called
         ]

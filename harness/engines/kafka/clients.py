@@ -49,7 +49,7 @@ class VirtualClients:
     def __init__(self, cluster: VirtualCluster) -> None:
         self._cluster, self._clock, self._spec = cluster, cluster.clock, cluster.setup.spec
         self._is_written = not cluster.setup.kafka.has_generated_load
-        operations = [_with_settings(one, self._spec.further.topics) for one in self._spec.operations]
+        operations = [_with_settings(planned, self._spec.further.topics) for planned in self._spec.operations]
         self._operations = sorted(operations, key=lambda operation: operation.at_us)
         longest_us = longest_transaction_us(operations, cluster.setup.config)
         self._processes = [ClientProcess(cluster, cluster.host(node), longest_us) for node in cluster.client_ids]
@@ -132,7 +132,10 @@ class VirtualClients:
         is_settled = now_us >= self._spec.duration_us + recovery_us(self._spec.mode, config)["groups"]
         if self._after_heal and not (is_settled and may_read_back(self._cluster)):
             load = list(
-                takewhile(lambda one: one.quiet != "service" and one.at_us < now_us + _CHECK_US, self._after_heal)
+                takewhile(
+                    lambda operation: operation.quiet != "service" and operation.at_us < now_us + _CHECK_US,
+                    self._after_heal,
+                )
             )
             del self._after_heal[: len(load)]
             self._hand_out(load)
@@ -154,7 +157,7 @@ class VirtualClients:
 
     def _read_back(self) -> None:
         readable = self._readable()
-        self._reads = [one for one in self._reads if self._is_due(one, readable)]
+        self._reads = [read for read in self._reads if self._is_due(read, readable)]
         self._reads += self._further_reads()
         self._read(self._reads)
 
@@ -210,7 +213,7 @@ class VirtualClients:
         level = READ_COMMITTED if any(operation.f == "txn" for operation in self._operations) else None
         events, listed, readable = self._cluster.recorder.events, self._listed(), self._readable()
         reads = (read | Op(insist=True) for read in reads_of_written(events, listed, readable, level))
-        planned = [one.only(*_OF_READS) for one in self._reads]
+        planned = [read.only(*_OF_READS) for read in self._reads]
         return [read for read in reads if read.only(*_OF_READS) not in planned]
 
     # --- the end ------------------------------------------------------------------------------------------------------
@@ -222,8 +225,8 @@ class VirtualClients:
         for process in self._processes:
             process.host.kill()
         self._cluster.forget(self._cluster.client_ids)
-        unbegun = [one for (_, kind), lane in self._lanes.items() if kind != _READS for one in lane.unbegun]
-        first = next((one for one in unbegun if must_begin(one, self._spec)), None)
+        unbegun = [operation for (_, kind), lane in self._lanes.items() if kind != _READS for operation in lane.unbegun]
+        first = next((operation for operation in unbegun if must_begin(operation, self._spec)), None)
         if first is None or self._cluster.doubts:
             return []
         return [f"client {first.client} never began its {first.f} of {seconds(first.at_us)}, because it was still busy"]
@@ -235,7 +238,11 @@ class VirtualClients:
 
 def longest_transaction_us(operations: Sequence[Op], config: EffectiveConfig) -> int:
     """Return how long a final read waits for an open transaction. A timeout that the brokers refuse opens none."""
-    allowed = (one.timeout_us for one in operations if one.timeout_us <= config.kafka.transaction_max_timeout_us)
+    allowed = (
+        operation.timeout_us
+        for operation in operations
+        if operation.timeout_us <= config.kafka.transaction_max_timeout_us
+    )
     return max([config.producer.transaction_timeout_us, *allowed])
 
 

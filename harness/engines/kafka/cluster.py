@@ -152,7 +152,7 @@ class VirtualCluster(MemberCluster):
         if failed := exited():
             raise ServerError(f"server {failed[0]} has exited", self.host(failed[0]))
         if late := [node for node in nodes if not is_ready(node)]:
-            stuck = likeliest_cause(one for one in self.clock.jvm.threads() if one.host in nodes)
+            stuck = likeliest_cause(thread for thread in self.clock.jvm.threads() if thread.host in nodes)
             where = stuck and f"; thread {stuck.name} of server {stuck.host} {stuck.activity.value}, at {stuck.place}"
             if silent := [node for node in nodes if not self._has_answered(node)]:
                 late, where = silent, f": it has answered no request, so the run has tested nothing{where or ''}"
@@ -197,7 +197,7 @@ class VirtualCluster(MemberCluster):
             return super()._shows_recovery(events, removed)
         metadata = self.evidence.metadata
         awaited = unrecovered(metadata, events, self.brokers, self.is_on_zookeeper)
-        return all(one.due_us <= self.clock.elapsed_us for one in awaited) and super()._shows_recovery(
+        return all(wait.due_us <= self.clock.elapsed_us for wait in awaited) and super()._shows_recovery(
             events, metadata.removed
         )
 
@@ -285,8 +285,8 @@ class VirtualCluster(MemberCluster):
         self._operators.add([operation | Op(at_us=self.now_us, insist=operation.retry)])
 
     def withdraw(self, operation: Op) -> None:
-        def is_meant(one: Op) -> bool:
-            return one.only(*vars(operation)) == operation
+        def is_meant(planned: Op) -> bool:
+            return planned.only(*vars(operation)) == operation
 
         for position in reversed(self._operators.withdraw(is_meant)):
             if (fault := self._requests[position]) is not None:

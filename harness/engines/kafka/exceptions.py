@@ -58,11 +58,11 @@ def server_faults(log: Sequence[tuple[int, str]]) -> Iterator[tuple[int, list[st
 
 def new_error_lines(own: Iterable[ErrorLine], usual: Iterable[ErrorLine]) -> Iterator[ErrorLine]:
     """Yield the first line of each kind that the baseline's run lacks."""
-    seen = {one.kind for one in usual}
-    for one in sorted(own):
-        if one.kind not in seen:
-            seen.add(one.kind)
-            yield one
+    seen = {thrown.kind for thrown in usual}
+    for transaction in sorted(own):
+        if transaction.kind not in seen:
+            seen.add(transaction.kind)
+            yield transaction
 
 
 class Logged(NamedTuple):
@@ -91,16 +91,16 @@ def logged_exceptions(node: int, log: Iterable[tuple[int, str]]) -> list[Logged]
             places = []
             if (first := _MISTAKE.fullmatch(line)) and first[1] != _OF_SHUTDOWN:
                 found.append(Logged(time_us, node, first[1], first[1] + (first[3] or ""), places))
-    return [one for one in found if one.places]
+    return [thrown for thrown in found if thrown.places]
 
 
 def new_exceptions(own: Iterable[Logged], usual: Iterable[Logged], changes: Sequence[ChangedCode]) -> Iterator[Logged]:
     """Yield the first of each origin that the baseline's run lacks, if a changed class or line has caused it."""
-    seen = {one.origin for one in usual}
+    seen = {thrown.origin for thrown in usual}
     classes = {change.place.class_name for change in changes}
     lines = {change.place for change in changes if not change.is_removed}
-    for one in sorted(own):
-        is_of_patch = one.places[0].class_name in classes or not lines.isdisjoint(one.places)
-        if (is_of_patch or one.java_class in _OF_LINKING) and one.origin not in seen:
-            seen.add(one.origin)
-            yield one
+    for thrown in sorted(own):
+        is_of_patch = thrown.places[0].class_name in classes or not lines.isdisjoint(thrown.places)
+        if (is_of_patch or thrown.java_class in _OF_LINKING) and thrown.origin not in seen:
+            seen.add(thrown.origin)
+            yield thrown

@@ -48,18 +48,20 @@ def _messages(sender: int, time_us: int, sides: Sequence[Side]) -> list[list[str
 
     If that differs only in its time, the first message of any node with another content follows.
     """
-    later = [[one for one in side.messages if one.time_us >= time_us] for side in sides]
-    if not any(one.sender == sender and one.time_us == time_us for messages in later for one in messages):
+    later = [[message for message in side.messages if message.time_us >= time_us] for side in sides]
+    if not any(message.sender == sender and message.time_us == time_us for messages in later for message in messages):
         return [[], []]
     # Each connection begins with this exchange. Only the next request says what the connection is for.
-    later = [[one for one in messages if one.api != "ApiVersions"] for messages in later]
-    of_sender = [[one for one in messages if one.sender == sender] for messages in later]
+    later = [[message for message in messages if message.api != "ApiVersions"] for messages in later]
+    of_sender = [[message for message in messages if message.sender == sender] for messages in later]
     firsts = [_first_lacking(own, other) for own, other in (of_sender, of_sender[::-1])]
     lines = _described(firsts, sides, time_us)
-    untimed = [[one._replace(time_us=0) for one in messages] for messages in later]
-    if all(one is None or one._replace(time_us=0) in other for one, other in zip(firsts, untimed[::-1], strict=True)):
+    untimed = [[message._replace(time_us=0) for message in messages] for messages in later]
+    if all(
+        first is None or first._replace(time_us=0) in other for first, other in zip(firsts, untimed[::-1], strict=True)
+    ):
         contents = [_first_lacking(own, other) for own, other in (untimed, untimed[::-1])]
-        timed = [one and later[side][untimed[side].index(one)] for side, one in enumerate(contents)]
+        timed = [first and later[side][untimed[side].index(first)] for side, first in enumerate(contents)]
         for own, further in zip(lines, _described(timed, sides, time_us), strict=True):
             own.extend(f"then {line}" for line in further)
     return lines
@@ -75,13 +77,13 @@ def _first_lacking(own: Sequence[WireMessage], other: Sequence[WireMessage]) -> 
 
 
 def _described(messages: Sequence[WireMessage | None], sides: Sequence[Side], time_us: int) -> list[list[str]]:
-    letters = zip(*(one.text if one else "" for one in messages), strict=False)
+    letters = zip(*(message.text if message else "" for message in messages), strict=False)
     same = next((place for place, (own, other) in enumerate(letters) if own != other), 0)
     return [
-        [one._replace(text=_around(one.text, same)).words(side.history.names) + _when(one.time_us, time_us)]
-        if one
+        [message._replace(text=_around(message.text, same)).words(side.history.names) + _when(message.time_us, time_us)]
+        if message
         else []
-        for one, side in zip(messages, sides, strict=True)
+        for message, side in zip(messages, sides, strict=True)
     ]
 
 

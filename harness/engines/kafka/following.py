@@ -76,7 +76,9 @@ def compared(result: RunResult) -> dict[str, list[str]]:
     if (followed := result.spec.followed) is None:
         return {}
     if result.verdict == INVALID:
-        return {"harm": [harm(followed, list(dict.fromkeys(one.rule for one in violations_of(result.results))))]}
+        return {
+            "harm": [harm(followed, list(dict.fromkeys(violation.rule for violation in violations_of(result.results))))]
+        }
     return {"agreed": [agreement(followed, result.events, result.spec.shape)[1]]}
 
 
@@ -87,7 +89,7 @@ def following(simulated: Simulated, rules: Sequence[str], kafka: WholeKafka) -> 
     followed = Followed(
         rules=list(dict.fromkeys(map(str, [*simulated.rules, *rules]))),
         controller=next((event.node for event in events if isinstance(event, ev.ControllerClaimed)), None),
-        internal_topics=[one for one in creations if one.topic in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)],
+        internal_topics=[creation for creation in creations if creation.topic in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)],
         steps=list(_steps(events, spec.shape)),
         seed=spec.seed,
         hits_start=_hits_start(events, spec),
@@ -114,7 +116,7 @@ def _hits_start(events: Sequence[Event], spec: RunSpec) -> bool:
 
 def _creations(events: Sequence[Event]) -> list[Creation]:
     by_id: dict[str, Creation] = {}
-    for event in (one for one in events if isinstance(one, ev.MetadataApplied)):
+    for event in (event for event in events if isinstance(event, ev.MetadataApplied)):
         for _, kind, record in event.records:
             if kind == "TopicRecord":
                 by_id.setdefault(record["topic_id"], Creation(event.time_us, record["name"], []))
@@ -138,12 +140,12 @@ def _placed(operation: Op, creations: Sequence[Creation]) -> Op:
     if operation.f != "create-topic":
         return operation
     fitting = (
-        one
-        for one in creations
-        if (one.topic, one.at_us >= operation.at_us) == (operation.key, True)
-        and operation.partition_count in (-1, len(one.assignments))
-        and operation.replication_factor in (-1, len(one.assignments[0]))
-        and list(map(list, operation.assignments)) in ([], one.assignments)
+        creation
+        for creation in creations
+        if (creation.topic, creation.at_us >= operation.at_us) == (operation.key, True)
+        and operation.partition_count in (-1, len(creation.assignments))
+        and operation.replication_factor in (-1, len(creation.assignments[0]))
+        and list(map(list, operation.assignments)) in ([], creation.assignments)
     )
     if (found := next(fitting, None)) is None:
         return operation

@@ -43,9 +43,11 @@ def completed(spec: RunSpec) -> RunSpec:
     if given.workload is None:
         kafka = replace(kafka, has_generated_load=True)
         added = suited_to_settings(list(_further_writes(VirtualSetup(drawn), times)), drawn, config)
-        added += [one | Op(queue="descriptions") for one in group_descriptions(times)]
+        added += [group_description | Op(queue="descriptions") for group_description in group_descriptions(times)]
         added += denial(times.faults_us, next(iter(TOPICS))) if principals_of(spec) else []
-        kept = [one for one in spec.operations if spec.mode != "migration" or _suits_migration(one, given)]
+        kept = [
+            operation for operation in spec.operations if spec.mode != "migration" or _suits_migration(operation, given)
+        ]
         spec = spec.with_operations(sorted([*kept, *added], key=attrgetter("at_us")))
     return replace(spec, whole_kafka=kafka)
 

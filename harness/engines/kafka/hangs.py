@@ -41,7 +41,7 @@ class Examination:
         voters = list(cluster.voters() or (node for node in cluster.controllers if node not in cluster.retired))
         quorums = [quorum for quorum in (cluster.zookeepers, voters) if quorum]
         #: Without a quorum, servers rightly wait for ever.
-        self._has_quorum = all(2 * sum(node not in outside for node in one) > len(one) for one in quorums)
+        self._has_quorum = all(2 * sum(node not in outside for node in quorum) > len(quorum) for quorum in quorums)
         self._began_us = self._jvm.now_us
         self._next_look_us = self._began_us + _FIRST_INTERVAL_US
         if self._has_quorum:
@@ -83,8 +83,10 @@ class Examination:
         return [request for request in due if (node, request) not in self._observer.probed]
 
     def _stuck(self) -> list[JavaThread]:
-        threads = [one for one in self._jvm.threads() if one.host in self._nodes and one.since_us <= self._began_us]
-        return [one for one in threads if (kind := _stuck_in(one)) and (self._has_quorum or kind == "loop")]
+        threads = [
+            thread for thread in self._jvm.threads() if thread.host in self._nodes and thread.since_us <= self._began_us
+        ]
+        return [thread for thread in threads if (kind := _stuck_in(thread)) and (self._has_quorum or kind == "loop")]
 
 
 def _stuck_in(thread: JavaThread) -> str | None:
@@ -101,14 +103,16 @@ def _stuck_in(thread: JavaThread) -> str | None:
 
 def likeliest_cause(threads: Iterable[JavaThread]) -> JavaThread | None:
     """Return the thread that best explains a hang, or None if all only wait for work."""
-    stuck = [one for one in threads if _stuck_in(one)]
-    return min(stuck, key=lambda one: (_ORDER.index(_stuck_in(one) or ""), one.since_us), default=None)
+    stuck = [thread for thread in threads if _stuck_in(thread)]
+    return min(stuck, key=lambda thread: (_ORDER.index(_stuck_in(thread) or ""), thread.since_us), default=None)
 
 
 def stacks_by_node(threads: Iterable[JavaThread], origin_us: int) -> dict[int, str]:
     """Return a text for each node with the stacks of its threads. Those that only wait for work come last."""
     texts: dict[int, str] = {}
-    for thread in sorted(threads, key=lambda one: _stuck_in(one) is None and one.activity is not Activity.RUNS_AWAY):
+    for thread in sorted(
+        threads, key=lambda thread: _stuck_in(thread) is None and thread.activity is not Activity.RUNS_AWAY
+    ):
         head = f'"{thread.name}" {thread.activity.value}, since {(thread.since_us - origin_us) / 1_000_000:.3f} s'
         texts[thread.host] = texts.get(thread.host, "") + "\n\tat ".join((head, *thread.frames)) + "\n\n"
     return texts

@@ -81,8 +81,10 @@ class Lane:
 
     def withdraw(self, is_meant: Callable[[Op], bool]) -> list[int]:
         """Remove such operations unless the client has them already. Return their positions among the open ones."""
-        positions = [position for position, one in enumerate(self._waiting, len(self._handed)) if is_meant(one)]
-        self._waiting = deque(one for one in self._waiting if not is_meant(one))
+        positions = [
+            position for position, operation in enumerate(self._waiting, len(self._handed)) if is_meant(operation)
+        ]
+        self._waiting = deque(operation for operation in self._waiting if not is_meant(operation))
         return positions
 
     def has(self, is_meant: Callable[[Op], bool]) -> bool:

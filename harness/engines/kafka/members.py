@@ -127,8 +127,8 @@ class MemberCluster(ProgramCluster):
 
     def is_found(self, node_id: int) -> bool:
         """Return whether the voter set in the leader's log has the node's present name."""
-        sets = (one for one in reversed(self.recorder.events) if isinstance(one, RaftVoters))
-        newest = next((one.voters for one in sets if one.node == self.observer.controller), ())
+        sets = (event for event in reversed(self.recorder.events) if isinstance(event, RaftVoters))
+        newest = next((voter_set.voters for voter_set in sets if voter_set.node == self.observer.controller), ())
         return not self.moves[node_id] or any(voter[2] == self.listening_name(node_id) for voter in newest)
 
     def voters(self) -> dict[int, str]:

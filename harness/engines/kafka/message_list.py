@@ -20,4 +20,4 @@ def listed_messages(cluster: VirtualCluster) -> list[WireMessage]:
     jvm.run_until(-1)
     text = redacted(file.read_text("utf-8"), cluster.secrets) if jvm.escape is None else ""
     rows = sorted((line.split("\t") for line in text.splitlines()), key=lambda row: int(row[0]))
-    return [WireMessage(int(at_us) - origin_us, int(one), int(other), words) for at_us, one, other, words in rows]
+    return [WireMessage(int(at_us) - origin_us, int(sender), int(other), words) for at_us, sender, other, words in rows]

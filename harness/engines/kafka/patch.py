@@ -48,7 +48,7 @@ class MeasuredBuild:
     def __init__(self, code: KafkaCode) -> None:
         self._code, build, is_baseline = code, code.running_build, code.running_build is not code.build
         # Whole Kafka performs its syncs, so their lines are like any other.
-        self._changes = [one for one in changes_of(code.build, code.baseline) if not one.is_sync]
+        self._changes = [change for change in changes_of(code.build, code.baseline) if not change.is_sync]
         reported = reported_packages(()).values() if code.reports_coverage and not is_baseline else ()
         classes = (*chain.from_iterable(reported), *measured_classes(self._changes, is_baseline))
         options = agent_option(classes), "-Dfencepost.instrument=true"
@@ -73,9 +73,11 @@ class MeasuredBuild:
         jvm, build = cluster.clock.jvm, self._code.running_build
         self._samples, self._trace, self._origin_us = _hits_in(jvm), jvm.trace(), cluster.clock.origin_us or 0
         self._hits = self._samples[-1][1] if self._samples else Hits()
-        self._exceptions = [one for node in cluster.hosts for one in logged_exceptions(node, jvm.log_of(node))]
+        self._exceptions = [
+            logged_exception for node in cluster.hosts for logged_exception in logged_exceptions(node, jvm.log_of(node))
+        ]
         servers = {*cluster.brokers, *cluster.controllers, *cluster.zookeepers}
-        self._errors = [one for node in sorted(servers) for one in error_lines(node, jvm.log_of(node))]
+        self._errors = [error_line for node in sorted(servers) for error_line in error_lines(node, jvm.log_of(node))]
         changed = (change.place.class_name for change in self._changes)
         self.findings = CodeFindings(unapplied=unapplied_rules(changed, cluster.setup.spec.mode))
         if was_rebuilt(build):
@@ -90,12 +92,12 @@ class MeasuredBuild:
         first = difference and different_decision(difference, *sides())
         thrown = map(self._described, new_exceptions(self._exceptions, baseline._exceptions, self._changes))
         errors = [
-            f"at {seconds(self._since(one))}, node {one.node} logged {one.text:.300}"
-            for one in new_error_lines(self._errors, baseline._errors)
+            f"at {seconds(self._since(new_error_line))}, node {new_error_line.node} logged {new_error_line.text:.300}"
+            for new_error_line in new_error_lines(self._errors, baseline._errors)
         ]
         self.findings = self.findings._replace(first_difference=first, exceptions=list(thrown), new_errors=errors)
         header = coverage_header(self._code, self._changes, self._hits, baseline._hits)
-        times_us = {one.name: (baseline if one.is_removed else self)._time_of(one) for one in self._changes}
+        times_us = {change.name: (baseline if change.is_removed else self)._time_of(change) for change in self._changes}
         header.line_times_us = {name: time_us for name, time_us in times_us.items() if time_us is not None}
         header.different_decisions = int(first is not None)
         header.may_differ_by_stall = difference is not None and difference.may_be_stall

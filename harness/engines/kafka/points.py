@@ -33,7 +33,7 @@ from fencepost.model.zk_controller import znodes
 from fencepost.nemesis.core.events import OBSERVED, RECEIVED, SENT, SENT_NEW, SENT_RARE, SYNCED, SYNCING, is_general
 from fencepost.nemesis.core.faults import Fault, Trigger
 
-Hook = Callable[[str, int, int | None, Any], None]
+type Hook = Callable[[str, int, int | None, Any], None]
 
 #: The tap reports in the name of this host.
 _POINTS_HOST = 65_010
@@ -114,7 +114,9 @@ class Points:
             self._general, self._of_model = [], []
         else:
             points = dict.fromkeys(trigger.point for fault in self.faults for trigger in fault.triggers.values())
-            self._of_model = [(one, lambda one, node, *_: hook(one, node)) for one in points if not is_general(one)]
+            self._of_model = [
+                (point, lambda point, node, *_: hook(point, node)) for point in points if not is_general(point)
+            ]
         self._update()
 
     def _update(self) -> None:

@@ -22,7 +22,7 @@ def principals_of(spec: RunSpec) -> list[str]:
     They are, where the authorizer denies what no ACL allows, unless the workload creates ACLs.
     """
     settings = given_settings(spec)
-    has_acls = any(one.f == "create-acl" for one in spec.operations)
+    has_acls = any(operation.f == "create-acl" for operation in spec.operations)
     has_users = settings.get(AUTHORIZER) and (settings.get(IS_OPEN, "").lower() == "true" or has_acls)
     return [f"User:client{index}" for index in range(spec.shape.clients)] if has_users else []
 
@@ -45,4 +45,4 @@ def denial(at_us: int, topic: str) -> list[Op]:
     acl = Op(key=f"group:{_DENIED_GROUP}", principal="User:client0", operation="ALL", permission="DENY")
     fetch = Op("fetch-offsets", group=_DENIED_GROUP, partitions=[(topic, 0)])
     steps = (Op("create-acl", retry=True) | acl, fetch, fetch, fetch)
-    return [one | Op(at_us=at_us + at * at * _STEP_US, client=0, queue="denial") for at, one in enumerate(steps)]
+    return [step | Op(at_us=at_us + at * at * _STEP_US, client=0, queue="denial") for at, step in enumerate(steps)]

@@ -214,7 +214,10 @@ def _with_properties(spec: RunSpec, properties: Mapping[str, str]) -> RunSpec:
 
 
 def _client_settings(config: ClientConfig) -> dict[str, str]:
-    settings = {name: _text(getattr(config, one.name), one.metadata["unit"]) for name, one in client_fields().items()}
+    settings = {
+        name: _text(getattr(config, client_field.name), client_field.metadata["unit"])
+        for name, client_field in client_fields().items()
+    }
     return {
         name: text for name, text in settings.items() if text and not name.startswith(("fencepost.", "transactional."))
     }

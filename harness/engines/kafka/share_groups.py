@@ -46,8 +46,8 @@ class ShareEnding:
     """
 
     def __init__(self, operations: Sequence[Op], servers: Mapping[str, str], patience_us: int) -> None:
-        self._polls = [one for one in operations if one.f == ev.SharePoll.F]
-        self._changes = [one for one in operations if one.f == ev.AlterGroupConfig.F]
+        self._polls = [operation for operation in operations if operation.f == ev.SharePoll.F]
+        self._changes = [operation for operation in operations if operation.f == ev.AlterGroupConfig.F]
         self._servers, self._patience_us = servers, patience_us
 
     def rounds(self, events: Sequence[Event]) -> Iterator[list[Op]]:
@@ -57,15 +57,18 @@ class ShareEnding:
             return
         yield [Op(ev.ShareClose.F, client=client, group=group, queue=queue) for client, queue, group in members]
         drains = [
-            self._drain(group, client) for group, client in {one.group: one.client for one in self._polls}.items()
+            self._drain(group, client) for group, client in {poll.group: poll.client for poll in self._polls}.items()
         ]
         yield drains
-        yield [one | Op(idle_us=PERSISTER_US) for one in drains if self._is_unfinished(one, events)]
+        yield [drain | Op(idle_us=PERSISTER_US) for drain in drains if self._is_unfinished(drain, events)]
 
     def _values(self, group: str, name: str, default: int) -> list[int]:
         """Return the brokers' value of a setting, and then those that the group gets."""
-        own = (one.value for one in self._changes if (one.key, one.name) == (group, name))
-        return [int(self._servers.get(f"group.{name}", default)), *(int(one) for one in own if one and one.isdecimal())]
+        own = (change.value for change in self._changes if (change.key, change.name) == (group, name))
+        return [
+            int(self._servers.get(f"group.{name}", default)),
+            *(int(limit) for limit in own if limit and limit.isdecimal()),
+        ]
 
     def _drain(self, group: str, client: int) -> Op:
         topics = sorted({topic for poll in self._polls if poll.group == group for topic in poll.topics})
@@ -81,7 +84,7 @@ class ShareEnding:
                 for key, answers in event.offsets.items():
                     finished.update((key, offset) for offset, how in answers if how in (ev.ACCEPT, ev.REJECT))
             elif isinstance(event, ev.ShareFetched) and event.group == drain.group:
-                for first, last, _ in (one for one in event.ranges if one[2] >= limit):
+                for first, last, _ in (delivered for delivered in event.ranges if delivered[2] >= limit):
                     finished.update((event.key, offset) for offset in range(first, last + 1))
             elif isinstance(event, ev.FinalRead) and event.type == OK and topic_of(event.key) in drain.topics:
                 read[event.key] = event.records

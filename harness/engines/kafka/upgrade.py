@@ -35,9 +35,11 @@ def raised_levels(release: str, target: str, formatted: Mapping[str, int]) -> di
 
     formatted: the cluster's levels that differ from those of a new cluster of `release`.
     """
-    old, new = (TABLE[modelled_release(one)[0]] for one in (release, target))
-    before = {METADATA_VERSION: old.metadata_version} | {name: one.default for name, one in old.features.items()}
-    after = {METADATA_VERSION: new.metadata_version} | {name: one.default for name, one in new.features.items()}
+    old, new = (TABLE[modelled_release(version)[0]] for version in (release, target))
+    before = {METADATA_VERSION: old.metadata_version} | {
+        name: feature.default for name, feature in old.features.items()
+    }
+    after = {METADATA_VERSION: new.metadata_version} | {name: feature.default for name, feature in new.features.items()}
     return {name: level for name, level in after.items() if level > formatted.get(name, before.get(name, 0))}
 
 
@@ -129,7 +131,7 @@ class VirtualUpgrade(UpgradeSteps):
             return cluster.now_us >= self._turns * self._turn_us
         partitions = cluster.evidence.metadata.partitions.values() if cluster.evidence else ()
         are_up = all(map(cluster.is_working, self._servers)) and all(map(cluster.observer.answers, cluster.brokers))
-        return are_up and all(len(one.isr) == len(one.replicas) for one in partitions)
+        return are_up and all(len(partition.isr) == len(partition.replicas) for partition in partitions)
 
     def _prepare(self, node: int) -> Steps:
         yield from self._await(lambda: self._cluster.is_working(node), f"node {node} was down")

@@ -13,7 +13,7 @@ from fencepost.histories.vocabulary import UpgradePhase, UpgradeRestart
 from fencepost.model.configuration.features import METADATA_VERSION
 
 #: The operator looks at the cluster once between two items.
-Steps = Iterator[None]
+type Steps = Iterator[None]
 #: A node that has not shut down by then is killed, as a supervisor would do.
 _SHUTDOWN_US = 60_000_000
 #: A fault can make a start fail, so a node gets this many.

@@ -66,7 +66,7 @@ def load_code(
     release = _exact(version or _release_in(other or build)) if is_bridged else version_of(build)
     loaded = KafkaCode(build, release, other, tuple(excluded), is_refactoring=is_refactoring)
     if other is not None:
-        check_exclusions([one for one in excluded if stored is None or one not in stored.excluded], build, other)
+        check_exclusions([name for name in excluded if stored is None or name not in stored.excluded], build, other)
     if not is_bridged:
         return replace(loaded, parts=())
     if parts is None and stored is None:
@@ -94,8 +94,8 @@ def _check_releases(code: str, baseline: str | None, version: str | None) -> Non
 
 def _changed(code: KafkaCode) -> list[str]:
     """Return the changed classes that are not excluded, with slashes."""
-    changes = (one for one in changes_of(code.build, code.baseline) if not one.is_excluded(code.excluded))
-    return list(dict.fromkeys(one.outer_class.replace(".", "/") for one in changes))
+    changes = (change for change in changes_of(code.build, code.baseline) if not change.is_excluded(code.excluded))
+    return list(dict.fromkeys(change.outer_class.replace(".", "/") for change in changes))
 
 
 def beyond_parts(code: KafkaCode) -> list[str]:

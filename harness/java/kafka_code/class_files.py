@@ -31,7 +31,11 @@ def build_of(name: str, entries: Sequence[Path], release: str | None) -> Build:
     own, stamp = tuple(map(str, entries)), _stamp(entries)
     classes = _classes_of(own, release, stamp)
     return Build(
-        name, _hash((_file(one), classes[one].checksum) for one in sorted(classes, key=_file)), own, release, stamp
+        name,
+        _hash((_file(class_name), classes[class_name].checksum) for class_name in sorted(classes, key=_file)),
+        own,
+        release,
+        stamp,
     )
 
 
@@ -103,7 +107,7 @@ def classes_of(build: Build) -> dict[str, ClassFile]:
 
 def different_files(build: Build, baseline: Build) -> list[str]:
     """Return the server classes that only one build has, or whose bytes differ."""
-    own, other = ({name: file.checksum for name, file in classes_of(one).items()} for one in (build, baseline))
+    own, other = ({name: file.checksum for name, file in classes_of(classes).items()} for classes in (build, baseline))
     # The cases of a switch over an enum are in a class of their own, such as Partition$1.
     different = {name.partition("$")[0] for name in own | other if own.get(name) != other.get(name)}
     return sorted(

@@ -81,7 +81,7 @@ class CodeFindings(NamedTuple):
     def to_data(self) -> dict[str, Any]:
         return {
             "first_difference": self.first_difference and self.first_difference._asdict(),
-            "exceptions": [one._asdict() for one in self.exceptions],
+            "exceptions": [exception._asdict() for exception in self.exceptions],
             **{name: list(rules) for name, rules in self.rules.items()},
             **({"slowed_nodes": list(self.slowed_nodes)} if self.slowed_nodes else {}),
             **({"unapplied": list(self.unapplied)} if self.unapplied else {}),
@@ -95,7 +95,7 @@ class CodeFindings(NamedTuple):
             return None
         try:
             first = data["first_difference"] and DifferentDecision(**data["first_difference"])
-            thrown = [JavaException(**one) for one in data["exceptions"]]
+            thrown = [JavaException(**exception) for exception in data["exceptions"]]
             broke, fixed, both, unclear = (list(map(str, data[name])) for name in cls().rules)
             slowed = list(map(int, data.get("slowed_nodes", ())))
             unapplied, errors = (list(map(str, data.get(name, ()))) for name in ("unapplied", "new_errors"))

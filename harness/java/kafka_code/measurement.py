@@ -52,8 +52,8 @@ class Measurement:
 
 def measured_classes(changes: Iterable[ChangedCode], is_removed: bool) -> tuple[str, ...]:
     """Return the classes that need probes: in the patch, or for removed code in the baseline."""
-    own = (one for one in changes if one.is_removed == is_removed)
-    return tuple(dict.fromkeys(name for one in own for name in (one.place.class_name, *dict(one.elsewhere))))
+    own = (change for change in changes if change.is_removed == is_removed)
+    return tuple(dict.fromkeys(name for change in own for name in (change.place.class_name, *dict(change.elsewhere))))
 
 
 def coverage_header(code: KafkaCode, changes: Iterable[ChangedCode], own: Hits, usual: Hits | None) -> Header:
@@ -62,9 +62,13 @@ def coverage_header(code: KafkaCode, changes: Iterable[ChangedCode], own: Hits, 
     if usual is not None:
         included = (change for change in changes if not change.is_excluded(code.excluded))
         have_run = {change: change.has_run(usual if change.is_removed else own) for change in included}
-        header.changed_lines = {one.name: has_run for one, has_run in have_run.items() if one.probes is not None}
+        header.changed_lines = {
+            change.name: has_run for change, has_run in have_run.items() if change.probes is not None
+        }
         required = [change for change in have_run if change.probes is not None]
-        idle = {one.outer_class for one in required} - {one.outer_class for one in required if have_run[one]}
+        idle = {change.outer_class for change in required} - {
+            change.outer_class for change in required if have_run[change]
+        }
         header.changed_classes = {change.outer_class: change.outer_class not in idle for change in have_run}
         header.must_differ = not code.is_refactoring
     return header

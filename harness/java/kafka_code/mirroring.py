@@ -46,11 +46,11 @@ class MirroredObject:
         """As `BridgedObject.call`."""
         self._input = given
         self._activity.decisions += 1
-        return self._compared(lambda one: one.call(given))
+        return self._compared(lambda side: side.call(given))
 
     def reply(self, value: object) -> dict[str, Any]:
         """As `BridgedObject.reply`."""
-        return self._compared(lambda one: one.reply(value))
+        return self._compared(lambda side: side.reply(value))
 
     def is_new_exception(self, answer: Mapping[str, Any]) -> bool:
         """Return whether the patch has caused the exception in the last answer.
@@ -61,7 +61,7 @@ class MirroredObject:
             return False
         if self._last_usual is not None:
             return "fault" not in self._last_usual
-        changed = {f"{one.outer_class.rpartition('.')[2]}.java" for one in self._activity.measurement.changes}
+        changed = {f"{change.outer_class.rpartition('.')[2]}.java" for change in self._activity.measurement.changes}
         return any(Frame(*frame).file in changed for frame in answer["frames"][:1])
 
     def _compared(self, ask: Callable[[BridgedObject], dict[str, Any]]) -> dict[str, Any]:

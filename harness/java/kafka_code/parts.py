@@ -24,7 +24,7 @@ _OF_WHOLE_KAFKA = {
     "raft": (*RAFT_PART.packages, "kafka/raft/"),
     "group coordinator": (
         "kafka/coordinator/group/",
-        *(f"org/apache/kafka/coordinator/{one}/" for one in ("group", "common")),
+        *(f"org/apache/kafka/coordinator/{package}/" for package in ("group", "common")),
     ),
     "transaction coordinator": ("kafka/coordinator/transaction/", "org/apache/kafka/coordinator/transaction/"),
     "share coordinator": ("org/apache/kafka/coordinator/share/",),

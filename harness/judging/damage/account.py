@@ -55,7 +55,7 @@ def _shows_writer(event: Event) -> bool:
 
 def _entries_of_loss(history: History, loss: Violation | LossByDesign, cause: str) -> Iterator[Damage]:
     starts = (event for index in reversed(loss.events) if isinstance(event := history.events[index], ev.LeaderStart))
-    if loss.offsets is not None and (start := next((one for one in starts if one.node == loss.node), None)):
+    if loss.offsets is not None and (start := next((start for start in starts if start.node == loss.node), None)):
         lost = range(loss.offsets.first, loss.offsets.last + 1)
         yield from entries_of(history, Sign(start, cause, name_of(start), DamageKind.RECORDS, offsets=lost))
 

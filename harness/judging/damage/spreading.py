@@ -65,7 +65,9 @@ def _of_lost_records(history: History, sign: Sign, entry: Damage) -> Iterator[Da
     start = sign.event
     if isinstance(start, ev.LeaderStart):
         earlier = history.earlier(start.index, ev.LeaderStart, key=start.key)
-        is_resumed = any((name_of(one), one.leader_epoch) == (sign.subject, start.leader_epoch) for one in earlier)
+        is_resumed = any(
+            (name_of(previous), previous.leader_epoch) == (sign.subject, start.leader_epoch) for previous in earlier
+        )
         entry = entry._replace(epoch=start.leader_epoch if is_resumed else start.leader_epoch - 1)
         if is_resumed:  # It overwrites offsets within its epoch, so its followers may never fetch again.
             end = history.until(sign.subject, start.index, lambda state: len(state.isr) >= len(state.replicas))

@@ -43,7 +43,7 @@ def ask_for_baseline(run: Examination, extra_runs: ExtraRuns) -> ExtraRun | None
 
 def add_baseline(result: RunResult, baseline: ExtraRun | None) -> None:
     """Put the baseline's violations into a result, and the figures of both. A patch that never differed is its own."""
-    if baseline is not None and any(one.violations for one in result.results):
+    if baseline is not None and any(checker.violations for checker in result.results):
         result.violations_without_change = baseline.violations
         result.rules_without_change = sorted(baseline.rules) if change_names(result.spec.plugins) else None
     if result.spec.has_patch and not (result.crash or result.spec.bugs or change_names(result.spec.plugins)):

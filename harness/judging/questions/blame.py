@@ -27,7 +27,7 @@ def blame_changes(result: RunResult, rule: str) -> ChangeBlame | None:
     extra_runs, usual = ExtraRuns.after(result), baseline_of(spec, result.header)
     if extra_runs.answer(usual, rule) is Answer.BROKE:
         return ChangeBlame({}, [], timings=1, failed_timings=1)
-    baseline = [extra_runs.answer(one, rule) for one in timings_of(usual)]
+    baseline = [extra_runs.answer(timing, rule) for timing in timings_of(usual)]
     answers = {
         method: extra_runs.answer(without_override(spec, method) if len(lines) > 1 else without_any_change(spec), rule)
         for method in lines

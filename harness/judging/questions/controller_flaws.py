@@ -81,7 +81,7 @@ class FlawSearch:
 
     def _concerns(self, subject: Subject, objects: Iterable[str]) -> bool:
         return any(
-            one == WHOLE_CLUSTER or one in self._objects[subject] or topic_of(one) == subject[1] for one in objects
+            name == WHOLE_CLUSTER or name in self._objects[subject] or topic_of(name) == subject[1] for name in objects
         )
 
     def _is_only_cause(self, subject: Subject, acts: Sequence[Act]) -> bool:
@@ -97,7 +97,7 @@ class FlawSearch:
         ):
             return False
         from_us, until_us = acts[-1].time_us, self._violations[subject][-1].time_us
-        later = (one for time_us, objects in differences if from_us <= time_us <= until_us for one in objects)
+        later = (name for time_us, objects in differences if from_us <= time_us <= until_us for name in objects)
         if self._activity.has_diverged:
             return subject in self._usual
         return (

@@ -19,7 +19,11 @@ def ask_about_damage(run: Examination, is_alone: bool) -> None:
         return
     # The listed violations of a rule may all be known.
     for result in run.results:
-        listed = {(one.rule, one.key) for one in result.violations if one.identity not in account.standings}
+        listed = {
+            (violation.rule, violation.key)
+            for violation in result.violations
+            if violation.identity not in account.standings
+        }
         for violation in list(result.unlisted):
             standing, subject = account.standings.get(violation.identity), (violation.rule, violation.key)
             if not (standing and standing.is_known) and subject not in listed:

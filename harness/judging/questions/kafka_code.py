@@ -42,7 +42,7 @@ def ask_about_kafka_code(run: Examination, extra_runs: ExtraRuns, acts: Sequence
             usual = own if unpatched is None else unpatched.subjects
             fixed = [rule for rule in _rules(usual) if rule not in _rules(own)] if run.is_finished else []
             findings = findings._replace(broke=_rules({*own} - both - unclear), fixed=fixed, both=_rules(both))
-    if new := next((one for one in findings.exceptions if one.is_new), None):
+    if new := next((exception for exception in findings.exceptions if exception.is_new), None):
         run.leave_open(GapKind.COMMAND_FAILED, f"the patch throws where its baseline does not: {new.message}")
     elif missed := run.performed.missed_stop:
         run.leave_open(GapKind.COMMAND_FAILED, missed)

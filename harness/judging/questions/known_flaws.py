@@ -17,7 +17,12 @@ from fencepost.harness.spec.generators.careful_clients import with_epoch_per_tra
 
 def recognised_in(result: RunResult) -> set[Subject]:
     """Return the rules, each with an object, whose violations a checker has put down to KAFKA-17754."""
-    return {(one.rule, one.key) for checker in result.results for one in checker.violations if one.flaw}
+    return {
+        (violation.rule, violation.key)
+        for checker in result.results
+        for violation in checker.violations
+        if violation.flaw
+    }
 
 
 def ask_about_late_end(run: Examination, extra_runs: ExtraRuns) -> None:

@@ -30,7 +30,7 @@ def ask_whether_much_worse(run: Examination, baseline: ExtraRun | None, extra_ru
         if not _suspects(usual, own):
             return
         pair = [extra_runs.of(spec, is_measured=True) for spec in (changed, unchanged)]
-        if not all(one.measures for one in pair):
+        if not all(side.measures for side in pair):
             run.leave_open(GapKind.NOT_CHECKED, _NOT_MEASURED)
             return
         own.append(pair[0].measures)
@@ -45,5 +45,7 @@ def ask_whether_much_worse(run: Examination, baseline: ExtraRun | None, extra_ru
 def _suspects(usual: list[_Figures], own: list[_Figures]) -> dict[Measure, tuple[int, int]]:
     """Return the baseline's worst figure and the change's best, where those differ much."""
     known = (measure for measure in HARMS if all(measure in figures for figures in (*usual, *own)))
-    extremes = {one: (max(each[one] for each in usual), min(each[one] for each in own)) for one in known}
+    extremes = {
+        measure: (max(each[measure] for each in usual), min(each[measure] for each in own)) for measure in known
+    }
     return {measure: both for measure, both in extremes.items() if is_much_worse(measure, *both)}

@@ -19,11 +19,11 @@ def unless_only_patch_harms(
     harms: the broken rules that are guarantees.
     """
     found = dict(flaws)
-    for subject in (one for one in flaws if flaws[one] and one[0] in harms):
+    for subject in (flaw for flaw in flaws if flaws[flaw] and flaw[0] in harms):
         rule = subject[0]
         usual = extra_runs.in_any_timing(without_patch(spec), rule)
         if usual is not Answer.BROKE:
             others = timings_of(spec)[1:]
-            recurs = usual is Answer.HELD and any(extra_runs.answer(one, rule) is Answer.BROKE for one in others)
+            recurs = usual is Answer.HELD and any(extra_runs.answer(other, rule) is Answer.BROKE for other in others)
             found[subject] = () if recurs else None
     return found

@@ -31,7 +31,7 @@ from fencepost.nemesis.core.targets import is_partition
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.schedule.reading import referred_to
 
-_Pass = Callable[[Shrinker], None]
+type _Pass = Callable[[Shrinker], None]
 
 #: The number of seeds to try for each candidate, once a single seed makes no more progress.
 _SEEDS_TRIED = 3

@@ -138,7 +138,11 @@ def _only_with_patch(result: RunResult, of_rule: list[ReportedViolation]) -> lis
     baseline, _ = extra_runs.attempt(without_patch(result.spec), lambda run: run.concluded(until_us), stops_at=rule)
     if baseline.crash:
         return []
-    return [one for one in of_rule if rule not in baseline.rules or baseline.answer(one.subject) is Answer.HELD]
+    return [
+        violation
+        for violation in of_rule
+        if rule not in baseline.rules or baseline.answer(violation.subject) is Answer.HELD
+    ]
 
 
 class CandidateRunner(Workers[CandidateSpec, FailedRun | None]):

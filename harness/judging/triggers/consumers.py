@@ -107,20 +107,24 @@ def _was_given_up_before(history: History, callback: ev.ConsumerRebalanced, part
 
 def _has_consumer_protocol(history: History, event: ev.ConsumerEvent) -> bool:
     requests = history.earlier(event.index, ev.GroupRequest, key=event.key)
-    return any(one.api == "consumer-heartbeat" and one.member == event.member for one in requests)
+    return any(request.api == "consumer-heartbeat" and request.member == event.member for request in requests)
 
 
 @finds("COMPACTED-TAIL")
 def _reads_before_compacted_tails(history: History) -> Iterator[Sign]:
     """An empty response does not move a consumer's position, so that never reaches the partition's end offset."""
-    for read in (one for one in history.all(ev.FinalRead) if (one.type, one.error) == (FAIL, "TIMED_OUT")):
+    for read in (read for read in history.all(ev.FinalRead) if (read.type, read.error) == (FAIL, "TIMED_OUT")):
         if (start := history.last(read.index, ev.LeaderStart, key=read.key)) is None:
             continue
         # The leader's last offset was written before it started, and was compacted after that write.
         appends = history.earlier(read.index, ev.LogAppend, node=start.node, key=read.key)
-        written = next((one for one in appends if one.index > start.index or one.base_offset < start.end_offset), None)
+        written = next(
+            (append for append in appends if append.index > start.index or append.base_offset < start.end_offset), None
+        )
         if written is None or written.index > start.index or name_of(written) != name_of(start):
             continue
         compactions = history.later(written.index, ev.LogCompacted, node=start.node, key=read.key)
-        if any(one.index < read.index and start.end_offset - 1 in one.removed for one in compactions):
+        if any(
+            compaction.index < read.index and start.end_offset - 1 in compaction.removed for compaction in compactions
+        ):
             yield Sign(read, "COMPACTED-TAIL", read.key, events=only(read), rules=("EventuallyReadable",))

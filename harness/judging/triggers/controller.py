@@ -98,8 +98,12 @@ def _late_registrations(history: History) -> Iterator[Sign]:
             continue
         start = history.last(event.index, ev.NodeStarted, node=change.broker)
         requests = history.later(start.index if start else -1, ev.ControllerRequest)
-        earlier = (one for one in requests if one.index < event.index)
-        running = {one.incarnation_id for one in earlier if (one.api, one.from_) == ("register-broker", change.broker)}
+        earlier = (request for request in requests if request.index < event.index)
+        running = {
+            request.incarnation_id
+            for request in earlier
+            if (request.api, request.from_) == ("register-broker", change.broker)
+        }
         if change.is_new_incarnation and running - {change.after.incarnation}:
             yield missing_broker(event, "LATE-REGISTRATION", change.broker)
 
@@ -111,13 +115,13 @@ def _late_heartbeats(history: History) -> Iterator[Sign]:
         if not (before and after and before.fenced and after.in_controlled_shutdown and not after.fenced):
             continue
         heartbeats = [
-            one.want_shut_down
-            for one in history.earlier(event.index, ev.ControllerRequest)
-            if (one.api, one.from_, one.broker_epoch) == ("heartbeat", change.broker, after.broker_epoch)
+            request.want_shut_down
+            for request in history.earlier(event.index, ev.ControllerRequest)
+            if (request.api, request.from_, request.broker_epoch) == ("heartbeat", change.broker, after.broker_epoch)
         ]
         if any(heartbeats) and not heartbeats[0]:
-            later = (one for one, its in history.metadata.registrations if its.broker == change.broker)
-            end = next((one for one in later if one.index > event.index), None)
+            later = (registered for registered, its in history.metadata.registrations if its.broker == change.broker)
+            end = next((registered for registered in later if registered.index > event.index), None)
             yield Sign(event, "LATE-HEARTBEAT", WHOLE_CLUSTER, until_us=time_of(end), node=change.broker)
 
 
@@ -127,11 +131,13 @@ def _proposals_without_broker_epoch(history: History) -> Iterator[Sign]:
         for node in sorted({*after.isr} - {*before.isr}):
             proposals = history.earlier(update.event.index, ev.IsrProposed, key=update.key)
             own = (
-                one
-                for one in proposals
-                if name_of(one) == update.name and one.partition_epoch == before.partition_epoch
+                proposal
+                for proposal in proposals
+                if name_of(proposal) == update.name and proposal.partition_epoch == before.partition_epoch
             )
-            is_unchecked = any((node, -1) in zip(one.isr, one.broker_epochs or (), strict=False) for one in own)
+            is_unchecked = any(
+                (node, -1) in zip(proposal.isr, proposal.broker_epochs or (), strict=False) for proposal in own
+            )
             if is_unchecked and (loss := history.lasting_loss(update.name, node, update.event.index)):
                 yield shortened_candidate(update.event, "FETCH-BEFORE-REGISTRATION", loss)
             if is_unchecked and (start := _leader_in_place_of_unregistered(history, update, node)):
@@ -171,7 +177,7 @@ def _proposals_before_metadata(history: History) -> Iterator[Sign]:
             append = history.last(proposal.index, ev.LogAppend, node=node, key=key)
             end_offset = append.base_offset + len(append.records) if append else 0
             passed = history.later(answer.index, ev.HighWatermark, node=leader, key=key)
-            is_passed = any(one.index < proposal.index and one.high_watermark > end_offset for one in passed)
+            is_passed = any(mark.index < proposal.index and mark.high_watermark > end_offset for mark in passed)
             if mark.high_watermark <= end_offset and is_passed:
                 yield Sign(proposal, "ISR-EQUAL-EPOCH", key, events=only(proposal))
                 for update in history.metadata.updates[name]:
@@ -182,7 +188,11 @@ def _proposals_before_metadata(history: History) -> Iterator[Sign]:
 @finds("KAFKA-18106")
 def _new_incarnations_in_isr(history: History) -> Iterator[Sign]:
     # At a migration's copy, the quorum's registrations replace ZooKeeper's without a restart.
-    copies = {one.event.index for one in history.records("ZkMigrationStateRecord") if takes_over(one.kind, one.fields)}
+    copies = {
+        record.event.index
+        for record in history.records("ZkMigrationStateRecord")
+        if takes_over(record.kind, record.fields)
+    }
     previous: dict[int, int] = {}
     # The brokers that only their new registration has fenced. Any other fencing should have shrunk the ISRs itself.
     replaced: set[int] = set()
@@ -211,7 +221,7 @@ def _new_incarnations_in_isr(history: History) -> Iterator[Sign]:
 
 @finds("ZK-UNSEEN-RESTART")
 def _restarts_before_failover(history: History) -> Iterator[Sign]:
-    claims = [one for one in history.all(ev.ControllerClaimed) if one.node not in history.header.controllers]
+    claims = [claim for claim in history.all(ev.ControllerClaimed) if claim.node not in history.header.controllers]
     if not claims:
         return
     for start in history.all(ev.LeaderStart):
@@ -223,7 +233,7 @@ def _restarts_before_failover(history: History) -> Iterator[Sign]:
         if before is None or (before.leader, before.leader_epoch) != (start.node, start.leader_epoch):
             continue
         # A new controller reads the brokers just after its claim.
-        later = (one for one in claims if loss.index < one.index < start.index)
+        later = (claim for claim in claims if loss.index < claim.index < start.index)
         if any(registration.time_us <= claim.time_us + HANDLING_US for claim in later):
             yield shortened_leader(history, "ZK-UNSEEN-RESTART", start)
 
@@ -237,7 +247,7 @@ def _has_leader(state: PartitionMetadata) -> bool:
 
 def _clearings(history: History) -> Iterator[tuple[Update, PartitionMetadata, PartitionMetadata]]:
     """Yield the changes in which a write of min.insync.replicas has emptied the eligible leader replicas."""
-    writes = (one for one in history.records("ConfigRecord") if one.fields["name"] == "min.insync.replicas")
+    writes = (record for record in history.records("ConfigRecord") if record.fields["name"] == "min.insync.replicas")
     batches = {record.event.index for record in (*writes, *history.records("ClearElrRecord"))}
     for update, before, after in history.changes():
         if update.event.index in batches and before.eligible_leader_replicas and not after.eligible_leader_replicas:
@@ -261,20 +271,26 @@ def _stale_indexes(history: History) -> Iterator[Sign]:
         for broker in before.eligible_leader_replicas
     }
     failures = {
-        (one.node, one.request): one
-        for one in history.all(ev.ControllerResponse)
-        if one.error == errors.UNKNOWN_SERVER_ERROR
+        (response.node, response.request): response
+        for response in history.all(ev.ControllerResponse)
+        if response.error == errors.UNKNOWN_SERVER_ERROR
     }
     for broker, since in sorted(stale):
         requests = history.later(since, ev.ControllerRequest)
-        own = (one for one in requests if (one.api, one.from_) == ("register-broker", broker))
-        failed = [(one, failures[one.node, one.request]) for one in own if (one.node, one.request) in failures]
+        own = (request for request in requests if (request.api, request.from_) == ("register-broker", broker))
+        failed = [
+            (request, failures[request.node, request.request])
+            for request in own
+            if (request.node, request.request) in failures
+        ]
         if not failed:
             continue
         first = failed[0][0]
         yield missing_broker(first, "ELR-STALE-INDEX", broker)
         for fault in history.all(ev.ServerFault):
-            if any(fault.node == one.node and one.time_us <= fault.at_us <= end.time_us for one, end in failed):
+            if any(
+                fault.node == request.node and request.time_us <= fault.at_us <= end.time_us for request, end in failed
+            ):
                 yield Sign(fault, "ELR-STALE-INDEX", WHOLE_CLUSTER, events=only(fault))
         for request, response in failed:
             yield Sign(request, "ELR-STALE-INDEX", QUORUM, until_us=response.time_us, rules=("NoNeedlessDisruption",))
@@ -295,9 +311,11 @@ def _raised_minimums(history: History) -> Iterator[Sign]:
     """The flaw is a race: only the records that the leader takes before it applies the new minimum can be missing."""
     writes = [record for record in history.records("ConfigRecord") if record.fields["name"] == "min.insync.replicas"]
     for update, before, after in history.changes():
-        earlier = [one for one in history.metadata.updates[update.name] if one.event.index < update.event.index]
+        earlier = [
+            previous for previous in history.metadata.updates[update.name] if previous.event.index < update.event.index
+        ]
         raises = [record for record in writes if record.event.index <= update.event.index]
-        if not (raises and any(one.min_isr <= len(after.isr) < update.min_isr for one in earlier[-1:])):
+        if not (raises and any(previous.min_isr <= len(after.isr) < update.min_isr for previous in earlier[-1:])):
             continue
         if update.event.time_us <= (applied_us := _applied_us(history, before.leader, raises[-1])):
             unreplicated = range(history.leaders_end(update.name, applied_us))
@@ -467,7 +485,7 @@ def _kept_removals(history: History) -> Iterator[Sign]:
         # Several requests can be under way. The controller stores the replicas in the order of this one.
         is_asked = any(
             {*replicas} >= listed and (place == 0 or tuple(replicas) == after.replicas)
-            for place, replicas in enumerate(one.replicas or () for one in requests)
+            for place, replicas in enumerate(request.replicas or () for request in requests)
         )
         is_removed = listed & {*before.removing} & ({*after.removing} | {*before.replicas} - {*after.replicas})
         if is_removed and is_asked:
@@ -506,9 +524,9 @@ def _stopped_leaders(history: History) -> Iterator[Sign]:
             if not (before and after and _has_leader(before)) or _has_leader(after):
                 continue
             # The controller writes the leader and the replicas separately, in either order.
-            near = [one.after for one in updates[max(place - 2, 0) : place + 2] if one.after]
+            near = [update.after for update in updates[max(place - 2, 0) : place + 2] if update.after]
             is_dropped = before.leader not in after.replicas or before.leader not in near[-1].replicas
-            if is_dropped and any(before.leader in one.adding for one in near):
+            if is_dropped and any(before.leader in state.adding for state in near):
                 yield Sign(update.event, "ZK-REASSIGNMENT-CHANGED", update.name, DamageKind.PARTITION)
                 if after.isr == (before.leader,):
                     yield Sign(
@@ -545,7 +563,7 @@ def _skipped_bootstraps(history: History) -> Iterator[Sign]:
         return
     for claim in history.all(ev.ControllerClaimed):
         own = history.earlier(claim.index, ev.MetadataWrite, ev.NodeStarted, node=claim.node)
-        writes = takewhile(lambda one: isinstance(one, ev.MetadataWrite), own)
+        writes = takewhile(lambda own_event: isinstance(own_event, ev.MetadataWrite), own)
         records = (record for write in writes if isinstance(write, ev.MetadataWrite) for record in write.records)
         if any(fields.get("name") == _VERSION for _, fields in records):
             yield Sign(claim, "KAFKA-20839", WHOLE_CLUSTER, DamageKind.METADATA)

@@ -99,7 +99,7 @@ def _second_elections(history: History) -> Iterator[Sign]:
     for end in history.all(ev.CoordinatorLoaded):
         if end.loaded_to < end.log_end_offset:
             own = history.earlier(end.index, *kinds, node=end.node, key=end.key)
-            if [type(one) for one, _ in zip(own, range(2), strict=False)] == [ev.CoordinatorLoading] * 2:
+            if [type(role) for role, _ in zip(own, range(2), strict=False)] == [ev.CoordinatorLoading] * 2:
                 yield Sign(end, "GROUP-ELECTED-TWICE", end.key, DamageKind.COORDINATOR)
 
 
@@ -111,8 +111,8 @@ def _second_elections_of_whole_kafka(history: History) -> Iterator[Sign]:
     for first in history.all(ev.CoordinatorLoaded):
         node, key = first.node, first.key
         roles = history.earlier(first.index, ev.LeaderStart, ev.CoordinatorLoaded, ev.NodeStarted, node=node)
-        own = list(islice((one for one in roles if one.key in (key, None)), 2))
-        if [type(one) for one in own] == [ev.LeaderStart] * 2 and first.time_us <= own[1].time_us + _LOAD_US:
+        own = list(islice((role for role in roles if role.key in (key, None)), 2))
+        if [type(role) for role in own] == [ev.LeaderStart] * 2 and first.time_us <= own[1].time_us + _LOAD_US:
             yield Sign(
                 first, "GROUP-ELECTED-TWICE", key, DamageKind.COORDINATOR, own[0].time_us + _LOAD_US, is_proof=False
             )
@@ -136,7 +136,7 @@ def _refusals(history: History) -> Iterator[Sign]:
         group, member = _consumer_group(history, refusal), _member(history, refusal, refusal.member)
         if group is None or refusal.member_epoch != ev.JOIN_EPOCH:
             continue
-        is_held = any(refusal.instance and one["instance"] == refusal.instance for one in group.members.values())
+        is_held = any(refusal.instance and member["instance"] == refusal.instance for member in group.members.values())
         if refusal.error == errors.GROUP_MAX_SIZE_REACHED and is_held:
             yield _until_known(history, refusal, "KAFKA-20601")
         elif refusal.error == errors.FENCED_MEMBER_EPOCH and member is not None:
@@ -185,7 +185,9 @@ def _early_upgrades(history: History) -> Iterator[Sign]:
 
 def _end_of_failed_upgrade(history: History, response: ev.GroupResponse) -> int:
     """The rule blames the consumer's operation, which can fail a little after the rebalance has ended."""
-    failures = (one for one in history.later(response.index, ev.KafkaOperation) if _fails_with(one, response))
+    failures = (
+        operation for operation in history.later(response.index, ev.KafkaOperation) if _fails_with(operation, response)
+    )
     end = next(history.later(response.index, ev.GroupGeneration, ev.ConsumerGroupChanged, key=response.key), None)
     return NEVER if end is None else max(end.time_us, next(failures, response).time_us)
 
@@ -203,7 +205,7 @@ def _conversions(history: History) -> Iterator[Sign]:
         if change.why not in ("upgrade", "downgrade"):
             continue
         removals = history.all(ev.GroupMemberRemoved, node=change.node, key=group)
-        is_replacement = any((one.why, one.time_us) == ("replaced", change.time_us) for one in removals)
+        is_replacement = any((removal.why, removal.time_us) == ("replaced", change.time_us) for removal in removals)
         if change.why == "upgrade" and (is_replacement or _is_by_successor(history, change)):
             yield Sign(change, "UPGRADE-KEEPS-ASSIGNMENT", group, DamageKind.GROUP)
         elif change.why == "downgrade" and is_replacement and change.state == "Stable":
@@ -294,20 +296,24 @@ def _failed_joins(history: History) -> Iterator[Sign]:
         node, group = change.node, change.key
         join = history.last(change.index, ev.GroupRequest, node=node, key=group)
         responses = history.later(change.index, ev.GroupResponse, node=node, key=group)
-        response = next((one for one in responses if join and one.request == join.request), None)
+        response = next((response for response in responses if join and response.request == join.request), None)
         if response is not None and response.error is not None:
             later = history.later(response.index, ev.ConsumerGroupChanged, node=node, key=group)
-            ends = (one.time_us for one in later if one.why == "load" or change.member not in one.members)
+            ends = (
+                later_change.time_us
+                for later_change in later
+                if later_change.why == "load" or change.member not in later_change.members
+            )
             yield Sign(response, "JOIN-WITHOUT-SESSION", group, DamageKind.GROUP, next(ends, NEVER))
 
 
 @finds("LOAD-CHANGES-SESSION")
 def _silence_after_loads(history: History) -> Iterator[Sign]:
     """A classic member of a consumer group is loaded, and sends nothing until it is removed."""
-    for load in (one for one in history.all(ev.ConsumerGroupChanged) if one.why == "load"):
+    for load in (change for change in history.all(ev.ConsumerGroupChanged) if change.why == "load"):
         for member_id in (name for name, member in load.members.items() if member["protocol"] == "classic"):
             later = history.later(load.index, ev.GroupRequest, ev.GroupMemberRemoved, node=load.node, key=load.key)
-            first = next((one for one in later if getattr(one, "member", None) == member_id), None)
+            first = next((own_event for own_event in later if getattr(own_event, "member", None) == member_id), None)
             if isinstance(first, ev.GroupMemberRemoved) and first.why == "session-timeout":
                 yield Sign(load, "LOAD-CHANGES-SESSION", load.key, DamageKind.GROUP, first.time_us)
     session_ms = history.header.properties.get("group.consumer.session.timeout.ms", _SESSION_MS)
@@ -322,7 +328,7 @@ def _timers_of_former_groups(history: History) -> Iterator[Sign]:
     for expiry in history.all(ev.GroupMemberExpired):
         if expiry.timer == "rebalance" and _consumer_group(history, expiry) is not None:
             changes = history.earlier(expiry.index, ev.ConsumerGroupChanged, node=expiry.node, key=expiry.key)
-            downgrade = next((one for one in changes if one.why == "downgrade"), None)
+            downgrade = next((change for change in changes if change.why == "downgrade"), None)
             if (
                 downgrade
                 and expiry.member in downgrade.members
@@ -338,7 +344,9 @@ def _empty_matches(history: History) -> Iterator[Sign]:
         before = _consumer_group(history, change)
         if before is None or before.group_epoch != change.group_epoch:
             continue
-        resolved = (one for name, one in change.members.items() if _awaits(before, name) and not _awaits(change, name))
+        resolved = (
+            member for name, member in change.members.items() if _awaits(before, name) and not _awaits(change, name)
+        )
         if any(not member["topics"] for member in resolved):
             yield Sign(change, "REGEX-MATCHES-NOTHING", change.key, DamageKind.GROUP)
 
@@ -354,7 +362,7 @@ def _inherited_regexes(history: History) -> Iterator[Sign]:
     That lasts until it sends one, or is removed.
     """
     last_sent: dict[tuple[str, str | None], ev.GroupRequest] = {}
-    for request in (one for one in history.all(ev.GroupRequest) if one.instance is not None):
+    for request in (request for request in history.all(ev.GroupRequest) if request.instance is not None):
         instance = request.key, request.instance
         is_join = request.api == "join" or (request.api, request.generation) == _JOIN
         if request.regex is not None and request.generation >= ev.JOIN_EPOCH:  # A leave changes no subscription.
@@ -363,8 +371,12 @@ def _inherited_regexes(history: History) -> Iterator[Sign]:
             removals = history.later(former.index, ev.GroupMemberRemoved, key=request.key)
             requests = history.later(request.index, ev.GroupRequest, key=request.key)
             ends = [
-                *(one.time_us for one in removals if one.instance == request.instance and one.why != "replaced"),
-                *(one.time_us for one in requests if one.instance == request.instance and one.regex is not None),
+                *(
+                    removal.time_us
+                    for removal in removals
+                    if removal.instance == request.instance and removal.why != "replaced"
+                ),
+                *(sent.time_us for sent in requests if sent.instance == request.instance and sent.regex is not None),
             ]
             flaw = "KAFKA-19720" if request.api == "join" else "STATIC-KEEPS-REGEX"
             yield Sign(request, flaw, request.key, DamageKind.GROUP, min(ends, default=NEVER))
@@ -383,7 +395,11 @@ def _late_heartbeats(history: History) -> Iterator[Sign]:
         effect = history.following(request, ev.ConsumerGroupChanged, ev.MemberRefused, key=request.key)
         if effect is not None and effect.time_us == request.time_us:
             later = history.later(effect.index, ev.ConsumerRebalanced, key=request.key)
-            ends = (one.time_us for one in later if one.member == request.member and one.how != "assigned")
+            ends = (
+                callback.time_us
+                for callback in later
+                if callback.member == request.member and callback.how != "assigned"
+            )
             yield Sign(request, "LATE-GROUP-HEARTBEAT", request.key, DamageKind.GROUP, next(ends, NEVER))
 
 
@@ -408,7 +424,9 @@ def _deposed_coordinators(history: History) -> Iterator[Sign]:
             serving[event.node, event.key] = event.coordinator_epoch
         elif not isinstance(event, ev.TxnOffsetsAccepted):
             serving = {
-                one: epoch for one, epoch in serving.items() if one[0] != event.node or event.key not in (None, one[1])
+                place: epoch
+                for place, epoch in serving.items()
+                if place[0] != event.node or event.key not in (None, place[1])
             }
         elif any(key == event.partition and epoch < event.coordinator_epoch for (_, key), epoch in serving.items()):
             yield Sign(event, "TXN-DEPOSED-OFFSET-FETCH", event.key, events=range(_end_of_service(history, event)))
@@ -429,14 +447,20 @@ def _expiries_in_transactions(history: History) -> Iterator[Sign]:
         commit = history.last(expiry.index, ev.TxnOffsetsAccepted, key=expiry.key) if expiry.of is None else None
         if commit is not None:
             appends = history.later(commit.index, ev.LogAppend, node=expiry.node, key=expiry.partition)
-            markers = (one for one in appends if one.marker and one.producer and one.producer[0] == commit.producer[0])
-            if next((one.index for one in markers), NOW) > expiry.index:
+            markers = (
+                append
+                for append in appends
+                if append.marker and append.producer and append.producer[0] == commit.producer[0]
+            )
+            if next((marker.index for marker in markers), NOW) > expiry.index:
                 yield Sign(expiry, "KAFKA-19163", expiry.key, DamageKind.STORED_STATE)
 
 
 @finds("REFUSED-JOIN-HIDES-OFFSETS")
 def _refused_joins(history: History) -> Iterator[Sign]:
-    for response in (one for one in history.all(ev.GroupResponse) if one.error == errors.UNKNOWN_MEMBER_ID):
+    for response in (
+        response for response in history.all(ev.GroupResponse) if response.error == errors.UNKNOWN_MEMBER_ID
+    ):
         node, key, group = response.node, response.key, _consumer_group(history, response)
         request = history.request_of(response, ev.GroupRequest)
         if request is None or request.api != "join" or group is None or group.members:
@@ -444,17 +468,19 @@ def _refused_joins(history: History) -> Iterator[Sign]:
         end = history.following(response, ev.ConsumerGroupChanged, ev.GroupGeneration, key=key)
         for served in history.later(response.index, ev.OffsetsServed, node=node, key=key):
             if served.index < index_of(end) and all(offset < 0 for offset in served.offsets.values()):
-                fetches = (one for one in history.later(served.index, ev.OffsetFetch, key=key) if one.type == OK)
-                fetch = next((one for one in fetches if one.offsets == served.offsets), served)
+                fetches = (fetch for fetch in history.later(served.index, ev.OffsetFetch, key=key) if fetch.type == OK)
+                fetch = next((fetch for fetch in fetches if fetch.offsets == served.offsets), served)
                 for event in (served, fetch):
                     yield Sign(response, "REFUSED-JOIN-HIDES-OFFSETS", key, until_us=event.time_us, events=only(event))
 
 
 @finds("LATE-SYNC-GROUP")
 def _late_assignments(history: History) -> Iterator[Sign]:
-    for sync in (one for one in history.all(ev.GroupRequest) if one.api == "sync" and one.assignment):
+    for sync in (request for request in history.all(ev.GroupRequest) if request.api == "sync" and request.assignment):
         generations = history.earlier(sync.index, ev.GroupGeneration, key=sync.key)
-        present, *former = [set(one.members) for one in generations if one.generation == sync.generation] or [set()]
+        present, *former = [
+            set(generation.members) for generation in generations if generation.generation == sync.generation
+        ] or [set()]
         if set(sync.assignment) in former:
             thrown = _failures_after(history, sync, "IllegalStateException")
             for failure in islice(thrown, len(present.difference(sync.assignment))):

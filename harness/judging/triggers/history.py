@@ -122,16 +122,18 @@ class History(EventIndex):
     def changes(self) -> Iterator[tuple[Update, PartitionMetadata, PartitionMetadata]]:
         """Yield each change of an existing partition, with the states before and after it."""
         for updates in list(self.metadata.updates.values()):
-            yield from ((one, one.before, one.after) for one in updates if one.before and one.after)
+            yield from ((update, update.before, update.after) for update in updates if update.before and update.after)
 
     def state_at(self, name: str, index: int) -> PartitionMetadata | None:
         """Return a partition's committed state after an event."""
-        return next((one.after for one in reversed(self.metadata.updates[name]) if one.event.index <= index), None)
+        return next(
+            (update.after for update in reversed(self.metadata.updates[name]) if update.event.index <= index), None
+        )
 
     def until(self, name: str, index: int, has_ended: Callable[[PartitionMetadata], bool]) -> Event | None:
         """Return the first event after an index in which a partition reaches such a state, or is deleted."""
-        later = (one for one in self.metadata.updates[name] if one.event.index > index)
-        return next((one.event for one in later if one.after is None or has_ended(one.after)), None)
+        later = (update for update in self.metadata.updates[name] if update.event.index > index)
+        return next((update.event for update in later if update.after is None or has_ended(update.after)), None)
 
     def registration_after(self, broker: int, index: int) -> Event | None:
         """Return the event in which a new process of a broker next registers."""
@@ -160,9 +162,9 @@ class History(EventIndex):
 
     def stored_in(self, key: str) -> list[str]:
         """Return the groups and the transactional ids whose coordinator has this partition."""
-        groups = {one.key for one in self.all(ev.GroupRequest, ev.CommitOffsets, ev.OffsetFetch) if one.key}
+        groups = {event.key for event in self.all(ev.GroupRequest, ev.CommitOffsets, ev.OffsetFetch) if event.key}
         homed = [group for group in groups if topic_of(key) == OFFSETS_TOPIC and self.home(group) == key]
-        return sorted({*homed, *(one.key for one in self.all(ev.TxnStateWritten) if one.partition == key)})
+        return sorted({*homed, *(state.key for state in self.all(ev.TxnStateWritten) if state.partition == key)})
 
     def users_of(self, key: str) -> list[str]:
         """Return the groups that were given a partition, and the transactional ids that have written to it."""
@@ -174,7 +176,7 @@ class History(EventIndex):
 
     def leaders_end(self, name: str, time_us: int) -> int:
         """Return the highest end offset that a leader has given a partition by a time."""
-        appends = (one for one in self.all(ev.LogAppend, key=key_of(name)) if one.role == "leader")
+        appends = (append for append in self.all(ev.LogAppend, key=key_of(name)) if append.role == "leader")
         own = (append for append in appends if append.time_us <= time_us and name_of(append) == name)
         return max((append.base_offset + len(append.records) for append in own), default=0)
 
@@ -226,7 +228,7 @@ def early_deletion(flaw: str, raised: ev.LogStart, from_offset: int = 0) -> Sign
     return Sign(raised, flaw, name_of(raised), DamageKind.RECORDS, offsets=range(from_offset, raised.log_start_offset))
 
 
-Finder = Callable[[History], Iterable[Sign]]
+type Finder = Callable[[History], Iterable[Sign]]
 #: Each finder, with the flaws whose triggers it finds.
 FINDERS: dict[Finder, tuple[str, ...]] = {}
 

@@ -46,7 +46,7 @@ def _gaps_after_power_loss(history: History) -> Iterator[Sign]:
             node=node,
             offsets=range(opened.end_offset, opened.gap_end),
         )
-    for examined in (one for one in history.all(ev.ServerExamined) if one.stuck_in == "loop"):
+    for examined in (examined for examined in history.all(ev.ServerExamined) if examined.stuck_in == "loop"):
         last = history.last(examined.index, ev.RaftAppend, ev.NodeStarted, node=examined.node)
         loss = history.last(examined.index, ev.DiskLost, node=examined.node, key=LOG_FILE)
         is_loading = isinstance(last, ev.NodeStarted) and "maybeLoadLog" in examined.place
@@ -69,7 +69,11 @@ def _deletions_after_power_loss(history: History) -> Iterator[Sign]:
             continue
         key, base_offset = file.parent.name, int(file.stem)
         earlier = history.earlier(loss.index, ev.LogAppend, node=loss.node, key=key)
-        recent = {(name_of(one), one.base_offset) for one in earlier if loss.time_us - one.time_us <= _WRITE_BACK_US}
+        recent = {
+            (name_of(append), append.base_offset)
+            for append in earlier
+            if loss.time_us - append.time_us <= _WRITE_BACK_US
+        }
         raises = history.later(loss.index, ev.LogStart, node=loss.node, key=key)
         for raised in (raised for raised in raises if not _is_requested(history, raised)):
             is_closed = base_offset < raised.log_start_offset and (name_of(raised), raised.log_start_offset) in recent
@@ -85,7 +89,7 @@ def _is_requested(history: History, raised: ev.LogStart) -> bool:
 
 def _is_flushed(history: History, topic: str) -> bool:
     """Return whether the topic has ever had flush.messages or flush.ms, or the brokers a default for them."""
-    of_topic = {(one.name, topic) for one in (FLUSH_MESSAGES, FLUSH_TIME)}
+    of_topic = {(setting.name, topic) for setting in (FLUSH_MESSAGES, FLUSH_TIME)}
     of_brokers = FLUSH_MESSAGES.of_brokers, FLUSH_TIME.of_brokers, FLUSH_PERIOD
     values = [history.header.properties.get(name) for name in of_brokers]
     for fields in (record.fields for record in history.records("ConfigRecord")):
@@ -111,7 +115,7 @@ def _leaders_before_registration(history: History) -> Iterator[tuple[ev.NodeStar
 
 
 def _is_in_kraft_mode(history: History, start: ev.NodeStarted) -> bool:
-    steps = (one.step for one in history.earlier(start.index, ev.MigrationStep) if one.node_ == start.node)
+    steps = (step.step for step in history.earlier(start.index, ev.MigrationStep) if step.node_ == start.node)
     return history.header.mode != "migration" or next(steps, None) == KRAFT
 
 
@@ -162,7 +166,7 @@ def _leaderships_from_late_requests(history: History) -> Iterator[Sign]:
 
 def _duplicates(history: History) -> Iterator[tuple[str, str]]:
     """Yield each record that a final read has got twice, after its topic."""
-    for read in (one for one in history.all(ev.FinalRead) if one.type == OK):
+    for read in (read for read in history.all(ev.FinalRead) if read.type == OK):
         copies = Counter(record for _, record in read.records)
         yield from ((topic_of(read.key), record) for record in copies if copies[record] > 1)
 
@@ -187,8 +191,8 @@ def _compacted_epoch_starts(history: History) -> Iterator[Sign]:
             continue
         name, node = name_of(append), append.node
         before = history.last(append.index, ev.LogAppend, node=node, key=append.key)
-        starts = (one for one in history.all(ev.LeaderStart, key=append.key) if name_of(one) == name)
-        first = next((one for one in starts if one.leader_epoch == append.leader_epoch), None)
+        starts = (start for start in history.all(ev.LeaderStart, key=append.key) if name_of(start) == name)
+        first = next((start for start in starts if start.leader_epoch == append.leader_epoch), None)
         is_new_epoch = before is None or name_of(before) != name or before.leader_epoch < append.leader_epoch
         if is_new_epoch and first is not None and first.epoch_start_offset < append.base_offset:
             # It puts the start of the epoch after these offsets. Only there can it miss that another log diverges.
@@ -203,9 +207,13 @@ def _inherited_log_starts(history: History) -> Iterator[Sign]:
         if removal is None or not isinstance(history.last(removal.event, *_LIFE, node=node), ev.NodeStopped):
             continue
         later = history.later(old.index, ev.LogOpened, ev.LogStart, node=node, key=key)
-        new = [one for one in later if isinstance(one, ev.LogOpened | ev.LogStart) and one.topic_id != old.topic_id]
-        raised = next((one for one in new if one.log_start_offset), None)
-        openings = [one for one in new if isinstance(one, ev.LogOpened) and one.index <= index_of(raised)]
+        new = [
+            change
+            for change in later
+            if isinstance(change, ev.LogOpened | ev.LogStart) and change.topic_id != old.topic_id
+        ]
+        raised = next((change for change in new if change.log_start_offset), None)
+        openings = [change for change in new if isinstance(change, ev.LogOpened) and change.index <= index_of(raised)]
         if raised and openings[1:] and raised.log_start_offset == min(old.log_start_offset, openings[1].end_offset):
             yield Sign(
                 raised,
@@ -221,9 +229,14 @@ def _resent_batches(history: History) -> Iterator[Sign]:
     """One violation stands for all duplicates of a topic, so each of them must be such a batch."""
     resent, first = dict[str, Sign](), dict[str, ev.LogAppend]()
     expired = {
-        record: set(one.records) for one in history.all(ev.Produce) if one.error == TIMED_OUT for record in one.records
+        record: set(write.records)
+        for write in history.all(ev.Produce)
+        if write.error == TIMED_OUT
+        for record in write.records
     }
-    for append in (one for one in history.all(ev.LogAppend) if one.role == "leader" and not one.is_of_transaction):
+    for append in (
+        append for append in history.all(ev.LogAppend) if append.role == "leader" and not append.is_of_transaction
+    ):
         for record in append.records:
             if not _is_in_later_epoch(first.setdefault(record, append), append):
                 continue
@@ -247,15 +260,15 @@ def _is_in_later_epoch(first: ev.LogAppend, again: ev.LogAppend) -> bool:
 
 @finds("GROUP-UNREPLICATED-DELETION")
 def _lost_tombstones(history: History) -> Iterator[Sign]:
-    for deleted in (one for one in history.all(ev.OffsetDeleted) if one.why != "topic"):
+    for deleted in (deleted for deleted in history.all(ev.OffsetDeleted) if deleted.why != "topic"):
         successor = next(history.later(deleted.index, ev.LeaderStart, key=deleted.partition), None)
         if successor is None or successor.end_offset > deleted.record_offset:
             continue
         promises = history.later(deleted.index, ev.ProduceAnswered, node=deleted.node, key=deleted.partition)
-        if any(one.base_offset <= deleted.record_offset < one.end_offset for one in promises):
+        if any(promise.base_offset <= deleted.record_offset < promise.end_offset for promise in promises):
             continue
         answers = history.later(deleted.index, ev.DeleteOffsets, ev.DeleteGroup, key=deleted.key)
-        if (answer := next((one for one in answers if one.type == OK), None)) is not None:
+        if (answer := next((answer for answer in answers if answer.type == OK), None)) is not None:
             events = range(deleted.index, answer.index + 1)
             yield Sign(
                 successor, "GROUP-UNREPLICATED-DELETION", deleted.key, DamageKind.STORED_STATE, NEVER, events=events
@@ -264,12 +277,12 @@ def _lost_tombstones(history: History) -> Iterator[Sign]:
 
 @finds("GROUP-PENDING-DELETION")
 def _missing_tombstones(history: History) -> Iterator[Sign]:
-    for answer in (one for one in history.all(ev.DeleteOffsets) if one.type == OK):
+    for answer in (deletion for deletion in history.all(ev.DeleteOffsets) if deletion.type == OK):
         requests = history.earlier(answer.index, ev.GroupRequest, key=answer.key)
-        if (request := next((one for one in requests if one.api == "delete-offsets"), None)) is None:
+        if (request := next((request for request in requests if request.api == "delete-offsets"), None)) is None:
             continue
         tombstones = history.later(request.index, ev.OffsetDeleted, key=answer.key)
-        unwritten = {*answer.partitions} - {one.of for one in tombstones if one.index < answer.index}
+        unwritten = {*answer.partitions} - {tombstone.of for tombstone in tombstones if tombstone.index < answer.index}
         for accepted in history.earlier(request.index, ev.TxnOffsetsAccepted, key=answer.key):
             if not unwritten.isdisjoint(accepted.offsets) and index_of(_next_marker(history, accepted)) > request.index:
                 yield Sign(answer, "GROUP-PENDING-DELETION", accepted.key, events=only(accepted))
@@ -277,8 +290,10 @@ def _missing_tombstones(history: History) -> Iterator[Sign]:
 
 def _next_marker(history: History, accepted: ev.TxnOffsetsAccepted) -> Event | None:
     """Return the first append, on any replica, that ends the transaction of these offsets."""
-    markers = (one for one in history.later(accepted.index, ev.LogAppend, key=accepted.partition) if one.marker)
-    return next((one for one in markers if one.producer and one.producer[0] == accepted.producer[0]), None)
+    markers = (
+        append for append in history.later(accepted.index, ev.LogAppend, key=accepted.partition) if append.marker
+    )
+    return next((marker for marker in markers if marker.producer and marker.producer[0] == accepted.producer[0]), None)
 
 
 @finds("COMPACTED-TAIL")
@@ -289,7 +304,7 @@ def _members_before_compacted_tails(history: History) -> Iterator[Sign]:
         if start is None or index_of(history.following(start, ev.LogAppend, key=key)) < proposal.index:
             continue
         compactions = history.earlier(proposal.index, ev.LogCompacted, node=leader, key=key)
-        removed = {offset for one in compactions if name_of(one) == name for offset in one.removed}
+        removed = {offset for compaction in compactions if name_of(compaction) == name for offset in compaction.removed}
         for member in proposal.isr:
             if member == leader or not (last := history.last(proposal.index, ev.LogAppend, node=member, key=key)):
                 continue
@@ -322,6 +337,6 @@ def _shutdowns_without_logs(history: History) -> Iterator[Sign]:
     for stop in history.all(ev.NodeStopped):
         last = history.last(stop.index, ev.NodeStarted, ev.LogOpened, node=stop.node)
         if stop.how == "shutdown" and isinstance(last, ev.NodeStarted):
-            for key in dict.fromkeys(one.key for one in history.earlier(stop.index, ev.LogStart, node=stop.node)):
+            for key in dict.fromkeys(raised.key for raised in history.earlier(stop.index, ev.LogStart, node=stop.node)):
                 end = history.following(stop, ev.LogStart, key=key)
                 yield Sign(stop, "ERASED-CHECKPOINTS", key, until_us=time_of(end), node=stop.node)

@@ -109,24 +109,24 @@ def _is_disturbed(history: History, node: int, from_us: int, until_us: int) -> b
 
 @finds("MIG-LOST-CLAIM")
 def _lost_claims(history: History) -> Iterator[Sign]:
-    claims = [one for one in history.all(ev.ZkCommitted) if znodes.CONTROLLER_EPOCH in one.znodes]
+    claims = [commit for commit in history.all(ev.ZkCommitted) if znodes.CONTROLLER_EPOCH in commit.znodes]
     for stay in _stays(history, driver.BECOME_CONTROLLER):
         if stay.has_advanced:
             continue
         for claim in claims:
             is_own = claim.index in stay.indexes and znodes.CONTROLLER in claim.znodes
-            if is_own and not any(znodes.MIGRATION in one.znodes for one in _commits_in(history, claim, stay)):
+            if is_own and not any(znodes.MIGRATION in commit.znodes for commit in _commits_in(history, claim, stay)):
                 yield _without_controller(history, "MIG-LOST-CLAIM", claim, stay.end)
                 yield from _logged_faults(history, "MIG-LOST-CLAIM", stay.entry.node, claim, time_of(stay.end))
 
 
 def _commits_in(history: History, after: Event, stay: _Stay) -> list[ev.ZkCommitted]:
-    return [one for one in history.later(after.index, ev.ZkCommitted) if one.index in stay.indexes]
+    return [commit for commit in history.later(after.index, ev.ZkCommitted) if commit.index in stay.indexes]
 
 
 @finds("MIG-EXPIRED-SESSION")
 def _dropped_elections(history: History) -> Iterator[Sign]:
-    finalising = next((one for one in history.all(ev.MigrationStep) if one.step == FINALISE), None)
+    finalising = next((step for step in history.all(ev.MigrationStep) if step.step == FINALISE), None)
     begun = {(stay.entry.node, stay.entry.leader_epoch) for stay in _stays(history, driver.WAIT_FOR_CONTROLLER_QUORUM)}
     for claim in history.all(ev.ControllerClaimed):
         if claim.node not in history.header.controllers or claim.index > index_of(finalising):
@@ -147,9 +147,9 @@ def _late_writes(history: History) -> Iterator[Sign]:
         return
     # Each of the quorum's writes of a setting or an ACL also writes /migration.
     later = history.later(claims[0].index, ev.ZkCommitted)
-    of_brokers = {one.zxid for one in later if znodes.MIGRATION not in one.znodes}
+    of_brokers = {commit.zxid for commit in later if znodes.MIGRATION not in commit.znodes}
     successors = history.later(copy.index, ev.ControllerClaimed)
-    rollback = next((one for one in successors if one.node not in history.header.controllers), None)
+    rollback = next((successor for successor in successors if successor.node not in history.header.controllers), None)
     for commit in history.later(claims[0].index, ev.MetadataApplied):
         if commit.node not in history.header.zookeepers or commit.index > index_of(rollback):
             continue
@@ -170,12 +170,12 @@ def _is_of_quorum(history: History, write: Event, kind: str, fields: Mapping[str
 @finds("MIG-ABORTED-UNFENCING")
 def _aborted_unfencings(history: History) -> Iterator[Sign]:
     for stay in _stays(history, driver.ZK_MIGRATION):
-        writes = [one for one in history.all(ev.MetadataWrite, node=stay.entry.node) if one.index in stay.indexes]
+        writes = [write for write in history.all(ev.MetadataWrite, node=stay.entry.node) if write.index in stay.indexes]
         records = [record for write in writes for record in write.records]
         if any(takes_over(kind, fields) for kind, fields in records):
             continue
         claims = history.later(stay.entry.index, ev.ControllerClaimed)
-        if (successor := next((one for one in claims if one.node in history.header.controllers), None)) is None:
+        if (successor := next((claim for claim in claims if claim.node in history.header.controllers), None)) is None:
             continue
         for kind, fields in records:
             if kind == "BrokerRegistrationChangeRecord" and fields["fenced"] is False:
@@ -188,7 +188,9 @@ def _aborted_unfencings(history: History) -> Iterator[Sign]:
 
 def _copy_in(history: History) -> ev.MetadataApplied | None:
     commits = history.all(ev.MetadataApplied)
-    return next((one for one in commits if any(takes_over(kind, fields) for _, kind, fields in one.records)), None)
+    return next(
+        (commit for commit in commits if any(takes_over(kind, fields) for _, kind, fields in commit.records)), None
+    )
 
 
 def _unfencing_after(history: History, broker: int, index: int) -> Event | None:
@@ -213,8 +215,10 @@ def _fenced_members(history: History) -> Iterator[Sign]:
         unfencing = _unfencing_after(history, broker, copy.index)
         for name, updates in list(history.metadata.updates.items()):
             if (state := history.state_at(name, copy.index)) is not None and broker in state.isr:
-                later = (one for one in updates if one.event.index > copy.index)
-                left = next((one.event for one in later if one.after is None or broker not in one.after.isr), None)
+                later = (update for update in updates if update.event.index > copy.index)
+                left = next(
+                    (update.event for update in later if update.after is None or broker not in update.after.isr), None
+                )
                 end = min(left, unfencing, key=index_of)
                 yield Sign(copy, "MIG-LEADER-GONE", name, DamageKind.PARTITION, time_of(end))
                 yield Sign(copy, "MIG-LEADER-GONE", key_of(name), until_us=time_of(end), node=broker)
@@ -226,7 +230,9 @@ def _unseen_restarts(history: History) -> Iterator[Sign]:
     if not claims or copy is None:
         return
     # The controller on ZooKeeper has handled each restart before the first claim.
-    earlier = (one for one in history.metadata.registrations if one[0].index < claims[0].index)
+    earlier = (
+        registration for registration in history.metadata.registrations if registration[0].index < claims[0].index
+    )
     seen = {change.broker: event.index for event, change in earlier if change.is_new_incarnation}
     for name in list(history.metadata.updates):
         if (state := history.state_at(name, copy.index)) is None or len(state.isr) == 1:
@@ -272,7 +278,7 @@ def _synchronisations(history: History) -> Iterator[Sign]:
 def _is_reshaped(history: History, name: str, after: Event, stay: _Stay) -> bool:
     """Return whether the driver goes on to write the znode of a topic, or to add or remove one of its partitions."""
     own = re.compile(rf"/brokers/topics/{re.escape(name)}(/partitions/\d+)?")
-    return any(own.fullmatch(path) for one in _commits_in(history, after, stay) for path in one.znodes)
+    return any(own.fullmatch(path) for commit in _commits_in(history, after, stay) for path in commit.znodes)
 
 
 def _recreated(
@@ -295,7 +301,7 @@ def _recreated(
 def _beside_lost_topic(history: History, flaw: str, name: str, start: Event) -> Iterator[Sign]:
     """The write of a partition that ZooKeeper lacks fails, and the driver skips the rest of that change."""
     states = history.later(start.index, ev.MigrationState)
-    end = next((one for one in states if one.state == driver.SYNC_KRAFT_TO_ZK), None)
+    end = next((state for state in states if state.state == driver.SYNC_KRAFT_TO_ZK), None)
     for _, commit, quorum, changed in _dual_changes(history):
         owners = dict.fromkeys(map(quorum.owner_of, changed))
         if start.index < commit.index < index_of(end) and name in owners:
@@ -369,7 +375,9 @@ def _quota_removals(history: History) -> Iterator[Sign]:
 
 def _handled_us(history: History, commit: ev.MetadataApplied) -> int:
     """Return when the driver had passed a commit."""
-    written = (one for one in history.later(commit.index, ev.MigrationWritten) if one.offset >= commit.end_offset - 1)
+    written = (
+        write for write in history.later(commit.index, ev.MigrationWritten) if write.offset >= commit.end_offset - 1
+    )
     return time_of(next(written, None))
 
 
@@ -393,7 +401,7 @@ def _unnoticed_writes(history: History) -> Iterator[Sign]:
         before = history.last(stay.entry.index, ev.MigrationState, node=node)
         begin = before if before and before.state == driver.KRAFT_CONTROLLER_TO_BROKER_COMM else stay.entry
         commits = _commits_in(history, begin, stay._replace(entry=begin))
-        if not (writes := [one for one in commits if znodes.MIGRATION in one.znodes]):
+        if not (writes := [commit for commit in commits if znodes.MIGRATION in commit.znodes]):
             continue
         last = writes[-1]
         has_met_settings = _has_met_settings(history, last)
@@ -401,7 +409,10 @@ def _unnoticed_writes(history: History) -> Iterator[Sign]:
         # Kafka logs a fault for each later write. The model's driver tries to synchronise instead.
         logged = list(_logged_faults(history, flaw, node, last, time_of(stay.end)))
         texts = (
-            " ".join(one.lines) for one in history.all(ev.ServerFault) for sign in logged if sign.events == only(one)
+            " ".join(fault.lines)
+            for fault in history.all(ev.ServerFault)
+            for sign in logged
+            if sign.events == only(fault)
         )
         is_refused = any(FOREIGN_WRITE in text for text in texts)
         has_failed = is_refused or has_met_settings or _omits_no_ops(history, stay, last)
@@ -427,12 +438,14 @@ def _omits_no_ops(history: History, stay: _Stay, last: ev.ZkCommitted) -> bool:
 
 def _has_met_settings(history: History, write: ev.ZkCommitted) -> bool:
     """Return whether a write to /migration ends the creation of a topic whose settings had a znode already."""
-    batch = takewhile(lambda one: znodes.MIGRATION not in one.znodes, history.earlier(write.index, ev.ZkCommitted))
+    batch = takewhile(
+        lambda commit: znodes.MIGRATION not in commit.znodes, history.earlier(write.index, ev.ZkCommitted)
+    )
     for commit in batch:
         for topic in (path.rpartition("/")[2] for path, digest in commit.znodes.items() if digest):
             if znodes.topic_path(topic) in commit.znodes:
                 path = znodes.config_path("topic", topic)
-                earlier = (one.znodes for one in history.earlier(commit.index, ev.ZkCommitted))
+                earlier = (earlier_commit.znodes for earlier_commit in history.earlier(commit.index, ev.ZkCommitted))
                 return bool(next((written[path] for written in earlier if path in written), 0))
     return False
 
@@ -449,10 +462,10 @@ def _states_of_higher_epoch(history: History) -> Iterator[Sign]:
         if entry[0] == "state" and entry in quorum.entries and commit.index < release.index
     }
     successors = history.later(release.index, ev.ControllerClaimed)
-    claims = [one for one in successors if one.node not in history.header.controllers]
+    claims = [successor for successor in successors if successor.node not in history.header.controllers]
     for name, epoch in epochs.items():
         if claims and claims[0].controller_epoch < epoch:
-            reached = next((one for one in claims if one.controller_epoch >= epoch), None)
+            reached = next((claim for claim in claims if claim.controller_epoch >= epoch), None)
             end = min(reached, history.until(name, claims[0].index, lambda _: True), key=index_of)
             yield Sign(claims[0], "ROLL-BACK-EPOCH", name, DamageKind.PARTITION, time_of(end))
 
@@ -468,14 +481,14 @@ def _removals(history: History) -> list[Update]:
     """Return the removal of each partition whose topic the quorum has deleted."""
     period = range(index_of(_copy_in(history)), index_of(_release_in(history)))
     last = (updates[-1] for updates in history.metadata.updates.values() if updates)
-    return [one for one in last if one.after is None and one.event.index in period]
+    return [update for update in last if update.after is None and update.event.index in period]
 
 
 @finds("MIG-KEPT-PARTITION")
 def _kept_partitions(history: History) -> Iterator[Sign]:
     for removal in _removals(history):
         updates = history.metadata.updates[removal.name]
-        states = {(one.after.leader_epoch, one.after.replicas) for one in updates if one.after}
+        states = {(update.after.leader_epoch, update.after.replicas) for update in updates if update.after}
         responses: list[ev.PartitionServed | ev.LeaderSeen] = [
             *history.later(removal.event.index, ev.PartitionServed, key=removal.key),
             *history.later(removal.event.index, ev.LeaderSeen, key=removal.key),
@@ -484,9 +497,9 @@ def _kept_partitions(history: History) -> Iterator[Sign]:
             if not shown.topic_id or (shown.leader_epoch, tuple(shown.replicas)) not in states:
                 continue
             creations = (
-                one.event for one in history.records("TopicRecord") if one.fields["topic_id"] == shown.topic_id
+                record.event for record in history.records("TopicRecord") if record.fields["topic_id"] == shown.topic_id
             )
-            creation = next((one for one in creations if one.index > removal.event.index), None)
+            creation = next((creation for creation in creations if creation.index > removal.event.index), None)
             # The new topic's own partitions replace those of the same numbers.
             if creation is None or history.state_at(identity(shown.key, shown.topic_id), creation.index):
                 continue
@@ -500,7 +513,9 @@ def _has_kept_cache(
     """Return whether a process on ZooKeeper can have learned of a topic without the removal of its predecessor."""
     broker = shown.told_by if isinstance(shown, ev.LeaderSeen) else shown.node
     start = history.last(shown.index, ev.NodeStarted, node=broker)
-    steps = [one.step for one in history.all(ev.MigrationStep) if one.node_ == broker and one.index < index_of(start)]
+    steps = [
+        step.step for step in history.all(ev.MigrationStep) if step.node_ == broker and step.index < index_of(start)
+    ]
     if (start and start.index > removal.index) or steps[-1:] == [KRAFT]:
         return False
     # A new driver sends changes before it has sent the full state, which ends this stay.
@@ -516,8 +531,12 @@ def _stray_logs(history: History) -> Iterator[Sign]:
     release = _release_in(history)
     for update in _removals(history):
         removal, name, key = update.event, update.name, update.key
-        logs = (one for one in history.all(ev.LogOpened, key=key) if name_of(one) == name and one.index < removal.index)
-        for broker, opened in {one.node: one for one in logs}.items():
+        logs = (
+            opened
+            for opened in history.all(ev.LogOpened, key=key)
+            if name_of(opened) == name and opened.index < removal.index
+        )
+        for broker, opened in {log.node: log for log in logs}.items():
             end = _end_of_stray(history, opened, removal)
             if index_of(end) <= removal.index or (fencing := _fencing_at(history, broker, removal)) is None:
                 continue
@@ -529,23 +548,29 @@ def _stray_logs(history: History) -> Iterator[Sign]:
                 removal, flaw, key, until_us=time_of(end), node=broker, rules=("NoStrayReplica",), is_proof=is_proof
             )
             for later in history.metadata.updates.values():
-                own = (one for one in later if one.key == key and one.after and broker in one.after.replicas)
+                own = (
+                    update for update in later if update.key == key and update.after and broker in update.after.replicas
+                )
                 if (first := next(own, None)) and removal.index < first.event.index < index_of(end):
                     yield Sign(first.event, flaw, key, DamageKind.PARTITION, time_of(end), is_proof=is_proof)
 
 
 def _gets_leader_and_isr(history: History, broker: int, unfencing: Event | None) -> bool:
-    requests = (one for one in history.all(ev.ControlRequest) if (one.request, one.to) == ("LeaderAndIsr", broker))
+    requests = (
+        request
+        for request in history.all(ev.ControlRequest)
+        if (request.request, request.to) == ("LeaderAndIsr", broker)
+    )
     return any(0 <= request.time_us - time_of(unfencing) <= HANDLING_US for request in requests)
 
 
 def _end_of_stray(history: History, opened: ev.LogOpened, removal: Event) -> Event | None:
     """Return when a log is deleted, or its broker is in KRaft mode, where it compares the topic ids itself."""
     stops = history.later(opened.index, ev.ReplicaStopped, node=opened.node, key=opened.key)
-    deletion = next((one for one in stops if one.deleted and name_of(one) == name_of(opened)), None)
-    steps = [one for one in history.all(ev.MigrationStep) if one.node_ == opened.node]
-    earlier = sum(one.index < removal.index for one in steps)
-    step = next((one for one in steps[max(earlier - 1, 0) :] if one.step == KRAFT), None)
+    deletion = next((stop for stop in stops if stop.deleted and name_of(stop) == name_of(opened)), None)
+    steps = [step for step in history.all(ev.MigrationStep) if step.node_ == opened.node]
+    earlier = sum(step.index < removal.index for step in steps)
+    step = next((step for step in steps[max(earlier - 1, 0) :] if step.step == KRAFT), None)
     start = step and next(history.later(step.index, ev.NodeStarted, node=opened.node), None)
     return min(deletion, start, key=index_of)
 
@@ -554,10 +579,10 @@ def _fencing_at(history: History, broker: int, commit: Event) -> Event | None:
     """Return the fencing with which a broker misses a commit. It drops the requests that still wait for the broker."""
     session_us = int(history.header.properties.get("broker.session.timeout.ms", 9_000)) * 1_000
     own = [(event, its.after) for event, its in history.metadata.registrations if its.broker == broker]
-    present = [one for one in own if one[0].index <= commit.index][-1:]
+    present = [entry for entry in own if entry[0].index <= commit.index][-1:]
     soon = [
-        one
-        for one in own
-        if one[0].index > commit.index and one[0].time_us <= commit.time_us + session_us + HANDLING_US
+        entry
+        for entry in own
+        if entry[0].index > commit.index and entry[0].time_us <= commit.time_us + session_us + HANDLING_US
     ]
     return next((event for event, state in present + soon if state is None or state.fenced), None)

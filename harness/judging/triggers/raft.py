@@ -230,7 +230,7 @@ class _Scan:
         if (voters := self._voters.get(leader)) is None or _is_voter(voters) or not self._history.header.is_tapped:
             return False
         ends = self._history.later(voters.index, ev.RemoveController, key=str(leader))
-        return any(one.index < commit.index and one.error == "TIMED_OUT" for one in ends)
+        return any(end.index < commit.index and end.error == "TIMED_OUT" for end in ends)
 
     def _on_fatal(self, event: Event, node: int, reason: str) -> None:
         """Only Kafka's exception tells these exits from others in the same state."""
@@ -247,7 +247,7 @@ class _Scan:
             flaw = _CANDIDATE
         elif has_leader and not process.has_appended and "to be Follower" in reason:
             flaw = _STORED_LEADER
-        elif any(re.search(rf"from non-voter {one}\b", reason) for one in process.removed):
+        elif any(re.search(rf"from non-voter {voter}\b", reason) for voter in process.removed):
             flaw = _ANSWERS
         else:
             return
@@ -263,7 +263,7 @@ class _Scan:
 
 @finds(_UNREACHED)
 def _unreached_leaders(history: History) -> Iterator[Sign]:
-    elections = [one for one in history.all(ev.RaftState) if one.state == LEADER]
+    elections = [role for role in history.all(ev.RaftState) if role.state == LEADER]
     for first, second in pairwise(elections):
         commit = next(history.later(first.index, ev.RaftHighWatermark), None)
         if first.node != second.node or index_of(commit) < second.index or not _has_unknown_address(history, second):
@@ -280,10 +280,10 @@ def _unreached_leaders(history: History) -> Iterator[Sign]:
 
 def _has_unknown_address(history: History, elected: ev.RaftState) -> bool:
     """Return whether the newest voter set of another voter lists a leader at an address that it has left."""
-    newest = {one.node: one for one in history.all(ev.RaftVoters) if one.index < elected.index}
+    newest = {voter_set.node: voter_set for voter_set in history.all(ev.RaftVoters) if voter_set.index < elected.index}
     if (leaders := newest.pop(elected.node, None)) is None:
         return False
-    listed = (voter for one in newest.values() if _is_voter(one) for voter in one.voters)
+    listed = (voter for voter_set in newest.values() if _is_voter(voter_set) for voter in voter_set.voters)
     return any(voter[:2] == leaders.own[:2] and voter[2] != leaders.own[2] for voter in listed)
 
 

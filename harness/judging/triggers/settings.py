@@ -56,26 +56,28 @@ class _Stale(NamedTuple):
 @finds(_DELETED, _REVIVED)
 def _stale_settings(history: History) -> Iterator[Sign]:
     stale = [*_of_deleted_topics(history), *_revived(history)]
-    for one in (one for one in stale if one.is_shown):
+    for kept in (kept for kept in stale if kept.is_shown):
         # Whole Kafka shows an image only in a snapshot, whose differences are predicted below.
-        is_proof = one.flaw == _REVIVED or not _shows_differences(history)
-        yield Sign(one.start, one.flaw, WHOLE_CLUSTER, None, time_of(one.end), one.node, _OF_IMAGES, is_proof=is_proof)
-        raises = history.later(one.start.index, ev.LogStart, node=one.node) if one.name in _RETENTION else ()
-        for raised in filter(one.lasts_at, raises):
+        is_proof = kept.flaw == _REVIVED or not _shows_differences(history)
+        yield Sign(
+            kept.start, kept.flaw, WHOLE_CLUSTER, None, time_of(kept.end), kept.node, _OF_IMAGES, is_proof=is_proof
+        )
+        raises = history.later(kept.start.index, ev.LogStart, node=kept.node) if kept.name in _RETENTION else ()
+        for raised in filter(kept.lasts_at, raises):
             topic = topic_of(raised.key)
-            is_overridden = one.name.removeprefix("log.") in history.metadata.view.own_settings("topic", topic)
-            if one.topic in (None, topic) and not is_overridden:
-                yield early_deletion(one.flaw, raised)._replace(rules=_OF_DELETIONS)
-        for write in _dual_writes(history, one):
-            yield Sign(write, one.flaw, one.topic or "", events=only(write), rules=("WrittenBehind",))
+            is_overridden = kept.name.removeprefix("log.") in history.metadata.view.own_settings("topic", topic)
+            if kept.topic in (None, topic) and not is_overridden:
+                yield early_deletion(kept.flaw, raised)._replace(rules=_OF_DELETIONS)
+        for write in _dual_writes(history, kept):
+            yield Sign(write, kept.flaw, kept.topic or "", events=only(write), rules=("WrittenBehind",))
     for snapshot in history.all(ev.RaftSnapshotCreated):
         if _has_stale_settings(snapshot, stale):
             yield Sign(snapshot, _DELETED, WHOLE_CLUSTER, rules=_OF_IMAGES, events=only(snapshot))
     for read in history.all(ev.DescribeConfig):
-        if read.type == OK and _shows_only(history, read, [one for one in stale if one.lasts_at(read)]):
+        if read.type == OK and _shows_only(history, read, [kept for kept in stale if kept.lasts_at(read)]):
             yield Sign(read, _DELETED, read.key, until_us=read.time_us)
     for described in history.all(ev.BrokerDescribed):
-        own = [one for one in stale if one.node == described.node and one.lasts_at(described)]
+        own = [kept for kept in stale if kept.node == described.node and kept.lasts_at(described)]
         for flaw in _explaining(history, described, own):
             yield Sign(described, flaw, WHOLE_CLUSTER, events=only(described))
 
@@ -113,7 +115,10 @@ def _dual_writes(history: History, stale: _Stale) -> Iterator[ev.MetadataApplied
         claim = history.last(write.index, ev.MigrationClaimed)
         if write.node in history.header.zookeepers and claim is not None and claim.node == stale.node:
             settings = (fields for _, kind, fields in write.records if kind == "ConfigRecord")
-            written = {(one["resource_type"], one["resource_name"], one["name"], one["value"]) for one in settings}
+            written = {
+                (setting["resource_type"], setting["resource_name"], setting["name"], setting["value"])
+                for setting in settings
+            }
             if ("topic", stale.topic, stale.name, stale.value) in written:
                 yield write
 
@@ -121,11 +126,11 @@ def _dual_writes(history: History, stale: _Stale) -> Iterator[ev.MetadataApplied
 @finds("ZK-LOST-SETTING")
 def _overwritten_settings(history: History) -> Iterator[Sign]:
     last: dict[tuple[str, str], int] = {}
-    records = (one for one in history.records("ConfigRecord") if one.fields["resource_type"] == "topic")
-    for (event, topic), together in groupby(records, lambda one: (one.event, one.fields["resource_name"])):
-        names = [one.fields["name"] for one in together]
-        calls = [one for one in history.earlier(event.index, ev.AlterConfig, key=topic) if one.type == INVOKE]
-        asked = {one.name: one.index for one in reversed(calls) if one.name in names}
+    records = (record for record in history.records("ConfigRecord") if record.fields["resource_type"] == "topic")
+    for (event, topic), together in groupby(records, lambda record: (record.event, record.fields["resource_name"])):
+        names = [record.fields["name"] for record in together]
+        calls = [call for call in history.earlier(event.index, ev.AlterConfig, key=topic) if call.type == INVOKE]
+        asked = {call.name: call.index for call in reversed(calls) if call.name in names}
         if any(last.get((topic, name), -1) > index for own, index in asked.items() for name in names if name != own):
             yield Sign(event, "ZK-LOST-SETTING", topic)
         last |= {(topic, name): event.index for name in names}
@@ -152,13 +157,13 @@ def _of_deleted_topics(history: History) -> Iterator[_Stale]:
             name, value = setting.fields["name"], setting.fields["value"]
             if value is None:
                 continue
-            removals = [one for one in records if one.offset > record.offset and _removes(one, topic)]
+            removals = [other for other in records if other.offset > record.offset and _removes(other, topic)]
             end = removals[0].event if removals else None
             nodes = dict.fromkeys((*history.header.controllers, *history.header.brokers))
             late = (node for node in nodes if node in in_snapshot or _applies_at_once(history, node, setting, record))
             for node in late:
                 # A later removal that it applies in the same delta leaves the setting too.
-                apart = (one.event for one in removals if not _applies_at_once(history, node, setting, one))
+                apart = (removal.event for removal in removals if not _applies_at_once(history, node, setting, removal))
                 yield _Stale(_DELETED, node, topic, name, value, record.event, next(apart, None))
             for node in _with_busy_loader(history, setting):
                 yield _Stale(_DELETED, node, topic, name, value, record.event, None)
@@ -168,8 +173,8 @@ def _of_deleted_topics(history: History) -> Iterator[_Stale]:
                 # A starting broker has caught up when it is unfenced.
                 caught_up = _unfenced_after(history, start) or start
                 if record.event.index < caught_up.index and _snapshot_end(history, start) <= setting.offset:
-                    later = (one for one in records if one.event.index > caught_up.index)
-                    end = next((one.event for one in later if _removes(one, topic)), None)
+                    later = (other for other in records if other.event.index > caught_up.index)
+                    end = next((other.event for other in later if _removes(other, topic)), None)
                     yield _Stale(_DELETED, start.node, topic, name, value, start, end)
 
 
@@ -186,7 +191,7 @@ def _with_busy_loader(history: History, setting: SeenMetadataRecord) -> Iterator
     They do if their metadata thread is busy for that long. It shows in what they describe at the end.
     """
     topic, name, value = (setting.fields[field] for field in ("resource_name", "name", "value"))
-    removal = [one for one in history.records("RemoveTopicRecord") if _removes(one, topic)][-1]
+    removal = [record for record in history.records("RemoveTopicRecord") if _removes(record, topic)][-1]
     is_soon = removal.event.time_us - setting.event.time_us <= HANDLING_US
     if is_soon and name not in history.metadata.view.own_settings("topic", topic):
         for described in history.later(removal.event.index, ev.BrokerDescribed):
@@ -218,10 +223,10 @@ def _with_unseen_logs(history: History, removal: SeenMetadataRecord) -> list[int
     """Return the KRaft brokers of a migration on whole Kafka. Its history does not show how far they have fetched."""
     if history.header.mode != "migration":
         return []
-    earlier = (one for one in history.records("RegisterBrokerRecord") if one.offset < removal.offset)
+    earlier = (record for record in history.records("RegisterBrokerRecord") if record.offset < removal.offset)
     return [
         broker
-        for broker, last in {one.fields["broker_id"]: one for one in earlier}.items()
+        for broker, last in {registration.fields["broker_id"]: registration for registration in earlier}.items()
         if last.event.node in history.header.controllers and not last.fields.get("is_migrating")
         if not history.all(ev.RaftAppend, node=broker)
     ]
@@ -242,15 +247,15 @@ def _unfenced_after(history: History, start: ev.NodeStarted) -> Event | None:
 
 
 def _revived(history: History) -> Iterator[_Stale]:
-    records = [one for one in history.records("ConfigRecord") if one.fields["resource_type"] == "broker"]
+    records = [record for record in history.records("ConfigRecord") if record.fields["resource_type"] == "broker"]
     for start in history.all(ev.NodeStarted):
         for resource in ("", str(start.node)):
-            own = [one for one in records if one.fields["resource_name"] == resource]
-            if _settings_after([one for one in own if one.event.index < start.index]):
+            own = [record for record in records if record.fields["resource_name"] == resource]
+            if _settings_after([record for record in own if record.event.index < start.index]):
                 continue
             stop = history.following(start, ev.NodeStopped)
-            end = next((one.event for one in own if start.index < one.event.index < index_of(stop)), stop)
-            in_snapshot = _settings_after([one for one in own if one.offset < _snapshot_end(history, start)])
+            end = next((record.event for record in own if start.index < record.event.index < index_of(stop)), stop)
+            in_snapshot = _settings_after([record for record in own if record.offset < _snapshot_end(history, start)])
             yield from (_Stale(_REVIVED, start.node, None, *setting, start, end) for setting in in_snapshot.items())
 
 
@@ -261,21 +266,21 @@ def _settings_after(records: list[SeenMetadataRecord]) -> dict[str, str]:
 
 def _shows_only(history: History, read: ev.DescribeConfig, stale: list[_Stale]) -> bool:
     """Return whether a read has all committed settings of a topic, and further ones that are all stale."""
-    if not (removed := {(one.name, normalised(one.value)) for one in stale if one.topic == read.key}):
+    if not (removed := {(setting.name, normalised(setting.value)) for setting in stale if setting.topic == read.key}):
         return False
-    earlier = [one for one in history.metadata.records if one.event.index < read.index]
+    earlier = [record for record in history.metadata.records if record.event.index < read.index]
     lives = [
-        one
-        for one in earlier
-        if _removes(one, read.key) or (one.kind, one.fields.get("name")) == ("TopicRecord", read.key)
+        record
+        for record in earlier
+        if _removes(record, read.key) or (record.kind, record.fields.get("name")) == ("TopicRecord", read.key)
     ]
     if not lives or lives[-1].kind != "TopicRecord":
         return False
     own = [
-        one
-        for one in earlier
-        if one.kind == "ConfigRecord" and one.offset > lives[-1].offset
-        if (one.fields["resource_type"], one.fields["resource_name"]) == ("topic", read.key)
+        record
+        for record in earlier
+        if record.kind == "ConfigRecord" and record.offset > lives[-1].offset
+        if (record.fields["resource_type"], record.fields["resource_name"]) == ("topic", read.key)
     ]
     committed = {(name, normalised(value)) for name, value in _settings_after(own).items()}
     shown = {(name, normalised(read.entries.get(name))) for name in read.overrides or ()}
@@ -286,12 +291,12 @@ def _explaining(history: History, described: ev.BrokerDescribed, stale: list[_St
     """Return the flaws behind a broker's description, if stale settings are all that is wrong with it."""
     view, flaws = history.metadata.view, dict[tuple[str | None, str], str]()
     of_broker = view.own_settings("broker", "") | view.own_settings("broker", str(described.node))
-    for one in stale:
-        shown = described.settings if one.topic is None else described.topics.get(one.topic, {})
-        committed = of_broker if one.topic is None else view.own_settings("topic", one.topic)
+    for kept in stale:
+        shown = described.settings if kept.topic is None else described.topics.get(kept.topic, {})
+        committed = of_broker if kept.topic is None else view.own_settings("topic", kept.topic)
         # A broker's own revived setting also hides the committed default of the cluster.
-        is_removed = one.name not in committed or (one.topic is None and committed[one.name] != one.value)
-        if one.name in shown and is_removed and normalised(shown[one.name]) == normalised(one.value):
-            flaws[one.topic, one.name] = one.flaw
+        is_removed = kept.name not in committed or (kept.topic is None and committed[kept.name] != kept.value)
+        if kept.name in shown and is_removed and normalised(shown[kept.name]) == normalised(kept.value):
+            flaws[kept.topic, kept.name] = kept.flaw
     differences = list(outdated(described, view, False, AdminRequests(history.header, view))) if flaws else []
     return sorted(set(flaws.values())) if len(differences) == len(flaws) else []

@@ -18,7 +18,7 @@ _LIMIT = "log.retention.bytes"
 
 @finds("SHARE-STATE-RETENTION")
 def _states_beyond_retention(history: History) -> Iterator[Sign]:
-    for start in (one for one in history.all(ev.LogStart) if topic_of(one.key) == SHARE_TOPIC):
+    for start in (raised for raised in history.all(ev.LogStart) if topic_of(raised.key) == SHARE_TOPIC):
         limits = (_limit_of(history, start.node, start.time_us - lag_us) for lag_us in (0, HANDLING_US))
         # Retention by size leaves at least its limit. Otherwise the coordinator has pruned its log.
         if any(limit.isdecimal() and int(limit) <= start.file_bytes for limit in limits):
@@ -31,7 +31,7 @@ def _with_state_in(history: History, state_log: str) -> Iterator[tuple[str, str]
     """Yield each group and partition by the subscriptions. A group that loses its state early fetches nothing."""
     subscriptions = {(poll.key, topic) for poll in history.all(ev.SharePoll) for topic in poll.topics}
     for group, topic in sorted(subscriptions):
-        for name in (one for one in history.metadata.updates if topic_of(one) == topic):
+        for name in (update for update in history.metadata.updates if topic_of(update) == topic):
             owner = share_partition_key(group, topic_id_of(name), index_of(key_of(name)))
             if history.metadata.view.home(SHARE_TOPIC, owner) == state_log:
                 yield group, key_of(name)
@@ -40,8 +40,9 @@ def _with_state_in(history: History, state_log: str) -> Iterator[tuple[str, str]
 def _limit_of(history: History, broker: int, time_us: int) -> str:
     """Return a broker's log.retention.bytes by the metadata that was committed at a time."""
     values = {
-        one.fields["resource_name"]: one.fields["value"]
-        for one in history.records("ConfigRecord")
-        if one.event.time_us <= time_us and (one.fields["resource_type"], one.fields["name"]) == ("broker", _LIMIT)
+        record.fields["resource_name"]: record.fields["value"]
+        for record in history.records("ConfigRecord")
+        if record.event.time_us <= time_us
+        and (record.fields["resource_type"], record.fields["name"]) == ("broker", _LIMIT)
     }
     return str(values.get(str(broker)) or values.get("") or history.header.properties.get(_LIMIT))

@@ -38,7 +38,7 @@ def _lasting_marker(history: History, decision: ev.TxnStateWritten, key: str) ->
 
 def _skipped_markers(history: History) -> Iterator[tuple[ev.TxnStateWritten, ev.TxnStateWritten, str]]:
     """Yield each decision with its completion, and a partition that got no marker between them."""
-    for completion in (one for one in history.all(ev.TxnStateWritten) if one.state in COMPLETED):
+    for completion in (state for state in history.all(ev.TxnStateWritten) if state.state in COMPLETED):
         decision = history.last(completion.index, ev.TxnStateWritten, key=completion.key)
         if decision is None or decision.state not in PREPARED:
             continue
@@ -118,7 +118,7 @@ def _markers_before_metadata(history: History) -> Iterator[Sign]:
 @finds("TXN-PARTIAL-LOAD", "KAFKA-18137")
 def _markers_of_unfinished_loads(history: History) -> Iterator[Sign]:
     owners = {state.producer_id: state for state in history.all(ev.TxnStateWritten)}
-    for append in (one for one in history.all(ev.LogAppend) if one.role == "leader"):
+    for append in (append for append in history.all(ev.LogAppend) if append.role == "leader"):
         if not (append.marker and append.producer and (owner := owners.get(append.producer[0]))):
             continue
         state, epoch = history.last(append.index, ev.TxnStateWritten, key=owner.key), append.marker[1]
@@ -129,9 +129,9 @@ def _markers_of_unfinished_loads(history: History) -> Iterator[Sign]:
 
 def _has_not_loaded(history: History, key: str, epoch: int) -> bool:
     """Return whether the coordinator of an epoch was elected, but has never loaded its whole log."""
-    start = next((one for one in history.all(ev.LeaderStart, key=key) if one.leader_epoch == epoch), None)
-    loads = (one for one in history.all(ev.TxnCoordinatorLoaded, key=key) if one.coordinator_epoch == epoch)
-    return start is not None and all(one.loaded_to < start.epoch_start_offset for one in loads)
+    start = next((start for start in history.all(ev.LeaderStart, key=key) if start.leader_epoch == epoch), None)
+    loads = (load for load in history.all(ev.TxnCoordinatorLoaded, key=key) if load.coordinator_epoch == epoch)
+    return start is not None and all(load.loaded_to < start.epoch_start_offset for load in loads)
 
 
 @finds("TXN-UNREPLICATED-DECISION")
@@ -141,7 +141,7 @@ def _uses_of_unreplicated_states(history: History) -> Iterator[Sign]:
 
 
 def _markers_of_unreplicated_decisions(history: History) -> Iterator[Sign]:
-    for decision in (one for one in history.all(ev.TxnStateWritten) if one.state in PREPARED):
+    for decision in (state for state in history.all(ev.TxnStateWritten) if state.state in PREPARED):
         committed = index_of(_commit_of(history, decision))
         # A broker that leads again before it has registered loads its log in the same epoch.
         restarted = index_of(history.following(decision, ev.NodeStarted))
@@ -154,7 +154,7 @@ def _markers_of_unreplicated_decisions(history: History) -> Iterator[Sign]:
 
 
 def _answers_from_unreplicated_states(history: History) -> Iterator[Sign]:
-    for response in (one for one in history.all(ev.TxnResponse) if one.error is None):
+    for response in (response for response in history.all(ev.TxnResponse) if response.error is None):
         if (state := history.last(response.index, ev.TxnStateWritten, key=response.key)) is None:
             continue
         load = history.last(response.index, ev.TxnCoordinatorLoaded, node=response.node, key=state.partition)
@@ -165,12 +165,12 @@ def _answers_from_unreplicated_states(history: History) -> Iterator[Sign]:
 
 def _commit_of(history: History, state: ev.TxnStateWritten) -> Event | None:
     marks = history.later(state.index, ev.HighWatermark, key=state.partition)
-    return next((one for one in marks if one.high_watermark > state.record_offset), None)
+    return next((mark for mark in marks if mark.high_watermark > state.record_offset), None)
 
 
 @finds("KAFKA-17754")
 def _late_ends(history: History) -> Iterator[Sign]:
-    for late in (one for one in history.all(ev.LateRequest) if one.api == "EndTxn"):
+    for late in (late for late in history.all(ev.LateRequest) if late.api == "EndTxn"):
         decision = history.following(late, ev.TxnStateWritten, key=late.key)
         if decision is None or decision.why != "end" or decision.transaction_version > 1:
             continue
@@ -182,14 +182,14 @@ def _late_ends(history: History) -> Iterator[Sign]:
 def _late_markers(history: History) -> Iterator[Sign]:
     """A late copy of a marker has the producer's current epoch too. It ends the next transaction in its partition."""
     owners = {state.producer_id: state.key for state in history.all(ev.TxnStateWritten)}
-    for late in (one for one in history.all(ev.LateRequest) if one.api == "WriteTxnMarkers"):
+    for late in (late for late in history.all(ev.LateRequest) if late.api == "WriteTxnMarkers"):
         for append in history.later(late.index, ev.LogAppend, node=late.node):
             if append.time_us > late.time_us + HANDLING_US:
                 break
             if not (append.role == "leader" and append.marker and append.producer and append.producer[0] in owners):
                 continue
             states = history.earlier(append.index, ev.TxnStateWritten, key=owners[append.producer[0]])
-            completion = next((one for one in states if one.state in COMPLETED), None)
+            completion = next((state for state in states if state.state in COMPLETED), None)
             if completion is None or completion.transaction_version > 1:
                 continue
             if (COMPLETED[completion.state], completion.producer_epoch) == (append.marker[0], append.producer[1]):
@@ -199,13 +199,16 @@ def _late_markers(history: History) -> Iterator[Sign]:
 def _has_own_request(history: History, late: Event, decision: ev.TxnStateWritten) -> bool:
     """Return whether another EndTxn than the late one can have caused a decision."""
     requests = history.later(late.index, ev.TxnRequest, node=late.node, key=late.key)
-    return any(one.time_us > late.time_us for one in takewhile(lambda one: one.index < decision.index, requests))
+    return any(
+        request.time_us > late.time_us
+        for request in takewhile(lambda request: request.index < decision.index, requests)
+    )
 
 
 def _torn_in_two(history: History, decision: ev.TxnStateWritten) -> Iterator[Sign]:
     """The rest of the producer's transaction becomes one of its own, which the next decision ends."""
     later = history.later(decision.index, ev.TxnStateWritten, key=decision.key)
-    rest = next((one for one in later if one.state in PREPARED), None)
+    rest = next((state for state in later if state.state in PREPARED), None)
     keys = sorted({*decision.partitions, *(rest.partitions if rest else ())})
     ends = [index_of(next(_markers(history, rest or decision, key), None)) for key in (rest or decision).partitions]
     events = range(decision.index, max(ends, default=decision.index) + 1)

@@ -75,7 +75,9 @@ class _TestCluster(SteppedCluster):
         """
         endings = {instance: list(map(pickle.loads, data)) for instance, data in sorted(self.observed.results.items())}
         return {
-            instance: next((one for one in own if one.is_assertion or one.is_unhandled or one.outcome), own[-1])
+            instance: next(
+                (failure for failure in own if failure.is_assertion or failure.is_unhandled or failure.outcome), own[-1]
+            )
             for instance, own in endings.items()
         }
 
@@ -197,7 +199,7 @@ class CoroutineCluster:
             warn("@pytest.mark.virtual_cluster: directory has no effect, because each run gets a new one")
         deployment = _for_coroutine(deployment, until_caught_up, restarts)
         # --fencepost-seed overrides the argument, and that overrides the marker.
-        seed = next(one for one in (context.seed, seed, own.seed) if one is not None)
+        seed = next(candidate for candidate in (context.seed, seed, own.seed) if candidate is not None)
         # The simulator needs the real `time.time` and the like. So the test's mocks are lifted for it, and handed to
         # the coroutine. `untraced` turns off Hypothesis' line tracing, which is slow.
         patches = find_patches(self._originals)

@@ -41,7 +41,7 @@ class RunArguments:
 def deployment_of(options: Mapping[str, Any]) -> tuple[Deployment, RunArguments]:
     """Return what a marker describes. Its arguments override the file of `config`. Raises InputError."""
     for name in sorted(options.keys() - _ARGUMENTS):
-        hint = next((f"did you mean {one}?" for one in nearest(name, _ARGUMENTS)), "see LiveCluster")
+        hint = next((f"did you mean {suggestion}?" for suggestion in nearest(name, _ARGUMENTS)), "see LiveCluster")
         raise InputError(f"it has no argument {name}; {hint}")
     config = filled_from(RunArguments, options).config
     file = None if config is None else read_config(_found(config))

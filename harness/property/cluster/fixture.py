@@ -255,13 +255,15 @@ class ClusterRun:
             return []
         skipped = skipped_faults(faults, result.events, result.spec.duration_us, True)
         return [
-            *checker_notes(self.verdict, ((one.checker, one.notes) for one in result.results)),
+            *checker_notes(self.verdict, ((checker.checker, checker.notes) for checker in result.results)),
             *(
                 Note.of(NoteKind.FAULT_SKIPPED, skip.kind, f"skipped: {skip.words()}")
                 for skip in skipped
                 if skip.fault is None or not faults[skip.fault].is_generated
             ),
-            *Summary(result.claims, tolerated=(loss.reason for one in result.results for loss in one.excused)).notes,
+            *Summary(
+                result.claims, tolerated=(loss.reason for checker in result.results for loss in checker.excused)
+            ).notes,
             *self._further_notes,
         ]
 

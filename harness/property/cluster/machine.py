@@ -131,7 +131,7 @@ class ClusterMachine(ClusterSteps, RuleBasedStateMachine):
         #: The exception that was being handled at construction. Any other one in `teardown` comes from a rule.
         self._before = sys.exception()
         name, given = type(self).__name__, settings_of(self, ClusterMachine)
-        if refused := [one for one in (*FROM_FILES, "real_kafka") if one in given]:
+        if refused := [name for name in (*FROM_FILES, "real_kafka") if name in given]:
             raise InputError(f"{name}: a state machine takes no {refused[0]}; use the fixture `cluster`")
         self._base, *others = specs_of(given, context.seed, name)
         self._accept = accept_in(given)

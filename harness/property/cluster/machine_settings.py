@@ -35,7 +35,7 @@ def settings_of(machine: object, base: type) -> dict[str, Any]:
     a test or a class overrides them.
     """
     name = type(machine).__name__
-    classes = [one for one in reversed(type(machine).__mro__) if one not in base.__mro__]
+    classes = [ancestor for ancestor in reversed(type(machine).__mro__) if ancestor not in base.__mro__]
     _refuse_unused(classes, name)
     _refuse_those_of_test_case(name)
     marks = [] if context.item is None else list(context.item.iter_markers_with_node("fencepost"))[::-1]
@@ -97,8 +97,8 @@ def _names_in(member: Any) -> Iterator[str]:
         yield from member.co_names
         inner = list(member.co_consts)
     elif inspect.isclass(member):
-        inner = [one for one in vars(member).values() if not inspect.isclass(one)]
+        inner = [member_value for member_value in vars(member).values() if not inspect.isclass(member_value)]
     else:
         inner = [getattr(member, name) for name in ("__code__", "__wrapped__", "fget") if name in dir(member)]
-    for one in inner:
-        yield from _names_in(one)
+    for nested in inner:
+        yield from _names_in(nested)

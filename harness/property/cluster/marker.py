@@ -160,8 +160,8 @@ def _spec_as_in_run(given: _Arguments, named: Mapping[str, Any], seed: int | Non
             schedule=None if given.schedule is None else _schedule_path(given.schedule),
             duration=read_duration(str(given.duration)) if "duration" in named else None,
             bugs=as_tuple(given.bug),
-            broker_property=tuple(f"{one.name}={one.value}" for one in _named(given.properties, where)),
-            topic_config=tuple(f"{one.name}={one.value}" for one in _named(given.topic_config, where)),
+            broker_property=tuple(f"{setting.name}={setting.value}" for setting in _named(given.properties, where)),
+            topic_config=tuple(f"{setting.name}={setting.value}" for setting in _named(given.topic_config, where)),
             workload_kind=_workload_kind(given) if "workload" in named else "",
             no_excuses=given.strict,
             repaired="as_released" in named and not given.as_released,
@@ -331,7 +331,7 @@ def _build(name: object) -> str | None:
     if name is None:
         return None
     if isinstance(name, list | tuple):
-        return os.pathsep.join(str(_build(one)) for one in name)
+        return os.pathsep.join(str(_build(build)) for build in name)
     text = str(name)
     return text if not text or is_version(text) else os.path.relpath(context.found(text, Path.exists))
 

@@ -21,7 +21,7 @@ from fencepost.harness.tools.applications.virtual.objects.inventory import Inven
 from fencepost.harness.tools.applications.virtual.objects.merging import bring_back
 from fencepost.harness.tools.applications.virtual.supervisor import Observed
 
-_Steps = list[Callable[[], None]]
+type _Steps = list[Callable[[], None]]
 #: What must be reset before the next run, and at the end of the running Hypothesis example.
 _before_run: _Steps = []
 _after_example: _Steps = []
@@ -73,10 +73,12 @@ class SharedObjects:
             context.after_test.extend(steps)
         if outcome.unheard:
             # This is no AssertionError, because the test may expect one of the run.
-            words = "\n".join(f"virtual_cluster.run: {one}" for one in dict.fromkeys(outcome.unheard))
+            words = "\n".join(f"virtual_cluster.run: {warning}" for warning in dict.fromkeys(outcome.unheard))
             raise pytest.fail.Exception(words) from None
         if outcome.problems and error_type is None:
-            raise AssertionError("\n".join(f"virtual_cluster.run: {one}" for one in dict.fromkeys(outcome.problems)))
+            raise AssertionError(
+                "\n".join(f"virtual_cluster.run: {problem}" for problem in dict.fromkeys(outcome.problems))
+            )
         for warning in dict.fromkeys(outcome.warnings):
             warnings.warn(f"virtual_cluster.run: {warning}", FencepostWarning, stacklevel=3)
 

@@ -43,7 +43,9 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     context.required = Requirements()
     fixtures.end_outdated(item)  # the last teardown has done that, unless a plugin has changed the order of the tests
     if not fixtures.may_request_by_name(item):
-        settings.refuse_other_markers(item, {one: settings.FIXTURES[one] for one in settings.requested(item)})
+        settings.refuse_other_markers(
+            item, {fixture: settings.FIXTURES[fixture] for fixture in settings.requested(item)}
+        )
 
 
 @pytest.hookimpl(wrapper=True)
@@ -97,7 +99,7 @@ def _refuse_ignored_settings(item: pytest.Item) -> None:
             late = f"@pytest.mark.{marker} was added after {settings.FIXTURES[marker]} was set up, and has no effect"
             pytest.fail(f"{late}; put it on the test", pytrace=False)
     if context.users or fixtures.may_request_by_name(item):  # `users` has the state machines that read a marker
-        settings.refuse_other_markers(item, {one: settings.FIXTURES[one] for one in used} | context.users)
+        settings.refuse_other_markers(item, {fixture: settings.FIXTURES[fixture] for fixture in used} | context.users)
     # Without `request`, neither the test nor its fixtures can have passed the marker's arguments on.
     elif not used and any(cluster.is_live and cluster.is_used_by(item) for cluster in context.clusters):
         for mark in item.iter_markers():
@@ -275,9 +277,9 @@ def _judge_examples(examples: dict[Hashable, Examples], notes: list[str], item: 
 
     short = [example for example in examples.values() if example.series.gaps]
     if short:
-        tested, runs = min((one.series.tested, one.series.runs) for one in short)
+        tested, runs = min((test.series.tested, test.series.runs) for test in short)
         how_many = f"only {tested} of {count(runs, 'example')}" if tested else "no example"
-        reasons = [f"  {why} ({count(number, 'time')})" for one in short for why, number in one.reasons.items()]
+        reasons = [f"  {why} ({count(number, 'time')})" for test in short for why, number in test.reasons.items()]
         heading = f"UNKNOWN: {how_many} of this test could have found a violation"
         raise pytest.fail.Exception("\n".join([heading, *reasons]), pytrace=False) from None
     for note in notes:

@@ -34,7 +34,7 @@ def requested(item: pytest.Item, metafunc: pytest.Metafunc | None = None) -> lis
     for name in names:  # grows by the arguments of each fixture
         for definition in reversed(definitions.get(name, ())):
             markers.append(marker_of(definition))
-            names += [one for one in reach(definition, "argnames", ()) if one not in names]
+            names += [name for name in reach(definition, "argnames", ()) if name not in names]
             if name not in reach(definition, "argnames", ()):  # it replaces the earlier definitions
                 break
     return [marker for marker in FIXTURES if marker in markers]
@@ -56,7 +56,7 @@ def sources(item: pytest.Item, marker: str) -> list[Any]:
     """Return the markers and indirect parameters that configure a fixture, the weakest first."""
     given = parameters(item)
     # pytest lists the marks of a `pytest.param` after those of the function, although they are closer.
-    of_case = [one for one in getattr(getattr(item, "callspec", None), "marks", ()) if one.name == marker]
+    of_case = [mark for mark in getattr(getattr(item, "callspec", None), "marks", ()) if mark.name == marker]
     indirect = [given[name] for name in own_names(item, marker) if name in given]
     return [*reversed(list(item.iter_markers(marker))), *of_case, *indirect]
 

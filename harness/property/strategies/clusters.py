@@ -51,7 +51,7 @@ class GeneratedFaults(list[Fault]):
         cluster: GeneratedCluster | None = None,
         fault_seeds: Sequence[int | None] | None = None,
     ) -> None:
-        given = [_of_line(one) if isinstance(one, str) else one for one in faults]
+        given = [_of_line(fault) if isinstance(fault, str) else fault for fault in faults]
         if fault_seeds is None:
             fault_seeds = [stream_number(fault, place) for place, fault in enumerate(given)]
         if len(fault_seeds) != len(given):

@@ -26,7 +26,7 @@ from fencepost.harness.property.systems.system import Refused, System, Unclear
 #: The time that the process has to exit before it is killed.
 _EXIT_TIMEOUT_S = 5.0
 
-Answer = dict[str, Any]
+type Answer = dict[str, Any]
 
 
 class ProcessSystem(System):

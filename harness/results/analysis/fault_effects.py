@@ -94,7 +94,7 @@ def fault_effects(header: Header, events: Sequence[Event], heal_us: int) -> list
 def _next_move_us(timeline: Timeline, fault: ev.Injected) -> int | None:
     """Return when the workload next asks for other replicas or another leader of a fault's partition."""
     moves = timeline.later(fault.index, ev.Reassign, ev.ElectLeader, key=fault.partition)
-    return next((one.time_us for one in moves if one.type == INVOKE and one.process < OPERATORS_PROCESS), None)
+    return next((move.time_us for move in moves if move.type == INVOKE and move.process < OPERATORS_PROCESS), None)
 
 
 def _reached(timeline: Timeline, fault: ev.Injected, end_us: int) -> Sequence[int]:
@@ -164,32 +164,39 @@ def _node_words(header: Header, fault: ev.Injected, node: int, role: str) -> str
 def _followed(timeline: Timeline, found: Availability, parts: Sequence[ev.Injected], end_us: int) -> list[str]:
     """Describe the changes of roles, and the services that were down without such a change. parts: one fault's."""
     fault = parts[0]
-    outages = [one for one in found.outages if fault.time_us <= one.from_us < end_us and one.fault in (None, fault.f)]
+    outages = [
+        outage
+        for outage in found.outages
+        if fault.time_us <= outage.from_us < end_us and outage.fault in (None, fault.f)
+    ]
     # A failover may be complete only after a short fault has ended.
-    end_us = max([end_us, *(one.until_us for one in outages if one.ended and one.fault == fault.f)])
-    during = [one for one in found.changes if one.event > fault.index and one.time_us <= end_us]
+    end_us = max([end_us, *(outage.until_us for outage in outages if outage.ended and outage.fault == fault.f)])
+    during = [change for change in found.changes if change.event > fault.index and change.time_us <= end_us]
     controllers, failovers, handovers, shrinks = (
-        [one for one in during if one.kind is kind and can_have_caused(timeline, parts, one)] for kind in ChangeKind
+        [outage for outage in during if outage.kind is kind and can_have_caused(timeline, parts, outage)]
+        for kind in ChangeKind
     )
     words = []
     if controllers:
         who = f"node {controllers[0].node} was the new controller"
         what = who if len(controllers) == 1 else f"a controller was elected {len(controllers)} times"
         words.append(f"{what} after {_delays(controllers, fault)}")
-    elif any(one.what == measurement.CONTROLLER for one in outages):
+    elif any(outage.what == measurement.CONTROLLER for outage in outages):
         words.append("there was no active controller")
-    if moved := {one.key for one in failovers}:
+    if moved := {failover.key for failover in failovers}:
         words.append(f"{count(len(moved), 'partition')} had a new leader after {_delays(failovers, fault)}")
-    if leaderless := {one.key for one in outages if one.what == measurement.LEADER} - moved:
+    if leaderless := {outage.key for outage in outages if outage.what == measurement.LEADER} - moved:
         is_cut_off = any(outage.is_cut_off for outage in outages if outage.key in leaderless)
         words.append(f"{count(len(leaderless), 'partition')} had no leader{CUT_OFF_WORDS if is_cut_off else ''}")
-    if brokers := sorted({one.node for one in shrinks}):
+    if brokers := sorted({shrink.node for shrink in shrinks}):
         who = f"broker{'s' if len(brokers) > 1 else ''} {', '.join(map(str, brokers))}"
-        words.append(f"{who} left {count(len({one.key for one in shrinks}), 'ISR')}")
-    if own := [one for one in handovers if one.key == fault.partition][:1]:
+        words.append(f"{who} left {count(len({shrink.key for shrink in shrinks}), 'ISR')}")
+    if own := [handover for handover in handovers if handover.key == fault.partition][:1]:
         words.append(f"broker {own[0].node} led {fault.partition} after {_delays(own, fault)}")
     # An operator's request moves no leader of another partition.
-    if fault.f not in OPERATION_OF_FAULT and (handed := {one.key for one in handovers} - moved - {fault.partition}):
+    if fault.f not in OPERATION_OF_FAULT and (
+        handed := {handover.key for handover in handovers} - moved - {fault.partition}
+    ):
         words.append(f"{count(len(handed), 'leader')} moved by preferred election or reassignment")
     return words
 

@@ -14,7 +14,8 @@ def flaw_lines(violations: Iterable[ReportedViolation]) -> list[str]:
     new = [violation for violation in traced if violation.is_new]
     others = {violation.rule for violation in traced if not violation.is_new}
     unexplained = dict.fromkeys(
-        f"{one.rule} on {one.key}" if one.rule in others and one.key else one.rule for one in new
+        f"{violation.rule} on {violation.key}" if violation.rule in others and violation.key else violation.rule
+        for violation in new
     )
     lines = [f"no known flaw of this release explains {joined(unexplained)}"] if unexplained else []
     for name in dict.fromkeys(flaw for violation in new for flaw in violation.may_be or ()):
@@ -66,8 +67,10 @@ def decision_lines(violations: Sequence[ReportedViolation]) -> list[str]:
 
 def java_lines(violations: Sequence[ReportedViolation]) -> list[str]:
     """Return `decision_lines`, and the exceptions of Kafka's code in that run."""
-    thrown = [one for first in violations[:1] if first.kafka_findings for one in first.kafka_findings.exceptions]
-    return [*decision_lines(violations), *(line for one in thrown for line in one.lines())]
+    thrown = [
+        exception for first in violations[:1] if first.kafka_findings for exception in first.kafka_findings.exceptions
+    ]
+    return [*decision_lines(violations), *(line for exception in thrown for line in exception.lines())]
 
 
 def change_lines(violations: Sequence[ReportedViolation]) -> list[str]:

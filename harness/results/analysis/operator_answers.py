@@ -20,16 +20,27 @@ class OperatorAnswers:
 
     def __init__(self, timeline: Timeline, events: Sequence[Event]) -> None:
         self._timeline = timeline
-        self._unpaired = [one for one in events if isinstance(one, ev.Operation) and one.process >= OPERATORS_PROCESS]
+        self._unpaired = [
+            event for event in events if isinstance(event, ev.Operation) and event.process >= OPERATORS_PROCESS
+        ]
 
     def words(self, fault: ev.Injected) -> str | None:
         """Describe the answer to the fault's request. None if the history has no such request."""
         later = [operation for operation in self._unpaired if operation.index > fault.index]
-        request = next((one for one in later if one.type == INVOKE and _is_for(fault, one)), None)
+        request = next(
+            (operation for operation in later if operation.type == INVOKE and _is_for(fault, operation)), None
+        )
         if request is None:
             return None
         self._unpaired.remove(request)
-        answer = next((one for one in later if one.index > request.index and one.process == request.process), None)
+        answer = next(
+            (
+                operation
+                for operation in later
+                if operation.index > request.index and operation.process == request.process
+            ),
+            None,
+        )
         if isinstance(request, ev.Reassign) and answer is not None and answer.type == OK:
             return answer_words(answer) + self._move_words(request)
         return answer_words(answer)

@@ -42,14 +42,20 @@ class ModelCode:
         if isinstance(value, FunctionType):
             closure = [cell.cell_contents for cell in value.__closure__ or () if cell != CellType()]
             return [*wrapped, value.__defaults__, closure, *self._used_by(value.__code__, value.__globals__)]
-        own = {name: one for name, one in getattr(value, "__dict__", {}).items() if name != "name" and name[:2] != "__"}
+        own = {
+            name: attribute
+            for name, attribute in getattr(value, "__dict__", {}).items()
+            if name != "name" and name[:2] != "__"
+        }
         self.members.update(own, (name.lstrip("_").split("_", 1)[-1] for name in own))
         return [*wrapped, *own.values(), *(value.__bases__ if isinstance(value, type) else [type(value)])]
 
     def _used_by(self, code: CodeType, namespace: dict[str, Any]) -> list[Any]:
         self.attributes.update(code.co_names)
         used = [namespace[name] for name in code.co_names if name in namespace]
-        for module in [one for one in used if isinstance(one, ModuleType) and not _is_library(one.__name__)]:
+        for module in [
+            module for module in used if isinstance(module, ModuleType) and not _is_library(module.__name__)
+        ]:
             used += map(vars(module).get, code.co_names)
         for constant in code.co_consts:
             used += self._used_by(constant, namespace) if isinstance(constant, CodeType) else [constant]

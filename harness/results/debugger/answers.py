@@ -106,9 +106,9 @@ class Answers:
         for place, line in enumerate(numbered_lines(events, self._history_index.names)):
             self._printer.line(f"{'>' if first + place == position.events - 1 else ' '} {line}", hang=24)
             until_us = times_us[place + 1] if place + 1 < len(events) else times_us[place] + 1
-            logged = [one for one in log_lines_of(self._run) if times_us[place] <= one.time_us < until_us]
-            for one in logged[:_LINES_BETWEEN]:
-                self.log_line(one)
+            logged = [line for line in log_lines_of(self._run) if times_us[place] <= line.time_us < until_us]
+            for entry in logged[:_LINES_BETWEEN]:
+                self.log_line(entry)
             if len(logged) > _LINES_BETWEEN:
                 self._printer.line((f"{'':>11}and {len(logged) - _LINES_BETWEEN:,} more; `logs` lists them", "dim"))
 

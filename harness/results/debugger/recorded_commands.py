@@ -136,8 +136,8 @@ class RecordedCommands:
     def messages(self, position: Position, words: Sequence[str]) -> None:
         assert self._reruns is not None
         with self._watching() as watch:
-            sent = [one for one in self._reruns.messages(watch) if one.time_us <= position.time_us]
-        lines = (f"{seconds(one.time_us):>9}  {one.words(self._names)}" for one in sent)
+            sent = [message for message in self._reruns.messages(watch) if message.time_us <= position.time_us]
+        lines = (f"{seconds(message.time_us):>9}  {message.words(self._names)}" for message in sent)
         matching = [line for line in lines if has_words(line, words)]
         self._print(matching[-_MESSAGES:], "no matching message was sent up to this point")
 

@@ -34,28 +34,30 @@ def guarantee_cards(claims: Sequence[Claim], is_cut_short: bool = False) -> dict
         is_open = is_cut_short and one.status != "violated"
         return one._replace(status="not checked", words="the run is incomplete", details="") if is_open else one
 
-    remaining = {one.claim.id: qualified(one) for one in summary.guarantees() if one.claim is not None}
+    remaining = {
+        guarantee.claim.id: qualified(guarantee) for guarantee in summary.guarantees() if guarantee.claim is not None
+    }
     invariants = []
     for title, (kinds, statement) in _INVARIANTS.items():
         absent = [Guarantee(None, kind.words, "not checked", "there is no result for it") for kind in kinds]
         parts = [remaining.pop(Claim(kind).id, none) for kind, none in zip(kinds, absent, strict=True)]
         invariants.append({**_card(title, parts), "statement": statement})
-    of_program = [one for one in remaining.values() if one.claim and guarantees.is_of_program(one.claim)]
-    others = [qualified(summary.linearizability), *(one for one in remaining.values() if one not in of_program)]
+    of_program = [card for card in remaining.values() if card.claim and guarantees.is_of_program(card.claim)]
+    others = [qualified(summary.linearizability), *(card for card in remaining.values() if card not in of_program)]
     return {
-        "program": [_card(one.title, [one]) for one in of_program],
+        "program": [_card(card.title, [card]) for card in of_program],
         "invariants": invariants,
-        "others": [_card(one.title, [one]) for one in others],
+        "others": [_card(other.title, [other]) for other in others],
     }
 
 
 def _card(title: str, parts: Sequence[Guarantee]) -> dict[str, Any]:
     """Return a card with the terminal's line for each of these guarantees."""
-    status = min((one.status for one in parts), key=_STATUSES.index)
-    lines = [one.line(verbose=True) for one in parts]
+    status = min((part.status for part in parts), key=_STATUSES.index)
+    lines = [part.line(verbose=True) for part in parts]
     if len(parts) > 1:
-        lines = [f"{one.title}: {line}" for one, line in zip(parts, lines, strict=True)]
-    claims = [one.claim for one in parts if one.claim is not None]
+        lines = [f"{part.title}: {line}" for part, line in zip(parts, lines, strict=True)]
+    claims = [part.claim for part in parts if part.claim is not None]
     rules = {rule for claim in claims for rule, checks in claim.rules.items() if checks.compared}
     return {
         "title": title,

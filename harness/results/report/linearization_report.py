@@ -76,7 +76,7 @@ class DrawnKey(NamedTuple):
 
 
 #: A call, with its operation if the model got one.
-_Member = tuple[Call, Operation | None]
+type _Member = tuple[Call, Operation | None]
 
 
 def linearization_page(searched: SearchedHistory, outcome: CheckOutcome) -> str:
@@ -207,8 +207,8 @@ class _KeyWriter:
         written = with_states(orders, model, numbers, self._state_text)
         if counterexample is not None and counterexample.frontiers and verdict == "invalid":
             written = [
-                one._replace(message=replace(self._located[part], reasons=(order.remaining[0][1],)).words(part))
-                for one, order in zip(written, orders, strict=True)
+                violation._replace(message=replace(self._located[part], reasons=(order.remaining[0][1],)).words(part))
+                for violation, order in zip(written, orders, strict=True)
             ]
             message = written[0].message if written else message
         return DrawnKey(

@@ -153,7 +153,11 @@ def _shown_violations(violations: Sequence[ReportedViolation]) -> list[ReportedV
     """Return the first violations, and the first of each further rule, because other pages link to that."""
     ordered = explained_first(violations)
     first = {violation.rule: violation for violation in reversed(ordered)}
-    return [one for place, one in enumerate(ordered) if place < _MAX_VIOLATIONS or first[one.rule] is one]
+    return [
+        violation
+        for place, violation in enumerate(ordered)
+        if place < _MAX_VIOLATIONS or first[violation.rule] is violation
+    ]
 
 
 def _with_positions(violation: dict[str, Any], positions: dict[int, int]) -> dict[str, Any]:

@@ -21,7 +21,7 @@ _SEARCHING = [kind for kind in CHECKERS if issubclass(kind, SearchingChecker)]
 SEARCHED_RULES = frozenset(rule.name for kind in _SEARCHING for rule in kind.rules)
 _MAX_KEYS = 10
 #: The events at which an operation began and, unless it is indeterminate, ended.
-_Span = tuple[Event, Event | None]
+type _Span = tuple[Event, Event | None]
 
 
 def run_linearization_page(header: Header, events: Sequence[Event]) -> str | None:
@@ -65,8 +65,11 @@ def _spans(search: FailedSearch, events: Sequence[Event], has_indexes: bool) -> 
 
     # A client can complete one operation and invoke the next in the same microsecond.
     return [
-        (candidates(one.call, one.process)[-1], None if one.ret is None else candidates(one.ret, one.process)[0])
-        for one in search.operations
+        (
+            candidates(operation.call, operation.process)[-1],
+            None if operation.ret is None else candidates(operation.ret, operation.process)[0],
+        )
+        for operation in search.operations
     ]
 
 

@@ -19,7 +19,7 @@ from fencepost.model.zookeeper.data_tree import DataTree
 from fencepost.model.zookeeper.storage import LOG_FILE as ZOOKEEPER_LOG
 
 #: name of an entry -> name of a field -> value. An entry that is a single value has the field "".
-Entries = dict[str, dict[str, str]]
+type Entries = dict[str, dict[str, str]]
 
 ABSENT = "absent"
 #: Fields with these values are left out of a description, unless they differ.

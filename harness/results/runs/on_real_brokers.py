@@ -69,7 +69,7 @@ class Failure(NamedTuple):
                 f"the schedule does not break {' or '.join(self.rules)}"
             )
         if rehearsed and not checked:
-            rules = joined([f"{one} for such a change" if one in _ONLY_OF_TOPICS else one for one in rehearsed])
+            rules = joined([f"{name} for such a change" if name in _ONLY_OF_TOPICS else name for name in rehearsed])
             return f"the simulation of Kafka {release} breaks {rules}, which a real run does not check"
         return None
 
@@ -77,8 +77,12 @@ class Failure(NamedTuple):
 def checked_rules(violations: Iterable[Violation | ReportedViolation], events: Sequence[Event]) -> list[str]:
     """Return the rules of those simulated violations that whole Kafka would find."""
     of_topics = {event.index for event in events if _changes_topic(event)}
-    found = (one for one in violations if one.rule not in _ONLY_OF_TOPICS or of_topics.intersection(one.events[-1:]))
-    return list(dict.fromkeys(str(one.rule) for one in found if one.rule in WHOLE_KAFKA_RULES))
+    found = (
+        violation
+        for violation in violations
+        if violation.rule not in _ONLY_OF_TOPICS or of_topics.intersection(violation.events[-1:])
+    )
+    return list(dict.fromkeys(str(violation.rule) for violation in found if violation.rule in WHOLE_KAFKA_RULES))
 
 
 def _changes_topic(event: Event) -> bool:
@@ -158,7 +162,11 @@ def release_for(spec: RunSpec) -> str:
         return exact_release(spec)
     newer = [f"{name}.0" for name in reversed(RELEASES) if spec.mode == "kraft" and not is_before(name, "4")]
     releases, known = [*newer, *_WITH_ZOOKEEPER], all_bugs()
-    having = (one for one in releases if all(known[bug].releases.includes(one) for bug in spec.bugs if bug in known))
+    having = (
+        release
+        for release in releases
+        if all(known[bug].releases.includes(release) for bug in spec.bugs if bug in known)
+    )
     return next(having, releases[0])
 
 

@@ -45,7 +45,7 @@ _KEYS = frozenset(
         *StoredAt._fields,
     )
 )
-_FACTS = tuple(one.name for one in fields(ApplicationFacts))
+_FACTS = tuple(field.name for field in fields(ApplicationFacts))
 
 
 def report_to_data(report: RunReport) -> dict[str, Any]:
@@ -115,7 +115,9 @@ def application_from_data(data: Mapping[str, Any]) -> ApplicationFacts:
     """Read the field `application`, or a part of it. Raises TypeError or AttributeError if it is malformed."""
     facts = ApplicationFacts(**{name: value for name, value in data.items() if name in _FACTS})
     durations = Durations(**data["skip_waits"]) if data.get("skip_waits") else None
-    return replace(facts, outcomes=[OutcomeCount(**one) for one in data.get("outcomes", ())], skip_waits=durations)
+    return replace(
+        facts, outcomes=[OutcomeCount(**outcome) for outcome in data.get("outcomes", ())], skip_waits=durations
+    )
 
 
 def retest_to_data(command: str) -> dict[str, Any]:
@@ -165,7 +167,12 @@ def report_from_data(data: object, where: str) -> RunReport:
     if "run_directory" in data:
         report.stored_at = StoredAt(*(_of_type(str, data.get(key)) for key in StoredAt._fields))
     # Early releases stored no evidence. The notes of their undecided checkers are the reasons for UNKNOWN.
-    undecided = [f"{one.checker}: {note}" for one in report.checkers if one.verdict == UNKNOWN for note in one.notes]
+    undecided = [
+        f"{checker.checker}: {note}"
+        for checker in report.checkers
+        if checker.verdict == UNKNOWN
+        for note in checker.notes
+    ]
     report.checked, report.left_out, report.reasons = _part(_evidence, data.get("evidence")) or ({}, {}, undecided)
     return report
 

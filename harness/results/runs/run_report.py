@@ -191,7 +191,10 @@ def verdict_report(
             for (rule, reason), number in result.unchecked.items()
         ],
         baseline=BaselineComparison(much_worse=dict(header.much_worse)),
-        checkers=[CheckerSummary(one.checker, one.verdict, dict(one.counts), list(one.notes)) for one in results],
+        checkers=[
+            CheckerSummary(result.checker, result.verdict, dict(result.counts), list(result.notes))
+            for result in results
+        ],
         plugins=plugins_in(header),
         kafka_code=kafka_code_in(header),
         kafka_findings=CodeFindings.from_data(header.kafka_findings),

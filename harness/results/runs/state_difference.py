@@ -33,7 +33,7 @@ from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 
 #: Returns a run at its start. Raises FencepostError if the run cannot be repeated.
-StartRun = Callable[[], Execution]
+type StartRun = Callable[[], Execution]
 
 _SNAPSHOTS = (ev.RaftSnapshotCreated, ev.RaftSnapshotLoaded)
 _APPENDS = (ev.RaftAppend, ev.ZkAppend)

@@ -31,7 +31,7 @@ def add_comparison(
     for measure, totals in comparison.in_order():
         if measure not in _USUALLY_ZERO or totals.baseline or totals.changed:
             both = "".join(
-                f"{figure_words(measure, one, totals.seeds):>9}" for one in (totals.baseline, totals.changed)
+                f"{figure_words(measure, figure, totals.seeds):>9}" for figure in (totals.baseline, totals.changed)
             )
             seeds = (
                 f"{totals.better:>8,}{totals.worse:>7,}{p_words(totals.p_value):>7}  {totals.result}"

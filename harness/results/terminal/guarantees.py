@@ -228,7 +228,9 @@ def details_of(claim: Claim) -> str:
 
 
 def _comparisons(claim: Claim) -> int:
-    return claim.comparisons - sum(one.compared for rule, one in claim.rules.items() if rule in OF_ACLS_AND_SESSIONS)
+    return claim.comparisons - sum(
+        checks.compared for rule, checks in claim.rules.items() if rule in OF_ACLS_AND_SESSIONS
+    )
 
 
 def _refusals_words(claim: Claim) -> str:

@@ -393,7 +393,9 @@ def _add_findings(screen: Screen, report: RunReport, asked: Collection[ClaimKind
     if is_brief(screen, verdict, claims):
         screen.listed("by design", summary.by_design())
         stranded = LEADER_ELECTED.name, MAJORITY_LOST.name
-        screen.listed("quorum", [one.message for one in report.losses_by_design if (one.rule, one.reason) == stranded])
+        screen.listed(
+            "quorum", [loss.message for loss in report.losses_by_design if (loss.rule, loss.reason) == stranded]
+        )
     else:
         add_tolerated(screen, verdict, report.losses_by_design, claims)
         with screen.verbose_if(verdict == "unknown"):

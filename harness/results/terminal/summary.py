@@ -144,9 +144,9 @@ class Summary:
     def add_guarantees(self, screen: Screen, asked: Collection[ClaimKind] = ()) -> None:
         """Add a line for each guarantee, plugin and patch. A client library has a table of its own."""
         shown = self._without_library(screen.verbose, asked)
-        width = max([_TITLE, *(len(one.title) for one in shown)])
-        for one in shown:
-            screen.heading(f"  {one.title:<{width}}  {one.line(screen.verbose)}", hang=_TITLE + 4)
+        width = max([_TITLE, *(len(row.title) for row in shown)])
+        for row in shown:
+            screen.heading(f"  {row.title:<{width}}  {row.line(screen.verbose)}", hang=_TITLE + 4)
         screen.listed("not checked", self.unread)
         screen.listed("plugin", plugin_lines(self.claims))
         screen.listed("patch", patch_lines(self.claims))
@@ -154,12 +154,12 @@ class Summary:
     def lines(self) -> list[str]:
         """Return the summary as plain lines, for a JUnit report."""
         shown = self._without_library(verbose=True, asked=())
-        lines = [f"{one.title}: {one.line(verbose=True)}" for one in shown]
+        lines = [f"{row.title}: {row.line(verbose=True)}" for row in shown]
         return [self.size + self.losses, *lines, *(f"not checked: {line}" for line in self.unread), *self.notes]
 
     def _without_library(self, verbose: bool, asked: Collection[ClaimKind]) -> list[Guarantee]:
         shown = self.guarantees(verbose, asked)
-        return [one for one in shown if one.claim is None or one.claim.kind != ClaimKind.CLIENT_LIBRARY]
+        return [row for row in shown if row.claim is None or row.claim.kind != ClaimKind.CLIENT_LIBRARY]
 
 
 def summary_of(report: RunReport) -> Summary:

@@ -18,7 +18,9 @@ def lowest_first(violations: Iterable[ReportedViolation]) -> list[ReportedViolat
     """
     violations = list(violations)
     known = {
-        one.subject for one in violations if one.client_bug or (one.in_baseline and one.in_baseline.key == one.key)
+        violation.subject
+        for violation in violations
+        if violation.client_bug or (violation.in_baseline and violation.in_baseline.key == violation.key)
     }
     groups: list[list[ReportedViolation]] = [[], [], [], []]
     for violation in violations:

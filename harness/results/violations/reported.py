@@ -28,8 +28,16 @@ class BaselineViolation(NamedTuple):
     @classmethod
     def nearest(cls, violation: ReportedViolation, of_baseline: Iterable[ReportedViolation]) -> Self | None:
         """Return the baseline's violation of this rule that is most like this one, if there is any."""
-        same = [cls(one.time_us, one.node, one.key, one.message) for one in of_baseline if one.rule == violation.rule]
-        return min(same, key=lambda one: (one.key != violation.key, not one.is_same_as(violation)), default=None)
+        same = [
+            cls(earlier.time_us, earlier.node, earlier.key, earlier.message)
+            for earlier in of_baseline
+            if earlier.rule == violation.rule
+        ]
+        return min(
+            same,
+            key=lambda candidate: (candidate.key != violation.key, not candidate.is_same_as(violation)),
+            default=None,
+        )
 
     def is_same_as(self, violation: ReportedViolation) -> bool:
         """Return whether both have the same time, node and key."""

@@ -39,7 +39,7 @@ def is_constructed(value: Any) -> bool:
 
 def mocks_of(parent: Any) -> list[Any]:
     """Return the mocks that are attributes or the result of a mock."""
-    return [one for one in (*vars(parent)["_mock_children"].values(), vars(parent).get(RESULT)) if is_mock(one)]
+    return [child for child in (*vars(parent)["_mock_children"].values(), vars(parent).get(RESULT)) if is_mock(child)]
 
 
 def settings_of(value: Any) -> list[Any]:

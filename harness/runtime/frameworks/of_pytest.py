@@ -12,7 +12,7 @@ import pytest
 from fencepost.harness.runtime.frameworks.attributes import missing, reach
 
 #: A fixture's name -> its definitions. Each overrides those before it, and can request the previous one by that name.
-Definitions = Mapping[str, Sequence["pytest.FixtureDef[Any]"]]
+type Definitions = Mapping[str, Sequence["pytest.FixtureDef[Any]"]]
 
 _PRIVATE: Any = sys.modules.get("_pytest")
 _OF_PACKAGE = {
@@ -34,8 +34,10 @@ _OF_DEFINITION = {"func": Callable, "finish": Callable, "argnames": Sequence, "_
 def changed(item: pytest.Item) -> list[str]:
     """Return the private attributes that we need and pytest, or its running test, lacks."""
     found = missing(_PRIVATE, _OF_PACKAGE) + missing(item, _OF_ITEM)
-    for one in next(iter(definitions_of(item).values()), ()):
-        found += missing(one, _OF_DEFINITION) + ([] if hasattr(one, "cached_result") else ["cached_result"])
+    for definition in next(iter(definitions_of(item).values()), ()):
+        found += missing(definition, _OF_DEFINITION) + (
+            [] if hasattr(definition, "cached_result") else ["cached_result"]
+        )
     return found
 
 
@@ -60,7 +62,9 @@ def give_way(manager: pytest.PytestPluginManager, ours: ModuleType) -> None:
     pytest has no priorities for fixtures: the last one registered counts.
     """
     with suppress(AttributeError, LookupError, TypeError):
-        reach(manager.hook, "pytest_plugin_registered._call_history").sort(key=lambda one: one[0]["plugin"] is not ours)
+        reach(manager.hook, "pytest_plugin_registered._call_history").sort(
+            key=lambda registered: registered[0]["plugin"] is not ours
+        )
     with suppress(AttributeError):
         generators = reach(manager.hook, "pytest_generate_tests._hookimpls")
         generators.sort(
@@ -87,7 +91,11 @@ def active(owner: object) -> Mapping[str, pytest.FixtureDef[Any]]:
 
 def fixture_values(item: pytest.Item) -> dict[str, Any]:
     """Return the values of the fixtures that a test has got, also through other fixtures."""
-    return {name: one.cached_result[0] for name, one in active(item).items() if one.cached_result is not None}
+    return {
+        name: definition.cached_result[0]
+        for name, definition in active(item).items()
+        if definition.cached_result is not None
+    }
 
 
 def caplog_handler(item: pytest.Item) -> logging.Handler | None:
@@ -103,13 +111,17 @@ def stashed(item: pytest.Item) -> list[tuple[object, object]]:
 def collections_of(item: pytest.Item) -> list[tuple[str, object]]:
     """Return the attributes in which a test collects things, such as its properties, with their names."""
     own = ("funcargs", "fixturenames", "own_markers")
-    return [(name, one) for name, one in vars(item).items() if isinstance(one, list | dict | set) and name not in own]
+    return [
+        (name, attribute)
+        for name, attribute in vars(item).items()
+        if isinstance(attribute, list | dict | set) and name not in own
+    ]
 
 
 def state_of(item: pytest.Item) -> dict[str, Sequence[object]]:
     """Return the state that a test can change through `request`, keyed by a description such as "added a marker"."""
     owners = *item.listchain(), item.config
-    finalizers = [one for own, _ in item.session._setupstate.stack.values() for one in own]
+    finalizers = [finalizer for own, _ in item.session._setupstate.stack.values() for finalizer in own]
     return {
         "added a marker": [marker for node in item.listchain() for marker in node.own_markers],
         "added a finalizer": finalizers

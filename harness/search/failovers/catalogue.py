@@ -49,13 +49,13 @@ def with_chosen_workload(spec: RunSpec) -> RunSpec:
 
 def _partition(spec: RunSpec) -> str:
     """Return the partition whose leader moves. Of the user's own operations, it is the first that they write to."""
-    writes = (f"{one.topic}-{one.partition}" for one in spec.operations if one.f == "produce")
+    writes = (f"{operation.topic}-{operation.partition}" for operation in spec.operations if operation.f == "produce")
     return next(writes, f"{TOPIC}-0")
 
 
 def _group(spec: RunSpec) -> str | None:
     """Return the group whose coordinator moves. Of the user's own operations, it is their first, if they have any."""
-    groups = (one.group for one in spec.operations if one.group and one.f != "final-offsets")
+    groups = (operation.group for operation in spec.operations if operation.group and operation.f != "final-offsets")
     return GROUP if spec.workload is None else next(groups, None)
 
 

@@ -91,5 +91,5 @@ def _with_settings(spec: RunSpec, rng: Stream) -> RunSpec:
         spec = replace(spec, zookeeper_properties=ensemble | spec.zookeeper_properties)
     needed = kafka_config_with(spec.bugs, spec.mode, {})
     return replace(
-        spec, properties={name: one for name, one in settings.items() if name not in needed} | spec.properties
+        spec, properties={name: setting for name, setting in settings.items() if name not in needed} | spec.properties
     )

@@ -89,7 +89,7 @@ class Load:
         moments_us = range(failover_us, until_us, self._times.session_us)
         load = [*self._preparations(), *self._routine(until_us), *self._deletions(moments_us)]
         load += [*self._contention(moments_us), *self._rebalances(moments_us), *self._unhindered_deletion(failover_us)]
-        load = [*(one for one in load if one.at_us < until_us), *self._closing_tests()]
+        load = [*(operation for operation in load if operation.at_us < until_us), *self._closing_tests()]
         return suited_to_settings(with_final_reads(load, CLIENTS, self._phases), self._spec, self._config)
 
     def _preparations(self) -> Iterator[Op]:
@@ -150,7 +150,8 @@ class Load:
         for at_us in moments_us[::2]:
             client, begin_us = rng.choice(_CONSUMERS), at_us - rng.below(_IN_FLIGHT_US)
             yield from (
-                one | Op(topics=[TOPIC]) for one in brief_rebalance(rng, self._config, self._phases, begin_us, client)
+                operation | Op(topics=[TOPIC])
+                for operation in brief_rebalance(rng, self._config, self._phases, begin_us, client)
             )
 
     def _closing_tests(self) -> list[Op]:

@@ -109,13 +109,15 @@ def sweep_cases(failovers: Sequence[TracedFailover], kinds: Sequence[str], seed:
     for failover in failovers:
         if all(failover.spec is not case.failover.spec for case in alone):
             alone.append(SweepCase(failover.name, failover))
-    plain = _ranked([one for one in failovers if not one.is_episode], kinds, seed)
-    ranked = plain + _ranked([one for one in failovers if one.is_episode], kinds, seed)
+    plain = _ranked([failover for failover in failovers if not failover.is_episode], kinds, seed)
+    ranked = plain + _ranked([failover for failover in failovers if failover.is_episode], kinds, seed)
     return [*alone, *(case for _, case in sorted(ranked, key=itemgetter(0)))]
 
 
 def _ranked(failovers: Sequence[TracedFailover], kinds: Sequence[str], seed: int) -> list[tuple[_Rank, SweepCase]]:
-    cases = Stream(seed, "sweep order").shuffled([case for one in failovers for case in _cases_of(one, kinds)])
+    cases = Stream(seed, "sweep order").shuffled(
+        [case for failover in failovers for case in _cases_of(failover, kinds)]
+    )
     repeats, turns, ranked = Counter[tuple[str, str]](), Counter[tuple[str, int]](), []
     for case in cases:
         assert case.fault is not None

@@ -128,23 +128,43 @@ class _Trace:
         instant: list[_Occurrence] = []
         first = bisect_left(self._occurrences, from_us, key=attrgetter("time_us"))
         end = bisect_right(self._occurrences, to_us, key=attrgetter("time_us"))
-        for one in self._occurrences[first:end]:
-            instant = [*instant, one] if instant and instant[0].time_us == one.time_us else [one]
-            if one[1:] in steps or one.node not in names or (one.peer is not None and one.peer not in names):
+        for occurrence in self._occurrences[first:end]:
+            instant = [*instant, occurrence] if instant and instant[0].time_us == occurrence.time_us else [occurrence]
+            if (
+                occurrence[1:] in steps
+                or occurrence.node not in names
+                or (occurrence.peer is not None and occurrence.peer not in names)
+            ):
                 continue
-            what = _FSYNC_WORDS[one.message] if one.peer is None else f"sends {one.words} to {names[one.peer]}"
-            peer, after = "" if one.peer is None else f" {one.peer}", f", after {one.after}" if one.after else ""
-            words, kind = f"{names[one.node]} {one.node} {what}{peer}{after}", f"{names[one.node]} {what}{after}"
-            has_session = bool(cluster.zookeepers) and names[one.node] in ("broker", "controller")
-            steps[one[1:]] = FailoverStep(
-                words, kind, self._trigger(instant), one.node, one.peer, names[one.node] != "client", has_session
+            what = (
+                _FSYNC_WORDS[occurrence.message]
+                if occurrence.peer is None
+                else f"sends {occurrence.words} to {names[occurrence.peer]}"
+            )
+            peer, after = (
+                "" if occurrence.peer is None else f" {occurrence.peer}",
+                f", after {occurrence.after}" if occurrence.after else "",
+            )
+            words, kind = (
+                f"{names[occurrence.node]} {occurrence.node} {what}{peer}{after}",
+                f"{names[occurrence.node]} {what}{after}",
+            )
+            has_session = bool(cluster.zookeepers) and names[occurrence.node] in ("broker", "controller")
+            steps[occurrence[1:]] = FailoverStep(
+                words,
+                kind,
+                self._trigger(instant),
+                occurrence.node,
+                occurrence.peer,
+                names[occurrence.node] != "client",
+                has_session,
             )
         return list(steps.values())
 
     def _trigger(self, instant: Sequence[_Occurrence]) -> Trigger:
         """Return the trigger for the last of these occurrences, which are those of one instant."""
         last = instant[-1]
-        point, count = last.message, sum(one[:4] == last[:4] for one in instant)
+        point, count = last.message, sum(point[:4] == last[:4] for point in instant)
         if last.peer is not None and last.message in MESSAGES[self.execution.spec.mode]:
             point = SENT + last.message
         elif last.peer is not None:  # A schedule cannot name a plugin's message.
@@ -155,11 +175,11 @@ class _Trace:
 
 def _kinds_of_message(instant: Sequence[_Occurrence]) -> int:
     """Return how many messages `sent:new` counts between the nodes of the last one."""
-    nodes, sent = {instant[-1].node, instant[-1].peer}, [one for one in instant if one.peer is not None]
+    nodes, sent = {instant[-1].node, instant[-1].peer}, [point for point in instant if point.peer is not None]
     kinds = {
-        (before.message if before is not None and before.node == one.node else one.after, one.message)
-        for before, one in pairwise([None, *sent])
-        if one is not None and {one.node, one.peer} == nodes
+        (before.message if before is not None and before.node == point.node else point.after, point.message)
+        for before, point in pairwise([None, *sent])
+        if point is not None and {point.node, point.peer} == nodes
     }
     return len(kinds)
 
@@ -198,10 +218,10 @@ def trace_episode(failover: RoleFailover, given: RunSpec, earlier: Sequence[Trac
     spec, brokers = trace.execution.spec, trace.execution.cluster.brokers
     begin_us, end_us = spec.schedule[0].begin_us, spec.duration_us - times.long_us
     later = (event for event in trace.execution.recorder.events if event.time_us >= times.begin_us)
-    has_happened = any(one.kind == failover.handover for one in handovers(later))
+    has_happened = any(handover.kind == failover.handover for handover in handovers(later))
     steps = trace.steps(begin_us, end_us, has_clients=False) if has_happened else []
     last = next((step for step in reversed(steps) if step.node in brokers and step.peer is not None), None)
-    seen, kept = {step.kind for one in earlier for step in one.steps}, []
+    seen, kept = {step.kind for earlier_failover in earlier for step in earlier_failover.steps}, []
     for step in steps:
         if step.kind not in seen or step is last:
             seen.add(step.kind)
@@ -218,7 +238,7 @@ def _period_of(failover: Failover, spec: RunSpec, times: SweepTimes) -> tuple[in
         if begin_us is None and cause in injector.fired_us:
             since_us = injector.fired_us[cause]
             later = (event for event in execution.recorder.events if event.time_us >= since_us)
-            begin_us = since_us if any(one.kind == failover.handover for one in handovers(later)) else None
+            begin_us = since_us if any(handover.kind == failover.handover for handover in handovers(later)) else None
         elif begin_us is not None and _is_settled(execution, failover.has_clients):
             break
     return None if begin_us is None else (begin_us, cluster.now_us)
@@ -256,13 +276,15 @@ def _failovers_in(trace: _Trace) -> list[TracedFailover]:
     """A failover begins with a fault or an operator's step, and ends soon after the last handover before the next."""
     execution, times = trace.execution, SweepTimes.of(trace.execution.spec)
     events = [event for event in execution.recorder.events if event.time_us < execution.phases.heal_us]
-    moved = [one for one in handovers(events) if one.kind != HandoverKind.REBALANCE]
+    moved = [handover for handover in handovers(events) if handover.kind != HandoverKind.REBALANCE]
     causes = dict(_causes(events))
     failovers: list[TracedFailover] = []
     for begin_us, next_us in pairwise([*causes, execution.phases.heal_us]):
-        if own := [one for one in moved if begin_us <= one.time_us < next_us]:
+        if own := [point for point in moved if begin_us <= point.time_us < next_us]:
             end_us = min(next_us - 1, own[-1].time_us + times.session_us // 3)
-            steps = trace.steps(begin_us, end_us, any(one.kind == HandoverKind.GROUP_COORDINATOR for one in own))
+            steps = trace.steps(
+                begin_us, end_us, any(failover.kind == HandoverKind.GROUP_COORDINATOR for failover in own)
+            )
             title = f"{causes[begin_us]} at {seconds(begin_us)}"
             failovers.append(
                 TracedFailover(f"failover-{len(failovers) + 1}", title, own[0].kind, execution.spec, times, steps)

@@ -42,12 +42,12 @@ class FailoverSweep(SystemUnderTest):
             self.failovers = trace_schedule(spec)
         else:
             self._spec = spec = with_chosen_workload(spec)
-            plain = [one for one in FAILOVERS[spec.mode] if isinstance(one, Failover)]
-            self.left_out = {one.name: why for one in plain if (why := one.obstacle(spec))}
-            self.failovers = [trace_failover(one, spec) for one in plain if not one.obstacle(spec)]
-            for one in FAILOVERS[spec.mode]:
-                if isinstance(one, RoleFailover) and allows_episodes(spec):
-                    self.failovers.append(trace_episode(one, spec, self.failovers))
+            plain = [failover for failover in FAILOVERS[spec.mode] if isinstance(failover, Failover)]
+            self.left_out = {failover.name: why for failover in plain if (why := failover.obstacle(spec))}
+            self.failovers = [trace_failover(failover, spec) for failover in plain if not failover.obstacle(spec)]
+            for failover in FAILOVERS[spec.mode]:
+                if isinstance(failover, RoleFailover) and allows_episodes(spec):
+                    self.failovers.append(trace_episode(failover, spec, self.failovers))
         self.cases = sweep_cases(self.failovers, self._kinds, spec.seed)
 
     @cached_property
@@ -83,7 +83,7 @@ class FailoverSweep(SystemUnderTest):
     def untested(self, runs: int) -> str | None:
         if missing := [failover.name for failover in self.failovers if not failover.steps]:
             return f"the failover {missing[0]} did not happen in this cluster, so it was not swept"
-        if bare := [one.name for one in self.failovers if not any(case_names(one, self._kinds))]:
+        if bare := [failover.name for failover in self.failovers if not any(case_names(failover, self._kinds))]:
             return f"no selected fault applies to a step of the failover {bare[0]}"
         if runs < len(self.cases):
             return f"{len(self.cases) - runs:,} of the sweep's {count(len(self.cases), 'case')} did not run"
@@ -97,7 +97,7 @@ class FailoverSweep(SystemUnderTest):
         fired = [(case, kind) for case, kind in faults if _state(campaign, case.name) != CaseState.NOT_FIRED]
         names, kinds = {case.failover.name for case, _ in fired}, {kind for _, kind in fired}
         wanted = self._kinds if self._has_named_kinds else dict.fromkeys(kind for _, kind in faults)
-        missed = [f"of the failover {one.name}" for one in self.failovers if one.name not in names]
+        missed = [f"of the failover {failover.name}" for failover in self.failovers if failover.name not in names]
         missed += [f"with the fault {kind}" for kind in wanted if kind not in kinds]
         return [Gap(GapKind.FAULT_MISSED, f"no case {which} fired, so it was not swept") for which in missed]
 
@@ -111,7 +111,7 @@ class FailoverSweep(SystemUnderTest):
         runs = {name: run_name(outcome.run_directory) for name, outcome in campaign.named.items()}
         return SweepGrid(
             kinds=self._kinds,
-            failovers=[FailoverGrid(one.name, one.title, rows(one)) for one in self.failovers],
+            failovers=[FailoverGrid(kind.name, kind.title, rows(kind)) for kind in self.failovers],
             states={case.name: _state(campaign, case.name) for case in self.cases},
             runs={name: run for name, run in runs.items() if run is not None},
             left_out=self.left_out,

@@ -26,7 +26,7 @@ from fencepost.nemesis.core.fault_timing import FaultTiming, log_uniform
 from fencepost.nemesis.core.faults import Fault
 
 #: Returns the possible operations on one object, given a number that no other operation has.
-Contested = Callable[[int], Operations]
+type Contested = Callable[[int], Operations]
 #: A burst takes from less than one round trip to several commits.
 _LENGTH_US = (300, 100_000)
 #: A healthy cluster completes a request within this time.
@@ -64,10 +64,16 @@ class Contention:
     def on_open_work(self, workload: Operations) -> Operations:
         """Return bursts on the objects of a few transactions while they pause, and of reassignments as they begin."""
         rng, operations = self._rng, []
-        work = [one for one in workload if self._from_us < one.at_us < self._timing.end_us]
-        paused = [one for one in work if _pause_us(one) > _REQUEST_US and not one.output]
-        of_offsets = [one for one in paused if any(isinstance(step, SendOffset) for step in one.steps)]
-        moves = [one for one in work if one.f == "reassign" and one.replicas and topic_of(one.key) in TOPICS]
+        work = [operation for operation in workload if self._from_us < operation.at_us < self._timing.end_us]
+        paused = [operation for operation in work if _pause_us(operation) > _REQUEST_US and not operation.output]
+        of_offsets = [
+            operation for operation in paused if any(isinstance(step, SendOffset) for step in operation.steps)
+        ]
+        moves = [
+            operation
+            for operation in work
+            if operation.f == "reassign" and operation.replicas and topic_of(operation.key) in TOPICS
+        ]
         for candidates, most in ((of_offsets, 2), (paused, 2), (moves, 1)):
             for chosen in rng.sample(candidates, min(len(candidates), self._timing.scaled(most))):
                 for _ in range(rng.between(2, 3)):

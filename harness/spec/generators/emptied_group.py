@@ -28,7 +28,9 @@ def emptied_group(
     first_us, second_us = max(pairwise(sorted(leaps_us)), key=lambda pair: pair[1] - pair[0])
     step_us, topic = (second_us - first_us) // 8, rng.choice(TOPICS)
     # Another group of the same consumer would end the membership early.
-    uses = Counter(one.client for one in workload if one.second_consumer and one.at_us < first_us + step_us)
+    uses = Counter(
+        operation.client for operation in workload if operation.second_consumer and operation.at_us < first_us + step_us
+    )
     client = min(rng.shuffled(range(shape.clients)), key=uses.__getitem__)
     member = Op(client=client, group=EMPTIED_GROUP, second_consumer=True, topics=[topic])
     # A consumer commits nothing for a partition from which it has read nothing.

@@ -13,7 +13,7 @@ from fencepost.histories.transaction_steps import Send, SendOffset
 from fencepost.histories.workload import Op
 
 #: A topic and the index of a partition.
-_Partition = tuple[str, int]
+type _Partition = tuple[str, int]
 
 
 def with_final_reads(workload: Operations, clients: int, times: Phases) -> Operations:

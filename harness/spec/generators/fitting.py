@@ -28,7 +28,7 @@ def fitted_faults(faults: Iterable[Fault], spec: RunSpec) -> list[Fault]:
     # A server that stays down can become one of the last two voters. Only the model's operator can foresee that.
     may_remain = not any(has_trait(fault.kind, Trait.CHANGES_VOTERS) for fault in faults)
     may_remain &= spec.abilities.keeps_nodes_down
-    kept = without_dangling(one for one in faults if one.kind not in lacked and (may_remain or not one.remains))
+    kept = without_dangling(fault for fault in faults if fault.kind not in lacked and (may_remain or not fault.remains))
     return [_with_reboot(_in_range(fault, spec), spec.duration_us) for fault in possible_faults(kept, spec.mode)]
 
 
@@ -36,7 +36,11 @@ def fitted_operations(operations: Iterable[Op], spec: RunSpec) -> list[Op]:
     """Return generated operations as the engine's clients can perform them."""
     if not spec.abilities.has_java_clients:
         return list(operations)
-    possible = (one for one in possible_operations(operations) if spec.mode == "kraft" or one.f not in KRAFT_ONLY)
+    possible = (
+        possible_operation
+        for possible_operation in possible_operations(operations)
+        if spec.mode == "kraft" or possible_operation.f not in KRAFT_ONLY
+    )
     return [_with_values_in_range(operation, spec) for operation in possible]
 
 

@@ -263,7 +263,7 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
     if written:
         rounds = rounds_us(config.kafka, times, times.heal_us)
         writes = steady_writes(partitions_of(TOPICS), range(spec.shape.clients), rounds)
-        workload = sorted([*workload, *during(written, writes, config.kafka, times)], key=lambda one: one.at_us)
+        workload = sorted([*workload, *during(written, writes, config.kafka, times)], key=lambda op: op.at_us)
     # The operations of a theme come later, and keep their order.
     workload = in_queues(workload, 1 if has_random_faults else BUFFERED_WRITES)
     if opening := opening_of(spec, config, _whole_timing(spec, config, times)):

@@ -169,7 +169,9 @@ def _reads_of(write: Op, rng: Stream) -> Operations:
 
 def _offset_reads(write: Op) -> Operations:
     read = Op("fetch-offsets", group=write.group or NAME)
-    return [read | Op(partitions=partitions_of((*TOPICS, NAME)), require_stable=one) for one in (True, False)]
+    return [
+        read | Op(partitions=partitions_of((*TOPICS, NAME)), require_stable=is_stable) for is_stable in (True, False)
+    ]
 
 
 def _reads_during(write: Op, rng: Stream, clients: int) -> Operations:

@@ -34,7 +34,7 @@ _QUOTAS_BESIDE_TOPIC = QUOTAS[3:]
 _RETENTION_US = (1_000, 1_000_000)
 
 #: The operations that set an entry to a new value and that remove it, without a client and a time.
-Entry = tuple[Callable[[], Op], Op]
+type Entry = tuple[Callable[[], Op], Op]
 
 
 class LifeCycles:

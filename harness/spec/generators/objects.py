@@ -220,7 +220,10 @@ class Objects:
             return [Op("init-transactions") | work.only("key", "timeout_us")]
         second = Op("txn", key=f"{SHARED_ID}-{rng.below(2)}", timeout_us=work.timeout_us)
         second |= Op(steps=[step, Pause(rng.between(1, rng.choice((20_000, 200_000))))])
-        return [group | one for one in (second | Op(end="commit"), second | Op(end="abort"), rng.choice(plain))]
+        return [
+            group | transaction
+            for transaction in (second | Op(end="commit"), second | Op(end="abort"), rng.choice(plain))
+        ]
 
 
 def _fewest_replicas(topic: str) -> int:

@@ -83,7 +83,7 @@ def _canary(spec: RunSpec, config: EffectiveConfig, period: Phases, until_us: in
         commits = [Op("commit-offsets", group=group, offsets=[(CANARY, 0, number)]) for group in groups]
         change = Op("alter-config", key=CANARY, name=_CHANGED_SETTING, value=str(86_400_000 + number))
         operations += [operation | Op(at_us=at_us) for operation in (*commits, change)]
-    operations += [one_write(services_us(period), client, *one) | Op(quiet="service") for one in partitions]
+    operations += [one_write(services_us(period), client, *partition) | Op(quiet="service") for partition in partitions]
     operations = sorted((operation | Op(client=client) for operation in operations), key=attrgetter("at_us"))
     return sent_as_configured(operations, config.producer) if given_producer_properties(spec) else operations
 

@@ -20,7 +20,7 @@ BUFFERED_WRITES = 8
 
 def in_queues(workload: Operations, open_writes: int = 1) -> Operations:
     """Return the operations with their queues. open_writes: how many writes of a client a partition may block."""
-    polling = {(one.client, one.key) for one in workload if one.f == "txn" and one.uses_consumer}
+    polling = {(op.client, op.key) for op in workload if op.f == "txn" and op.uses_consumer}
     writes = Counter[tuple[int, str]]()
 
     def queue_of(operation: Op) -> str | None:
@@ -35,4 +35,4 @@ def in_queues(workload: Operations, open_writes: int = 1) -> Operations:
         turn = (writes[operation.client, partition] - 1) % open_writes
         return f"{partition} {turn + 1}" if turn else partition
 
-    return [one if (queue := queue_of(one)) is None else one | Op(queue=queue) for one in workload]
+    return [op if (queue := queue_of(op)) is None else op | Op(queue=queue) for op in workload]

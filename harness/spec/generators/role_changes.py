@@ -79,7 +79,9 @@ class RoleChanges:
         self._rng, self._replicas, self._has_transactions = rng, list(replicas), has_transactions
         self._name, self._wide = f"episode-{number}", f"wide-{number}"
         internal = (*INTERNAL_TOPICS, REMOTE_METADATA_TOPIC)
-        self._usual = [(topic_of(one), index_of(one)) for one in usual if not one.startswith(internal)]
+        self._usual = [
+            (topic_of(partition), index_of(partition)) for partition in usual if not partition.startswith(internal)
+        ]
         self._timeout_us = config.producer.transaction_timeout_us
         self.partitions = [f"{self._name}-{index}" for index in range(PARTITIONS)]
         self._lives = LifeCycles(
@@ -136,7 +138,7 @@ class RoleChanges:
     def uses(self) -> Scripts:
         # Later faults may destroy a single copy.
         copies = [
-            *(Op("reassign", key=one, replicas=self._replicas, retry=True) for one in self.partitions),
+            *(Op("reassign", key=partition, replicas=self._replicas, retry=True) for partition in self.partitions),
             Op("alter-config", key=self._name, name=_MIN_ISR, value=None, retry=True),
         ]
         removals = [

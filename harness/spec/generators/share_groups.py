@@ -69,7 +69,7 @@ class ShareOperations:
         final = Op(topics=self._topics, answers=[ACCEPT], max_records=500, final=True, quiet="service")
         if self._is_steady:
             # A Java consumer of the same queue would wait for these polls. The run drains each group by itself.
-            added = [one | Op(queue="share") if one.uses_consumer else one for one in added]
+            added = [operation | Op(queue="share") if operation.uses_consumer else operation for operation in added]
         else:
             for group, client in {group: client for client, group in enumerate(groups)}.items():
                 added.append(Op("share-poll", at_us=services_us(self._times), client=client, group=group) | final)

@@ -67,5 +67,9 @@ def _planned(spec: RunSpec, config: EffectiveConfig, timing: FaultTiming) -> Ope
 def with_opening(workload: Operations, opening: Opening) -> Operations:
     """Return the workload with a theme's operations. Meanwhile their clients do only what must succeed."""
     taken = {operation.client for operation in opening.operations}
-    kept = [one for one in workload if one.retry or one.client not in taken or one.at_us > opening.now_us]
+    kept = [
+        operation
+        for operation in workload
+        if operation.retry or operation.client not in taken or operation.at_us > opening.now_us
+    ]
     return sorted([*kept, *opening.operations], key=attrgetter("at_us"))

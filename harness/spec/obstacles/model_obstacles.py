@@ -18,7 +18,11 @@ def refuse_for_model(spec: RunSpec) -> None:
 
 def refuse_java_calls(operations: Iterable[Op]) -> None:
     """Raise InputError for an operation that only Java's clients can perform."""
-    _refuse(f"the field {name.removesuffix('_us')} of {one.f}" for one in operations for name in one.java_calls)
+    _refuse(
+        f"the field {name.removesuffix('_us')} of {operation.f}"
+        for operation in operations
+        for name in operation.java_calls
+    )
 
 
 def _refuse(obstacles: Iterable[str]) -> None:

@@ -319,7 +319,9 @@ def fault_obstacles(fault: Fault, mode: Mode) -> Iterator[str]:
     """Yield the fault's kind if it cannot be injected, and each of its points that Kafka does not show."""
     if fault.kind not in KINDS or fault.kind in unsupported_in(mode):
         yield f"the fault {fault.kind}"
-    yield from (f"the target {one['function']} of a plugin" for _, one in targets_of(fault) if "function" in one)
+    yield from (
+        f"the target {target['function']} of a plugin" for _, target in targets_of(fault) if "function" in target
+    )
     for name, trigger in fault.triggers.items():
         if not (has_counterpart(trigger.point) or (is_of_load(trigger.point) and not fault.is_generated)):
             yield f"{name} {trigger.point}"

@@ -320,7 +320,7 @@ KINDS: dict[str, OperationKind] = {
             OperationField("timestamp", any_case(*TIMESTAMPS), "Which offset; the latest by default."),
             OperationField("ago_us", time_from(0), "Instead, find the first record that is at most this old."),
         ),
-        conflict=lambda one: "give either timestamp or ago" if {"timestamp", "ago_us"} <= one.keys() else None,
+        conflict=lambda fields: "give either timestamp or ago" if {"timestamp", "ago_us"} <= fields.keys() else None,
     ),
     "delete-records": OperationKind(
         "Delete the start of a partition.",

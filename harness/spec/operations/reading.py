@@ -80,7 +80,7 @@ def read_operations(
     written: Any, where: str, clients: int | None = None, of_java: bool = False
 ) -> list[dict[str, Any]]:
     """Read the workload of a spec. Raises InputError, which names the operation and the field."""
-    return [read_operation(one, place, clients, of_java) for place, one in _placed(written, where)]
+    return [read_operation(entry, place, clients, of_java) for place, entry in _placed(written, where)]
 
 
 def read_written(written: Any, where: str, clients: int | None = None) -> list[dict[str, Any]]:
@@ -89,9 +89,9 @@ def read_written(written: Any, where: str, clients: int | None = None) -> list[d
     Raises InputError, which names the operation and the field.
     """
     workload: list[dict[str, Any]] = []
-    for place, one in _placed(written, where):
-        _kind_of(one, place)
-        fields = stored_times(dict(one), {"every": "every_us"}, place)
+    for place, entry in _placed(written, where):
+        _kind_of(entry, place)
+        fields = stored_times(dict(entry), {"every": "every_us"}, place)
         repetition = {
             field.name: _read(field, fields.pop(field.name), place) for field in REPETITION if field.name in fields
         }
@@ -113,7 +113,9 @@ def read_workload(written: Any, where: str, clients: int | None = None) -> list[
     clients: their number, if it is known. Raises InputError, which names the operation and the field.
     """
     if isinstance(written, list):
-        written = [{"at_us": 0, **one} if isinstance(one, dict) and "at" not in one else one for one in written]
+        written = [
+            {"at_us": 0, **entry} if isinstance(entry, dict) and "at" not in entry else entry for entry in written
+        ]
     return read_written(written, where, clients)
 
 
@@ -140,7 +142,7 @@ def _with_stored_times(written: Mapping[str, Any], kind: OperationKind, where: s
     for name in others:
         if _TIMES.get(name) not in kind.fields:
             own = [field.name.removesuffix("_us") for field in (*COMMON, *kind.needs, *kind.may, *REPETITION)]
-            close = nearest(name, (one for one in own if one != name), _OTHER_WORDS)
+            close = nearest(name, (other for other in own if other != name), _OTHER_WORDS)
             advice = f"did you mean {close[0]}?" if close else "remove it"
             raise InputError(f"{where}: {written['f']} has no field {name!r:.60}; {advice}")
     return stored_times(dict(written), _TIMES, where) if others else written
@@ -176,7 +178,7 @@ def workload_in_header(workload: Sequence[Op]) -> Header:
         has_final_reads=bool(final_reads),
         final_reads=sorted(final_reads),
         final_offsets=_final_offsets(workload),
-        asked_operations=sorted({purpose for one in asked for purpose in _purposes(one)}),
+        asked_operations=sorted({purpose for operation in asked for purpose in _purposes(operation)}),
         service_operations=dict(added) if asked else {},
         # True if there are produces, and each is marked as allowed to fail.
         optional_writes={operation.asked for operation in workload if operation.f == "produce"} == {False},
@@ -192,7 +194,13 @@ def _loaded_partitions(workload: Sequence[Op]) -> list[str]:
     """Return the partitions whose recovery the workload tests with a write, if it also has generated load."""
     if not any(operation.quiet == "load" for operation in workload):
         return []
-    return sorted({f"{one.topic}-{one.partition}" for one in workload if one.f == "produce" and one.quiet == "service"})
+    return sorted(
+        {
+            f"{operation.topic}-{operation.partition}"
+            for operation in workload
+            if operation.f == "produce" and operation.quiet == "service"
+        }
+    )
 
 
 def _final_offsets(workload: Sequence[Op]) -> dict[str, list[str]]:

@@ -61,7 +61,7 @@ def list_of(item: ValueType[Any], allowed: str, fewest: int = 1, most: int = MAX
     def read(value: Any) -> list[Any]:
         if not isinstance(value, list | tuple) or not fewest <= len(value) <= most:
             raise WrongValueError
-        return [item.read(one) for one in value]
+        return [item.read(element) for element in value]
 
     return ValueType(allowed, read)
 
@@ -69,7 +69,7 @@ def list_of(item: ValueType[Any], allowed: str, fewest: int = 1, most: int = MAX
 def _row(value: Any, types: Sequence[ValueType[Any]]) -> list[Any]:
     if not isinstance(value, list | tuple) or len(value) != len(types):
         raise WrongValueError
-    return [type_.read(one) for type_, one in zip(types, value, strict=True)]
+    return [type_.read(element) for type_, element in zip(types, value, strict=True)]
 
 
 ACKS = spelt("all (or -1), 1 or 0", {"all": -1, "-1": -1, "1": 1, "0": 0})

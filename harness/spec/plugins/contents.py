@@ -94,8 +94,8 @@ def _check_signature(change: type, component: type, name: str) -> None:
     if inspect.iscoroutinefunction(method):
         raise PluginError(f"{change.__name__}.{name} is never awaited; take out async")
     parameters = inspect.signature(original, annotation_format=Format.FORWARDREF).parameters.values()
-    arguments = [one.name for one in parameters if one.kind <= one.POSITIONAL_OR_KEYWORD]
-    named = dict.fromkeys(one.name for one in parameters if one.kind == one.KEYWORD_ONLY)
+    arguments = [parameter.name for parameter in parameters if parameter.kind <= parameter.POSITIONAL_OR_KEYWORD]
+    named = dict.fromkeys(parameter.name for parameter in parameters if parameter.kind == parameter.KEYWORD_ONLY)
     try:
         inspect.signature(method, annotation_format=Format.FORWARDREF).bind(*arguments, **named)
     except TypeError:

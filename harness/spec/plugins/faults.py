@@ -18,7 +18,7 @@ from fencepost.nemesis.schedule.lines import typed_fault
 from fencepost.nemesis.schedule.reading import renamed, schedule_from_data
 
 #: Returns a new `RunInfo`, whose random numbers depend on this name.
-InfoOf = Callable[[str], RunInfo]
+type InfoOf = Callable[[str], RunInfo]
 #: A generator of a plugin may yield this many faults or operations.
 MOST_GENERATED = 100_000
 

@@ -62,7 +62,10 @@ class Plugin:
     @property
     def files(self) -> dict[str, str]:
         """The path of its file and of each sibling -> the name to show."""
-        beside = {str(self.path.parent / one.file): str(Path(self.file).parent / one.file) for one in self.siblings}
+        beside = {
+            str(self.path.parent / sibling.file): str(Path(self.file).parent / sibling.file)
+            for sibling in self.siblings
+        }
         return {**beside, str(self.path): self.file}
 
     @property
@@ -133,7 +136,7 @@ def _load(file: object, where: str) -> Plugin:
     path = Path(file)
     source = read_source(path, where, "your plugin")
     siblings = siblings_of(source, path.absolute(), where)
-    unit = b"\0".join([source, *(part for one in siblings for part in (one.name.encode(), one.source))])
+    unit = b"\0".join([source, *(part for sibling in siblings for part in (sibling.name.encode(), sibling.source))])
     digest = hashlib.sha256(unit.replace(b"\r\n", b"\n")).hexdigest()[:16]
     plugin = Plugin(str(path), digest, source=source, path=path.absolute(), siblings=siblings)
     try:

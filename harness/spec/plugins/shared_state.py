@@ -116,8 +116,10 @@ def _frozen(value: Any, own: set[str], depth: int) -> object:
 def _changeable_results(function: Any, own: set[str]) -> list[object]:
     """Return the results of a cached function through which callers could communicate. Constants are harmless."""
     # `functools` has no other access to them. Without a limit they are in its table, and with one, beside that.
-    held = [one for one in gc.get_referents(function) if one is not vars(function)]
-    *_, table = (one for one in held if isinstance(one, dict))
+    held = [referent for referent in gc.get_referents(function) if referent is not vars(function)]
+    *_, table = (value for value in held if isinstance(value, dict))
     has_limit = function.cache_parameters()["maxsize"] is not None
-    results = [one for one in held if one is not table] if has_limit else table.values()
-    return [one for one in results if isinstance(one, dict | list | set | deque) or type(one).__module__ in own]
+    results = [value for value in held if value is not table] if has_limit else table.values()
+    return [
+        result for result in results if isinstance(result, dict | list | set | deque) or type(result).__module__ in own
+    ]

@@ -212,9 +212,9 @@ def schedule_of(data: Any, source: str, spec: RunSpec | None = None, ready: str 
         stored = asked(stored, source)
     schedule = check_faults(stored, source)
     written = {
-        position: one.line
-        for position, one in enumerate(read)
-        if not schedule[position].is_generated and not _OPEN_ENDED.items() <= one.stored.items()
+        position: fault.line
+        for position, fault in enumerate(read)
+        if not schedule[position].is_generated and not _OPEN_ENDED.items() <= fault.stored.items()
     }
     return GivenSchedule(data, source, schedule, stored, False, written)
 
@@ -269,7 +269,7 @@ def _check_comment(name: str, value: Any, where: str) -> None:
     """Refuse an unknown field that is not a comment: an option, or operations (with `f`) or faults (with `kind`)."""
     if option := _OPTIONS.get(name.replace("-", "_")):
         raise InputError(f"{where}: a schedule cannot set {name}; take it out, and give {option}")
-    entries = [one for one in (value if isinstance(value, list) else [value]) if isinstance(one, dict)]
+    entries = [entry for entry in (value if isinstance(value, list) else [value]) if isinstance(entry, dict)]
     for mark, meant in (("f", "workload"), ("kind", "faults"), ("do", "a list steps")):
         if any(mark in entry for entry in entries):
             raise InputError(f"{where}: unknown field {name!r:.60}; did you mean {meant}?")

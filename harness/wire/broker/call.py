@@ -163,14 +163,14 @@ class Call:
 
     def _due_failures(self) -> Iterator[_InjectedError]:
         api = self.frame.api
-        for one in self.hitting(Fail.name):
+        for active in self.hitting(Fail.name):
             asked = RequestContext(
-                self.request, self.version, self.context.mode, is_applied(one.fault, api), self._has_member_epoch()
+                self.request, self.version, self.context.mode, is_applied(active.fault, api), self._has_member_epoch()
             )
-            error = one.fault.error or ""
-            sent = api.errors.as_sent(asked, error) if one.fault.realistic else error
-            if sent and sent not in self._ruled_out and not one.fault.sticky:
-                yield _InjectedError(one, sent, asked.is_applied)
+            error = active.fault.error or ""
+            sent = api.errors.as_sent(asked, error) if active.fault.realistic else error
+            if sent and sent not in self._ruled_out and not active.fault.sticky:
+                yield _InjectedError(active, sent, asked.is_applied)
 
     def _has_member_epoch(self) -> bool:
         if not (member_id := self.request.get("member_id")):
@@ -194,10 +194,10 @@ class Call:
 
     def hitting(self, kind: str) -> Iterator[ActiveFault]:
         """Yield the active faults of a kind that apply to this request, its subjects and its sender."""
-        for one in self.faults.hitting(self.frame.session, kind, self.frame.api.title):
-            fault = one.fault
+        for active in self.faults.hitting(self.frame.session, kind, self.frame.api.title):
+            fault = active.fault
             if fault.subject in (None, *self.frame.subjects) and (not fault.peers or self.reply.peer in fault.peers):
-                yield one
+                yield active
 
     def _with_faults(self, values: dict[str, Any]) -> dict[str, Any]:
         """Add the throttle time, and the error of a request that is answered without the model."""

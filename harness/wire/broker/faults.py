@@ -52,9 +52,13 @@ class ProtocolFaults:
     def hitting(self, session: Session, kind: str, request: str | None = None) -> Iterator[ActiveFault]:
         """Yield the active faults of a kind that apply to a connection and its request. Fencepost's own are spared."""
         if not session.is_own:
-            for one in list(self._active.values()):
-                if one.fault.kind == kind and session.broker_id in one.brokers and one.fault.request in (None, request):
-                    yield one
+            for active in list(self._active.values()):
+                if (
+                    active.fault.kind == kind
+                    and session.broker_id in active.brokers
+                    and active.fault.request in (None, request)
+                ):
+                    yield active
 
     def stale_images(self, session: Session, image: MetadataImage) -> Iterator[tuple[ActiveFault, MetadataImage]]:
         """Yield the faults that make a broker's metadata image stale, each with the image as it was."""
@@ -93,7 +97,7 @@ class ProtocolFaults:
         now_us = self._cluster.now_us
         for session in sessions:
             limits: list[tuple[int, ActiveFault | None]] = [(self._max_idle_us, None)] if self._max_idle_us >= 0 else []
-            limits += [(one.fault.delay_us or 0, one) for one in self.hitting(session, CloseIdle.name)]
+            limits += [(active.fault.delay_us or 0, active) for active in self.hitting(session, CloseIdle.name)]
             stream = self._streams[session]
             # Another incarnation means that the broker process which accepted the connection is gone.
             if not limits or stream.server_incarnation != stream.server.incarnation:

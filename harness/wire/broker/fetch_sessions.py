@@ -157,4 +157,4 @@ def _evictable(sessions: list[FetchSession], partitions: int, now_us: int) -> Fe
         for session in sessions
         if session.used_us - session.created_us > _EVICTION_US and len(session.wanted) < partitions
     ]
-    return min(smaller, key=lambda one: (len(one.wanted), one.id), default=None)
+    return min(smaller, key=lambda cached: (len(cached.wanted), cached.id), default=None)

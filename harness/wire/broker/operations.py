@@ -77,7 +77,10 @@ class Operations:
         """Record a request that leaves its host. A produce with acks=0 gets no response, and completes at once."""
         for sent in frame.api.records:
             if isinstance(sent, Sent):
-                opened = [self._invoke_for(frame, sent.f, one) for one in sent.describe(frame.message, self._context)]
+                opened = [
+                    self._invoke_for(frame, sent.f, described)
+                    for described in sent.describe(frame.message, self._context)
+                ]
                 for operation in opened:
                     if sent.complete is None or frame.message.get("acks") == 0:
                         self._complete(operation, sent.complete(operation.value, {}) if sent.complete else Outcome(OK))

@@ -71,7 +71,9 @@ class SharedContext:
         self.quota_entities: dict[tuple[str, str], None] = {}
         self.unused_settings = UnusedSettings()
         self.gaps: list[str] = []
-        self.credentials = {(user, one): Stored(MIN_ITERATIONS, FROM_PASSWORD) for user in spec.users for one in SCRAM}
+        self.credentials = {
+            (user, mechanism): Stored(MIN_ITERATIONS, FROM_PASSWORD) for user in spec.users for mechanism in SCRAM
+        }
         self.max_frame_bytes = int(self.properties["socket.request.max.bytes"])
         self.vault = Vault(spec.users, self.credentials, versions, self.max_frame_bytes, spec.oauth)
         self.refused: Counter[str] = Counter()

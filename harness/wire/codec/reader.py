@@ -173,5 +173,5 @@ class Reader:
 
 def _plain(value: Any) -> Any:
     if isinstance(value, Message):
-        return {name: _plain(one) for name, one in vars(value).items()}
+        return {name: _plain(attribute) for name, attribute in vars(value).items()}
     return tuple(map(_plain, value)) if isinstance(value, tuple) else value

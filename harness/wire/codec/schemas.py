@@ -77,9 +77,9 @@ def schema(api: str, version: int, direction: str) -> Schema:
     """
     module = _kio(f"{api}.v{version}.{direction}")
     message = next(
-        one
-        for one in vars(module).values()
-        if getattr(one, "__module__", "") == module.__name__ and one.__type__.name == direction
+        schema
+        for schema in vars(module).values()
+        if getattr(schema, "__module__", "") == module.__name__ and schema.__type__.name == direction
     )
     return Schema(_fields(message), message.__flexible__, message.__header_schema__.__flexible__)
 

@@ -106,15 +106,15 @@ def _converted(datum: Any, kind: Any, whole: Parsed, path: str) -> Any:
     """Return the datum with the types that JSON and CSV lack, and with the branch of each union."""
     match kind := whole.resolved(kind), datum:
         case list(), _:
-            return _of_union(datum, [whole.resolved(one) for one in kind], whole, path)
+            return _of_union(datum, [whole.resolved(branch) for branch in kind], whole, path)
         case {"type": "record" | "error", "fields": fields}, dict():
             if unknown := datum.keys() - {field["name"] for field in fields}:
                 raise PayloadError(f"the schema has no field {path}.{min(unknown)}")
             return {field["name"]: _of_field(datum, field, whole, f"{path}.{field['name']}") for field in fields}
         case {"type": "array", "items": items}, list():
-            return [_converted(one, items, whole, path) for one in datum]
+            return [_converted(element, items, whole, path) for element in datum]
         case {"type": "map", "values": values}, dict():
-            return {name: _converted(one, values, whole, path) for name, one in datum.items()}
+            return {name: _converted(element, values, whole, path) for name, element in datum.items()}
     try:
         return _scalar(datum, kind)
     except ArithmeticError, KeyError, ValueError:

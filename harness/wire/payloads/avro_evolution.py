@@ -44,8 +44,8 @@ def _parsed(schema: PayloadSchema) -> Any:
 
     names = Names()
     try:
-        for one in dict.fromkeys([*schema.all_references().values(), schema]):
-            result = make_avsc_object(json.loads(one.text, object_hook=plain), names)
+        for reference in dict.fromkeys([*schema.all_references().values(), schema]):
+            result = make_avsc_object(json.loads(reference.text, object_hook=plain), names)
         named: Any
         for named in names.names.values():
             # An alias is relative to the namespace of its type. The library compares only full names.

@@ -84,7 +84,7 @@ def field_of(datum: object, path: str) -> object:
     """Return a field such as `order.lines.0.id`; `.` is the whole. Raises PayloadError."""
     for name in filter(None, path.split(".")):
         if isinstance(datum, list):
-            datum = {str(index): one for index, one in enumerate(datum)}
+            datum = {str(index): element for index, element in enumerate(datum)}
         if not isinstance(datum, dict) or name not in datum:
             raise PayloadError(f"it has no field {path}")
         datum = datum[name]

@@ -113,7 +113,7 @@ def _converted(datum: object, descriptor: Any) -> object:
         if field is None or (field.message_type and field.message_type.GetOptions().map_entry):
             return value
         if isinstance(value, list):
-            return [of_field(one, field) for one in value]
+            return [of_field(element, field) for element in value]
         if field.type == field.TYPE_STRING or (field.message_type and field.message_type.name == "StringValue"):
             return str(value) if isinstance(value, int | float) and not isinstance(value, bool) else value
         if (
@@ -145,7 +145,7 @@ def _fields(message: Any) -> dict[str, object]:
             return _fields(value)
         if hasattr(value, "keys"):
             return {str(key): plain(value[key], field.message_type.fields_by_name["value"]) for key in value}
-        return [plain(one, field) for one in value]
+        return [plain(element, field) for element in value]
 
     descriptor = message.DESCRIPTOR
     zeros = [

@@ -40,13 +40,13 @@ class PayloadSchema:
     digest: str = field(init=False)
 
     def __post_init__(self) -> None:
-        content = ascii([self.text.strip(), [(name, one.digest) for name, one in self.references]])
+        content = ascii([self.text.strip(), [(name, reference.digest) for name, reference in self.references]])
         object.__setattr__(self, "digest", hashlib.sha256(content.encode()).hexdigest())
 
     def all_references(self) -> dict[str, PayloadSchema]:
         """Return the direct and indirect references by their names, each once and after its own."""
         found: dict[str, PayloadSchema] = {}
-        pending = [(name, one, False) for name, one in reversed(self.references)]
+        pending = [(name, reference, False) for name, reference in reversed(self.references)]
         while pending:
             name, one, is_ready = pending.pop()
             if is_ready:
@@ -57,13 +57,13 @@ class PayloadSchema:
 
     def to_data(self) -> dict[str, Any]:
         """Return the schema as JSON data."""
-        references = [[name, one.to_data()] for name, one in self.references]
+        references = [[name, reference.to_data()] for name, reference in self.references]
         return {"format": self.format, "text": self.text, "references": references, "message": self.message}
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any]) -> Self:
         """Read what `to_data` returned. Raises KeyError, TypeError or ValueError."""
-        references = tuple((str(name), cls.from_data(one)) for name, one in data["references"])
+        references = tuple((str(name), cls.from_data(reference)) for name, reference in data["references"])
         return cls(Format(data["format"]), str(data["text"]), references, str(data["message"]))
 
 

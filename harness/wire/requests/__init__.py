@@ -15,7 +15,9 @@ from fencepost.harness.wire.broker.api import APIS as APIS
 def check_declared(module: ModuleType) -> None:
     """Raise ImportError if a module declares no request, or has a function named `handle...` that is not declared."""
     declared = [api.handle for api in APIS.values() if api.handle.__module__ == module.__name__]
-    forgotten = [name for name, one in vars(module).items() if name.startswith("handle") and one not in declared]
+    forgotten = [
+        name for name, handler in vars(module).items() if name.startswith("handle") and handler not in declared
+    ]
     if forgotten or not declared:
         raise ImportError(f"{module.__name__}: declare {', '.join(forgotten) or 'its handler'} with @api")
 

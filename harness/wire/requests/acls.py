@@ -104,19 +104,19 @@ def handle_create(call: Call) -> None:
     )
 
 
-def _creation(call: Call, one: Message) -> AdminRequest | Refusal:
+def _creation(call: Call, acl: Message) -> AdminRequest | Refusal:
     arguments = {
-        "principal": one.principal,
-        "operation": _OPERATIONS.get(one.operation),
-        "permission": _PERMISSIONS.get(one.permission_type),
-        "resource_type": _RESOURCE_TYPES.get(one.resource_type),
-        "resource_name": one.resource_name + (PREFIXED if one.resource_pattern_type == _PREFIXED else ""),
+        "principal": acl.principal,
+        "operation": _OPERATIONS.get(acl.operation),
+        "permission": _PERMISSIONS.get(acl.permission_type),
+        "resource_type": _RESOURCE_TYPES.get(acl.resource_type),
+        "resource_name": acl.resource_name + (PREFIXED if acl.resource_pattern_type == _PREFIXED else ""),
     }
-    if None in arguments.values() or ":" not in one.principal:
+    if None in arguments.values() or ":" not in acl.principal:
         return Refusal(errors.INVALID_REQUEST, "the principal, operation, permission or resource type is not valid")
-    if one.resource_pattern_type not in (_LITERAL, _PREFIXED) or not one.resource_name:
+    if acl.resource_pattern_type not in (_LITERAL, _PREFIXED) or not acl.resource_name:
         return Refusal(errors.INVALID_REQUEST, "a pattern is literal or prefixed, and has a name")
-    if one.host != "*" or one.resource_name.endswith(PREFIXED):
+    if acl.host != "*" or acl.resource_name.endswith(PREFIXED):
         return Refusal(errors.INVALID_REQUEST, f"the simulated cluster has only the host *, and no name with{PREFIXED}")
     return AdminRequest("create-acl", arguments, call.principal)
 
@@ -138,7 +138,7 @@ def handle_delete(call: Call) -> None:
 
 def _respond_delete(call: Call, responses: dict[Any, Any], matches: list[list[AccessControlEntryRecord]]) -> None:
     results = [
-        {"matching_acls": [{**_resource(one), **_access(one), "error_code": responses[one].error} for one in found]}
+        {"matching_acls": [{**_resource(acl), **_access(acl), "error_code": responses[acl].error} for acl in found]}
         for found in matches
     ]
     call.respond_after_metadata(responses, filter_results=results)

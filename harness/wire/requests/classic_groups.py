@@ -134,10 +134,10 @@ def handle_sync(call: Call) -> None:
     sync = SyncGroupRequest(
         *_member(request),
         request.generation_id,
-        tuple((member_id, one.partitions) for member_id, one in given.items()),
+        tuple((member_id, assignment.partitions) for member_id, assignment in given.items()),
         call.principal,
         opaque_assignments=tuple((assignment.member_id, assignment.assignment) for assignment in request.assignments),
-        has_user_data=any(one.has_user_data for one in given.values()),
+        has_user_data=any(assignment.has_user_data for assignment in given.values()),
         protocol_type=request.get("protocol_type"),
         protocol_name=request.get("protocol_name"),
     )
@@ -184,7 +184,7 @@ def handle_leave(call: Call) -> None:
     if not request.group_id:
         call.respond(error_code=errors.INVALID_GROUP_ID)
         return
-    members = [(one.member_id, one.get("group_instance_id")) for one in request.get("members", (request,))]
+    members = [(member.member_id, member.get("group_instance_id")) for member in request.get("members", (request,))]
     leaves = [LeaveGroupRequest(request.group_id, *member, call.principal) for member in members]
     call.ask_all(dict(enumerate(leaves)), _respond_leave, members)
 

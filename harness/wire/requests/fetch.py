@@ -65,7 +65,7 @@ def _reads(request: Message, response: Values) -> Iterator[Described]:
                 "batches": [
                     [batch_name(batch), batch.base_offset, batch.end_offset] for batch in partition["_batches"]
                 ],
-                "aborted": [[one["producer_id"], one["first_offset"]] for one in aborted],
+                "aborted": [[transaction["producer_id"], transaction["first_offset"]] for transaction in aborted],
             }
             yield key, value
 
@@ -86,7 +86,7 @@ def _waits(_: Message, response: Values) -> Iterator[Described]:
 
 def _as_sent(asked: RequestContext, error: str) -> str | None:
     request = asked.request
-    epochs = [one.get("current_leader_epoch", -1) for one in request.wanted.values()]
+    epochs = [partition.get("current_leader_epoch", -1) for partition in request.wanted.values()]
     if error in SESSION_ERRORS:
         return error if is_incremental(request) else None
     if error == errors.UNKNOWN_TOPIC_OR_PARTITION:

@@ -103,10 +103,10 @@ def handle_leader_epoch(call: Call) -> None:
     """Respond with the end offset of an epoch in each partition."""
     requests: dict[Named, OffsetsForLeaderEpochRequest | Refusal] = {}
     for topic in call.request.topics:
-        for one in topic.partitions:
-            partition = named(call, topic, one.partition)
+        for asked_partition in topic.partitions:
+            partition = named(call, topic, asked_partition.partition)
             requests[partition] = lookup_error(call, partition, "DESCRIBE") or OffsetsForLeaderEpochRequest(
-                *partition.key, -1, max(-1, one.current_leader_epoch), one.leader_epoch
+                *partition.key, -1, max(-1, asked_partition.current_leader_epoch), asked_partition.leader_epoch
             )
     call.ask_all(requests, _respond_leader_epoch)
 
@@ -125,12 +125,12 @@ def handle_delete_records(call: Call) -> None:
     """Raise the log start offset of each partition."""
     requests: dict[Named, DeleteRecordsRequest | Refusal] = {}
     for topic in call.request.topics:
-        for one in topic.partitions:
-            partition = Named(topic.name, one.partition_index)
+        for entry in topic.partitions:
+            partition = Named(topic.name, entry.partition_index)
             requests[partition] = lookup_error(call, partition, "DELETE") or (
                 Refusal(errors.INVALID_TOPIC_EXCEPTION)
                 if topic.name in INTERNAL_TOPICS
-                else DeleteRecordsRequest(*partition.key, one.offset, call.request.timeout * 1000, call.principal)
+                else DeleteRecordsRequest(*partition.key, entry.offset, call.request.timeout * 1000, call.principal)
             )
     call.ask_all(requests, _respond_delete_records)
 

@@ -77,7 +77,7 @@ def _failed(topic: Values, error: str) -> Values:
     """
     if error != errors.LEADER_NOT_AVAILABLE:
         return {"name": topic["name"], "error_code": error}
-    partitions = [{**one, "error_code": error, "leader_id": -1} for one in topic.get("partitions", ())]
+    partitions = [{**described, "error_code": error, "leader_id": -1} for described in topic.get("partitions", ())]
     return {**topic, "partitions": partitions}
 
 
@@ -86,7 +86,9 @@ def _visible_topics(call: Call) -> list[str]:
 
 
 def _brokers(call: Call, with_fenced: bool) -> list[Values]:
-    brokers = [broker_id for broker_id, one in sorted(call.image.brokers.items()) if with_fenced or not one.fenced]
+    brokers = [
+        broker_id for broker_id, broker in sorted(call.image.brokers.items()) if with_fenced or not broker.fenced
+    ]
     return [endpoint for endpoint in map(call.endpoint, brokers) if endpoint["node_id"] >= 0]
 
 
@@ -225,5 +227,5 @@ def _respond_find_coordinator(call: Call, responses: dict[int, Any], keys: tuple
         endpoint = call.endpoint(-1 if response.error else response.coordinator_id)
         error = response.error or (errors.COORDINATOR_NOT_AVAILABLE if endpoint["node_id"] < 0 else None)
         found.append({"error_code": error, **without(endpoint, "rack")})
-    coordinators = [{"key": key, **one} for key, one in zip(keys, found, strict=True)]
+    coordinators = [{"key": key, **coordinator} for key, coordinator in zip(keys, found, strict=True)]
     call.respond(coordinators=coordinators, **(found[0] if found else {}))

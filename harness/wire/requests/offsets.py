@@ -72,11 +72,15 @@ def _commits(request: Message, context: SharedContext) -> Iterator[Described]:
 
 def _by_partition(response: Values) -> dict[str, Values]:
     topics = response["topics"]
-    return {f"{topic['name']}-{one['partition_index']}": one for topic in topics for one in topic["partitions"]}
+    return {
+        f"{topic['name']}-{partition['partition_index']}": partition
+        for topic in topics
+        for partition in topic["partitions"]
+    }
 
 
 def _commit_outcome(value: Values, response: Values) -> Outcome:
-    refused = {name: one["error_code"] for name, one in _by_partition(response).items() if one["error_code"]}
+    refused = {name: answer["error_code"] for name, answer in _by_partition(response).items() if answer["error_code"]}
     if len(refused) < len(value["offsets"]) or not refused:
         offsets = {name: offset for name, offset in value["offsets"].items() if name not in refused}
         return Outcome(OK, None, {"offsets": offsets, "refused": refused})
@@ -139,10 +143,10 @@ class OffsetsToCommit:
         offsets = {}
         max_length = int(call.context.properties["offset.metadata.max.bytes"])
         for topic in call.request.topics:
-            for one in topic.partitions:
-                partition = named(call, topic, one.partition_index)
+            for entry in topic.partitions:
+                partition = named(call, topic, entry.partition_index)
                 refusal = lookup_error(call, partition, "READ")
-                is_too_large = len(one.committed_metadata or "") > max_length
+                is_too_large = len(entry.committed_metadata or "") > max_length
                 if refusal:
                     self.results[partition] = refusal.error
                 elif is_too_large:
@@ -150,9 +154,9 @@ class OffsetsToCommit:
                 else:
                     self.results[partition] = None
                 if self.results[partition] is None:
-                    epoch = one.get("committed_leader_epoch", -1)
-                    offsets[partition.key] = (partition.key, one.committed_offset, epoch)
-                    self.metadata[partition.key] = one.committed_metadata or ""
+                    epoch = entry.get("committed_leader_epoch", -1)
+                    offsets[partition.key] = (partition.key, entry.committed_offset, epoch)
+                    self.metadata[partition.key] = entry.committed_metadata or ""
         self.offsets = tuple(offsets.values())
 
     def send(self, call: Call, request: Any) -> None:
@@ -192,8 +196,8 @@ def handle_commit(call: Call) -> None:
 def _reads(_: Message, response: Values) -> Iterator[Described]:
     for group in response["groups"]:
         if group["error_code"] is None:
-            found = {name: one for name, one in _by_partition(group).items() if not one["error_code"]}
-            yield group["group_id"], {"offsets": {name: one["committed_offset"] for name, one in found.items()}}
+            found = {name: answer for name, answer in _by_partition(group).items() if not answer["error_code"]}
+            yield group["group_id"], {"offsets": {name: answer["committed_offset"] for name, answer in found.items()}}
 
 
 @api(
@@ -237,7 +241,7 @@ def _fetched(call: Call, response: OffsetFetchResponse, asked: list[Named] | Non
     if asked is None:
         topics = call.image.topics
         asked = [Named(topic, index, call.context.uuid_of(topics[topic])) for topic, index in found if topic in topics]
-        asked = asked if call.version >= _GROUPS_VERSION else [Named(*one.key) for one in asked]
+        asked = asked if call.version >= _GROUPS_VERSION else [Named(*described.key) for described in asked]
 
     def values_of(partition: Named, _: None) -> Values:
         position = found.get(partition.key)
@@ -270,8 +274,8 @@ def handle_delete(call: Call) -> None:
     results: dict[Named, str | None] = {}
     requests: dict[str, OffsetDeleteRequest] = {}
     for topic in call.request.topics:
-        for one in topic.partitions:
-            partition = named(call, topic, one.partition_index)
+        for entry in topic.partitions:
+            partition = named(call, topic, entry.partition_index)
             refusal = lookup_error(call, partition, "READ")
             results[partition] = refusal and refusal.error
             if refusal is None:
@@ -285,4 +289,6 @@ def _respond_delete(call: Call, responses: dict[str, DeletionResponse], results:
         if response.error not in (None, errors.GROUP_SUBSCRIBED_TO_TOPIC):
             call.respond(error_code=response.error)
             return
-    call.respond(topics=by_topic({one: error or responses[one.topic].error for one, error in results.items()}))
+    call.respond(
+        topics=by_topic({partition: error or responses[partition.topic].error for partition, error in results.items()})
+    )

@@ -146,7 +146,9 @@ def handle(call: Call) -> None:
             requests[partition] = error.refusal
     if call.request.transactional_id is None and any(map(_is_transactional, sent.values())):
         requests = dict.fromkeys(requests, Refusal(errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED))
-    call.report("producing", [one.topic for one, request in requests.items() if isinstance(request, ProduceRequest)])
+    call.report(
+        "producing", [partition.topic for partition, request in requests.items() if isinstance(request, ProduceRequest)]
+    )
     call.ask_all(requests, _respond, sent, requests)
 
 
@@ -206,11 +208,11 @@ def _request(call: Call, partition: Named, data: Message) -> ProduceRequest:
 
 
 def _check_sticky_errors(call: Call, topic: str, records: list[ClientRecord]) -> None:
-    for one in call.hitting(Fail.name):
-        is_due = one.fault.sticky and one.fault.subject in (None, topic)
-        if is_due and call.context.refused_records.is_among(one, topic, records):
-            one.meet()
-            raise _RefusedError(one.fault.error or "")
+    for active in call.hitting(Fail.name):
+        is_due = active.fault.sticky and active.fault.subject in (None, topic)
+        if is_due and call.context.refused_records.is_among(active, topic, records):
+            active.meet()
+            raise _RefusedError(active.fault.error or "")
 
 
 def _only_batch(data: bytes) -> bytes:
@@ -337,7 +339,9 @@ def _respond(call: Call, responses: dict[Named, Any], sent: dict[Named, Message]
         return values
 
     topics = by_topic(responses, values_of, ("name", "partition_responses", "index"))
-    written = call.points["acknowledged"] = [one.topic for one, response in responses.items() if not response.error]
+    written = call.points["acknowledged"] = [
+        written.topic for written, response in responses.items() if not response.error
+    ]
     call.points["acknowledged-in-transaction"] = written if call.request.transactional_id else []
     call.respond(responses=topics, node_endpoints=tuple(endpoints.values()), _outcomes=outcomes)
 

@@ -25,7 +25,7 @@ from fencepost.model.protocol.data import DescribeRequest
 _USER, _CLIENT, _IP = "user", "client-id", "ip"
 _EXACT, _DEFAULT, _ANY = range(3)
 #: entity type -> name, or None for the default
-_Entity = dict[str, str | None]
+type _Entity = dict[str, str | None]
 
 
 def _resource(entity: _Entity) -> tuple[str, str]:
@@ -51,7 +51,7 @@ def handle_describe(call: Call) -> None:
         return
     administrator = call.context.config.administrator
     matching = [entity for entity in call.context.quota_entities if _matches(_entity(entity), call.request)]
-    call.ask_all({one: DescribeRequest("config", *one, administrator) for one in matching}, _respond_describe)
+    call.ask_all({entity: DescribeRequest("config", *entity, administrator) for entity in matching}, _respond_describe)
 
 
 def _filter_error(call: Call) -> Refusal | None:
@@ -62,8 +62,10 @@ def _filter_error(call: Call) -> Refusal | None:
         return Refusal(errors.INVALID_REQUEST, "name each entity type once, and ip alone")
     if not set(kinds) <= {_USER, _CLIENT, _IP}:
         return Refusal(errors.UNSUPPORTED_VERSION, "the entity types are user, client-id and ip")
-    for one in call.request.components:
-        if one.match_type not in (_EXACT, _DEFAULT, _ANY) or (one.match is None) == (one.match_type == _EXACT):
+    for filter_part in call.request.components:
+        if filter_part.match_type not in (_EXACT, _DEFAULT, _ANY) or (filter_part.match is None) == (
+            filter_part.match_type == _EXACT
+        ):
             return Refusal(errors.INVALID_REQUEST, "an exact match needs a name, and the others take none")
     return None
 
@@ -100,7 +102,9 @@ CLIENT_CHANGE = Change("alter-client", _change)
 @api(49, "AlterClientQuotas", versions=(0, 1), records=[CLIENT_CHANGE])
 def handle_alter(call: Call) -> None:
     """Set or remove the quotas of each entity, one by one, or only validate that."""
-    entities = [{one.entity_type: one.entity_name for one in entry.entity} for entry in call.request.entries]
+    entities = [
+        {component.entity_type: component.entity_name for component in entry.entity} for entry in call.request.entries
+    ]
     times = Counter(frozenset(entity.items()) for entity in entities)
     requests: dict[tuple[int, str | None], AdminRequest | Refusal] = {}
     for position, (entity, entry) in enumerate(zip(entities, call.request.entries, strict=True)):
@@ -110,11 +114,13 @@ def handle_alter(call: Call) -> None:
             kind, name = resource = _resource(entity)
             call.context.quota_entities[resource] = None
             call.context.unused_settings.note("quota", (op.key for op in entry.ops if not op.remove))
-            for one in entry.ops:
-                value = None if one.remove else _text(one.value)
-                arguments = {"resource_type": kind, "resource_name": name, "key": one.key, "value": value}
+            for operation in entry.ops:
+                value = None if operation.remove else _text(operation.value)
+                arguments = {"resource_type": kind, "resource_name": name, "key": operation.key, "value": value}
                 # The model would also demand the right to alter credentials.
-                requests[position, one.key] = AdminRequest("alter-client", arguments, call.context.config.administrator)
+                requests[position, operation.key] = AdminRequest(
+                    "alter-client", arguments, call.context.config.administrator
+                )
     call.ask_all(requests, _respond_alter, entities)
 
 
@@ -129,9 +135,13 @@ def _alteration_error(call: Call, entity: _Entity, changes: tuple[Message, ...],
         return Refusal(errors.INVALID_REQUEST, "the simulated cluster has quotas for a user, a client-id, or both")
     if times > 1 or len({change.key for change in changes}) < len(changes):
         return Refusal(errors.INVALID_REQUEST, "an entity or a quota is named twice")
-    for one in changes:
-        if one.key not in QUOTAS or not (one.remove or is_quota_value(one.key, _text(one.value))):
-            return Refusal(errors.INVALID_REQUEST, f"{one.key:.200}: there is no such quota, or its value is not valid")
+    for alteration in changes:
+        if alteration.key not in QUOTAS or not (
+            alteration.remove or is_quota_value(alteration.key, _text(alteration.value))
+        ):
+            return Refusal(
+                errors.INVALID_REQUEST, f"{alteration.key:.200}: there is no such quota, or its value is not valid"
+            )
     return None
 
 

@@ -35,9 +35,9 @@ def handle_elect_leaders(call: Call) -> None:
     listed = [Named(topic.topic, index) for topic in topics or () for index in topic.partitions]
     refusal = None if election else Refusal(errors.INVALID_REQUEST, "the election type is not known")
     requests = {
-        one: refusal
-        or call.admin_request("elect-leader", topic=one.topic, partition=one.number, election_type=election)
-        for one in (_all_partitions(call) if topics is None else listed)
+        partition: refusal
+        or call.admin_request("elect-leader", topic=partition.topic, partition=partition.number, election_type=election)
+        for partition in (_all_partitions(call) if topics is None else listed)
     }
     call.ask_all(requests, _respond_elect_leaders)
 
@@ -70,7 +70,9 @@ def handle_alter_reassignments(call: Call) -> None:
         for topic in call.request.topics
         for partition in topic.partitions
     }
-    requests = {partition: _reassignment(call, partition, one.replicas, may_resize) for partition, one in asked.items()}
+    requests = {
+        partition: _reassignment(call, partition, entry.replicas, may_resize) for partition, entry in asked.items()
+    }
     call.ask_all(requests, _respond_alter_reassignments, may_resize)
 
 

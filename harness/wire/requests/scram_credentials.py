@@ -54,7 +54,7 @@ def handle_alter(call: Call) -> None:
     """Set or delete one credential of each user."""
     changes = (*call.request.deletions, *call.request.upsertions)
     times, by_user = Counter(change.name for change in changes), {change.name: change for change in changes}
-    requests = {user: _error(call, one, times[user]) or _request(call, one) for user, one in by_user.items()}
+    requests = {user: _error(call, change, times[user]) or _request(call, change) for user, change in by_user.items()}
     call.ask_all(requests, _respond_alter, by_user)
 
 

@@ -135,7 +135,7 @@ def handle(call: Call) -> None:
         for partition in topic.partitions
     }
     acknowledgements = {
-        place: _acknowledgements(asked, one) for place, one in named.items() if one.acknowledgement_batches
+        place: _acknowledgements(asked, entry) for place, entry in named.items() if entry.acknowledgement_batches
     }
     common = asked.group_id, asked.member_id, asked.share_session_epoch, acknowledgements, call.principal
     request = ShareAcknowledgeRequest(*common)
@@ -144,7 +144,7 @@ def handle(call: Call) -> None:
             *common,
             added=tuple(named),
             forgotten=tuple(
-                (_topic_id(call, one), index) for one in asked.forgotten_topics_data for index in one.partitions
+                (_topic_id(call, topic), index) for topic in asked.forgotten_topics_data for index in topic.partitions
             ),
             max_wait_us=asked.max_wait * 1000,
             max_bytes=asked.max_bytes,
@@ -204,12 +204,15 @@ def _respond(call: Call, answer: ShareFetchResponse | Refusal, request: ShareAck
             "error_code": delivery.error,
             "acknowledge_error_code": error_codes()[error],
             "records": b"".join(encoded_batch(call, batch) for batch in delivery.batches),
-            "acquired_records": [dict(zip(fields, one, strict=True)) for one in delivery.acquired],
+            "acquired_records": [dict(zip(fields, acquired, strict=True)) for acquired in delivery.acquired],
             **leader,
         }
 
     topics = by_topic({**deliveries, **acknowledged}, values_of, ("_name", "partitions", "partition_index"))
-    known, served = call.frame.session.fetched, {one.name: got for one, got in deliveries.items() if not got.error}
+    known, served = (
+        call.frame.session.fetched,
+        {delivered.name: got for delivered, got in deliveries.items() if not got.error},
+    )
     waits = {key: got.start_offset for key, got in served.items() if key not in known and not got.acquired}
     known.update(served)
     with_records = [partition.topic for partition, delivery in deliveries.items() if delivery.acquired]

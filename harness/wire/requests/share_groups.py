@@ -107,7 +107,7 @@ def handle_describe_offsets(call: Call) -> None:
     """Respond with the stored start offsets, and from version 1 with the lags."""
     requests = {}
     for position, group in enumerate(call.request.groups):
-        places = None if group.topics is None else tuple(_place(call, one) for one in _asked(call, group))
+        places = None if group.topics is None else tuple(_place(call, partition) for partition in _asked(call, group))
         requests[position] = messages.DescribeShareOffsetsRequest(group.group_id, places, call.principal)
     call.ask_all(requests, _respond_offsets)
 
@@ -125,8 +125,11 @@ def _respond_offsets(call: Call, responses: dict[int, Any]) -> None:
             known = (
                 _named(call, topic_id.rpartition("@")[0], index) for topic_id, index in sorted(response.partitions)
             )
-            listed = _asked(call, group) or [one for one in known if one.uuid]
-            found = {one: response.partitions.get(_place(call, one), ShareOffset(None)) for one in listed}
+            listed = _asked(call, group) or [listed_partition for listed_partition in known if listed_partition.uuid]
+            found = {
+                listed_partition: response.partitions.get(_place(call, listed_partition), ShareOffset(None))
+                for listed_partition in listed
+            }
         topics = by_topic(found, values_of, _TOPIC_FIELDS)
         groups.append({"group_id": group.group_id, "error_code": response.error, "topics": topics})
     call.respond(groups=groups)
@@ -141,8 +144,12 @@ def handle_alter_offsets(call: Call) -> None:
         for topic in call.request.topics
         for partition in topic.partitions
     }
-    results = {one: (lookup_error(call, one, "READ") or Refusal(None)).error for one in asked}
-    offsets = {_place(call, one): max(messages.UNSET, offset) for one, offset in asked.items() if not results[one]}
+    results = {partition: (lookup_error(call, partition, "READ") or Refusal(None)).error for partition in asked}
+    offsets = {
+        _place(call, partition): max(messages.UNSET, offset)
+        for partition, offset in asked.items()
+        if not results[partition]
+    }
     request = messages.AlterShareOffsetsRequest(call.request.group_id, offsets, call.principal)
     call.ask(request, _respond_altered, results)
 

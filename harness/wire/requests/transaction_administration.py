@@ -21,7 +21,7 @@ _STATES = (state.EMPTY, state.ONGOING, *state.PREPARED, *state.COMPLETED, state.
 def handle_describe_producers(call: Call) -> None:
     """Respond with the producers that each partition's replica on this broker knows."""
     partitions = [Named(topic.name, index) for topic in call.request.topics for index in topic.partition_indexes]
-    call.respond(topics=by_topic(dict.fromkeys(partitions), lambda one, _: _producers(call, one)))
+    call.respond(topics=by_topic(dict.fromkeys(partitions), lambda partition, _: _producers(call, partition)))
 
 
 def _producers(call: Call, partition: Named) -> Values:
@@ -85,7 +85,7 @@ def handle_list(call: Call) -> None:
     min_duration_us = request.get("duration_filter", -1) * 1000
     states = [
         {"transactional_id": name, "producer_id": value.producer_id, "transaction_state": value.state}
-        for name, value in ((one.transactional_id, one.value) for one in coordinator.served())
+        for name, value in ((transaction.transactional_id, transaction.value) for transaction in coordinator.served())
         if value.state in (request.state_filters or _STATES)
         and value.producer_id in (request.producer_id_filters or (value.producer_id,))
         and (min_duration_us < 0 or value.start_us < 0 or call.node.wall_us - value.start_us > min_duration_us)

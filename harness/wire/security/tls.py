@@ -93,7 +93,9 @@ class Authority:
         from cryptography.hazmat.primitives.hashes import SHA256
 
         is_authority, now = key is self._key, datetime.now(UTC)
-        issuer, subject = (x509.Name.from_rfc4514_string(f"CN={one}") for one in (_AUTHORITY_NAME, name))
+        issuer, subject = (
+            x509.Name.from_rfc4514_string(f"CN={common_name}") for common_name in (_AUTHORITY_NAME, name)
+        )
         builder = x509.CertificateBuilder(
             issuer, subject, key.public_key(), x509.random_serial_number(), now - timedelta(1), now + timedelta(365)
         )

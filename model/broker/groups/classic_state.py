@@ -142,7 +142,9 @@ class Group:
         """Return whether a member with these protocols can join: it shares the type and one protocol with all."""
         if self.members and protocol_type != self.protocol_type:
             return False
-        return bool(protocol_type and common_protocols([protocols, *(one.protocols for one in self.members.values())]))
+        return bool(
+            protocol_type and common_protocols([protocols, *(member.protocols for member in self.members.values())])
+        )
 
     def generation_of(self, member_id: str) -> int:
         """Return the generation that the member's commits should have."""

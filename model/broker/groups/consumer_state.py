@@ -93,7 +93,7 @@ class ConsumerGroup:
             return "Assigning"
         return (
             "Stable"
-            if all(one.state == records.STABLE and one.epoch == epoch for one in self.current.values())
+            if all(member.state == records.STABLE and member.epoch == epoch for member in self.current.values())
             else "Reconciling"
         )
 

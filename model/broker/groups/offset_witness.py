@@ -37,7 +37,9 @@ class Decision(NamedTuple):
 def attachments(commits: Iterable[tuple[TopicPartition, int, str]]) -> dict[str, Any]:
     """Return the field `attached` for (partition, leader epoch, metadata), or nothing if no offset has either."""
     attached = {
-        partition_name(one): [epoch, crc32(text.encode())] for one, epoch, text in commits if epoch >= 0 or text
+        partition_name(partition): [epoch, crc32(text.encode())]
+        for partition, epoch, text in commits
+        if epoch >= 0 or text
     }
     return {"attached": attached} if attached else {}
 
@@ -131,10 +133,10 @@ def record_commits(
             "member": member,
             "instance": instance,
             "current_member_of_instance": None if instance is None else group.static_members.get(instance),
-            "offsets": {partition_name(one): stored.offset for one, stored, _ in offsets},
-            "record_offsets": {partition_name(one): position for one, _, position in offsets},
+            "offsets": {partition_name(partition): stored.offset for partition, stored, _ in offsets},
+            "record_offsets": {partition_name(partition): position for partition, _, position in offsets},
             "partition": f"{OFFSETS_TOPIC}-{decision.partition}",
-            **attachments((one, stored.leader_epoch, stored.metadata) for one, stored, _ in offsets),
+            **attachments((partition, stored.leader_epoch, stored.metadata) for partition, stored, _ in offsets),
             **_earlier(node, decision),
         }
         if transaction is not None:

@@ -172,9 +172,9 @@ class GroupOffsets(GroupLoader):
             partitions = tuple(sorted(partition for group_id, partition in offsets if group_id == request.group))
         unstable = self.pending_partitions(shard, request.group, partitions) if request.require_stable else ()
         found, epochs, metadata = [], [], []
-        for one in partitions:
-            value = (None if one in unstable else offsets.get((request.group, one))) or _NO_OFFSET
-            found.append((one, value.offset))
+        for wanted in partitions:
+            value = (None if wanted in unstable else offsets.get((request.group, wanted))) or _NO_OFFSET
+            found.append((wanted, value.offset))
             epochs.append(value.leader_epoch)
             metadata.append(value.metadata)
         response = OffsetFetchResponse(
@@ -199,7 +199,11 @@ class GroupOffsets(GroupLoader):
         self, shard: GroupPartition, group_id: str, partitions: Sequence[TopicPartition]
     ) -> tuple[TopicPartition, ...]:
         """Return those of the partitions for which an open transaction has an offset of the group (KAFKA-9346)."""
-        return tuple(one for one in partitions if shard.is_pending(OffsetKey(group_id, one))) if shard.pending else ()
+        return (
+            tuple(partition for partition in partitions if shard.is_pending(OffsetKey(group_id, partition)))
+            if shard.pending
+            else ()
+        )
 
     def begin_confirmation(self, shard: GroupPartition) -> bool:
         """Append a record without effect, for which a stable fetch then waits. Return False if the log refuses it."""

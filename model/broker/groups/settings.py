@@ -53,5 +53,5 @@ class GroupSettings:
 @lru_cache(maxsize=64)
 def _overridden(config: KafkaConfig, own: tuple[tuple[str, str], ...]) -> KafkaConfig:
     given = [Property(f"group.{name}", value, "group") for name, value in own]
-    values: dict[str, Any] = {modelled_fields()[one.name].name: check_value(one) for one in given}
+    values: dict[str, Any] = {modelled_fields()[setting.name].name: check_value(setting) for setting in given}
     return replace(config, **values)

@@ -40,8 +40,12 @@ class ShareGroups(ShareMembership):
                 for partition, offset in request.start_offsets.items()
             ]
         else:
-            kept = tuple(one for one in kept if request.topic_ids is not None and one[0] not in request.topic_ids)
-            deleted = [ShareKey(name, *one) for one in group.initialized if one not in kept]
+            kept = tuple(
+                partition
+                for partition in kept
+                if request.topic_ids is not None and partition[0] not in request.topic_ids
+            )
+            deleted = [ShareKey(name, *partition) for partition in group.initialized if partition not in kept]
             requests = [messages.DeleteShareStateRequest(key, epoch) for key in deleted]
         self._busy.append(name)
         write = self._store(shard, name, replace(group, epoch=epoch, initialized=kept), "offsets")
@@ -69,8 +73,8 @@ class ShareGroups(ShareMembership):
             reply.send(ShareOffsetsResponse(error))
 
     def _on_changed(self, shard: GroupPartition, request: _Change, reply: Reply, responses: Responses) -> None:
-        name, results = request.group, {key[1:]: ShareOffset(one.error) for key, one in responses.items()}
-        error = next((one.error for one in results.values() if one.error), None)
+        name, results = request.group, {key[1:]: ShareOffset(response.error) for key, response in responses.items()}
+        error = next((result.error for result in results.values() if result.error), None)
         if isinstance(request, messages.AlterShareOffsetsRequest):
             self._on_initialized(shard, name, responses)
         else:
@@ -93,7 +97,7 @@ class ShareGroups(ShareMembership):
             return
         known = shard.share_groups.get(request.group, ShareGroup()).initialized
         asked = dict.fromkeys(known if request.partitions is None else request.partitions)
-        keys = [ShareKey(request.group, *one) for one in asked if one in self._image.partitions]
+        keys = [ShareKey(request.group, *partition) for partition in asked if partition in self._image.partitions]
         self._persister.send_all(list(map(messages.ReadShareStateRequest, keys)), partial(self._add_lags, reply))
 
     def _add_lags(self, reply: Reply, responses: Responses) -> None:
@@ -120,6 +124,6 @@ def _described(read: messages.ShareStateResponse, latest: ListOffsetsResponse | 
     state = read.state or ShareState(0)
     if state.start_offset == UNSET:
         return ShareOffset(None if read.error == errors.INVALID_REQUEST else read.error)
-    finished = sum(one.last - one.first + 1 for one in state.ranges if one.is_finished)
+    finished = sum(span.last - span.first + 1 for span in state.ranges if span.is_finished)
     lag = -1 if latest is None or latest.error else latest.offset - state.start_offset - finished
     return ShareOffset(None, state.start_offset, max(0, state.leader_epoch), lag)

@@ -71,7 +71,9 @@ class ShareFetches:
         self.sessions.on_resign(topic, partition)
 
     def on_high_watermark(self, topic: str, partition: int, leader_epoch: int, high_watermark: int) -> None:
-        if self._waiting and any(one.replica.topic == topic for one in self.sessions.partitions.values()):
+        if self._waiting and any(
+            share_partition.replica.topic == topic for share_partition in self.sessions.partitions.values()
+        ):
             self._wake()
 
     def handle(self, request: ShareAcknowledgeRequest, reply: Reply) -> None:
@@ -145,7 +147,7 @@ class ShareFetches:
             else:
                 continue
             exchange.response.deliveries[partition.key[1:]] = delivery
-            records -= sum(one.last - one.first + 1 for one in delivery.acquired)
+            records -= sum(span.last - span.first + 1 for span in delivery.acquired)
             size_bytes -= sum(batch.size_bytes for batch in delivery.batches)
             is_done |= bool(delivery.acquired) or delivery.error not in (None, errors.OFFSET_NOT_AVAILABLE)
         if is_done:

@@ -122,10 +122,10 @@ class RecordLocks:
             return errors.INVALID_REQUEST
         may_renew = (self._settings.own(self.key.group, "share.renew.acknowledge.enable") or "").lower() != "false"
         last_offset = max(self.records, default=-1)
-        for one in acknowledgements:
-            if self.records and one.last > last_offset:
+        for acknowledgement in acknowledgements:
+            if self.records and acknowledgement.last > last_offset:
                 return errors.INVALID_REQUEST
-            for offset, how in offsets_in([one], self.start_offset):
+            for offset, how in offsets_in([acknowledgement], self.start_offset):
                 record = self.records.get(offset)
                 if record is None or not self.may_acknowledge(record, member) or (how == RENEW and not may_renew):
                     return errors.INVALID_RECORD_STATE
@@ -160,7 +160,10 @@ class RecordLocks:
             self._node.schedule(lock_us, self._expire, offsets)
 
     def _expire(self, offsets: Sequence[int]) -> None:
-        self._release([one for one in offsets if one in self.records and self.has_expired(self.records[one])], "expiry")
+        self._release(
+            [offset for offset in offsets if offset in self.records and self.has_expired(self.records[offset])],
+            "expiry",
+        )
 
     def has_expired(self, record: InFlight) -> bool:
         """Return whether the record's lock has expired. A renewal or a new holder has moved the deadline."""
@@ -175,7 +178,7 @@ class RecordLocks:
         return sorted(offset for offset, record in self.records.items() if record.holder == member)
 
     def _release(self, offsets: Iterable[int], why: str) -> None:
-        self.settle({one: self._is_used_up(one) for one in offsets if not self.records[one].is_frozen}, why)
+        self.settle({offset: self._is_used_up(offset) for offset in offsets if not self.records[offset].is_frozen}, why)
 
     def _is_used_up(self, offset: int) -> bool:
         return self.records[offset].deliveries >= self.config.group_share_delivery_limit
@@ -203,7 +206,7 @@ class RecordLocks:
         if not outcomes:
             then(None)
             return
-        ranges = stored_ranges({one: (done, self.records[one].deliveries) for one, done in outcomes.items()})
+        ranges = stored_ranges({offset: (done, self.records[offset].deliveries) for offset, done in outcomes.items()})
         change = ShareState(self.state_epoch, self.leader_epoch, self.start_offset, ranges)
         self._persister.send(WriteShareStateRequest(self.key, change), partial(self._on_written, then))
         self._node.at_point("share.writing")
@@ -235,8 +238,11 @@ class RecordLocks:
 def is_malformed(acknowledgements: Sequence[Acknowledgement]) -> bool:
     """Return whether ranges are empty, out of order, or of an unknown type."""
     overlaps = any(later.first <= earlier.last for earlier, later in pairwise(acknowledgements))
-    return overlaps or any(one.first > one.last or one.how not in ACKNOWLEDGEMENTS for one in acknowledgements)
+    return overlaps or any(
+        acknowledgement.first > acknowledgement.last or acknowledgement.how not in ACKNOWLEDGEMENTS
+        for acknowledgement in acknowledgements
+    )
 
 
 def _plain(offsets: Iterable[tuple[int, object]]) -> list[list[object]]:
-    return [list(one) for one in ranges_of(offsets)]
+    return [list(span) for span in ranges_of(offsets)]

@@ -113,7 +113,7 @@ class ShareMembership:
         old = group.members.get(request.member_id, ShareMember(client_id=request.client_id))
         member = old if request.topics is None else old._replace(topics=tuple(sorted(set(request.topics))))
         members, initialized = {**group.members, request.member_id: member}, set(group.initialized)
-        assignable = tuple(one for one in self._wanted(members) if one in initialized)
+        assignable = tuple(partition for partition in self._wanted(members) if partition in initialized)
         if member == old and assignable == group.assignable:
             return group
         return replace(group, epoch=group.epoch + 1, members=members, assignable=assignable)
@@ -124,7 +124,7 @@ class ShareMembership:
         if group.assignment_epoch == group.epoch or is_recent:
             return group
         targets = assign(group.members, group.assignable, self._image.topic_names)
-        members = {one: member._replace(target=targets[one]) for one, member in group.members.items()}
+        members = {member_id: member._replace(target=targets[member_id]) for member_id, member in group.members.items()}
         return replace(group, members=members, assignment_epoch=group.epoch, assigned_us=now_us)
 
     def _reconciled(self, group: ShareGroup, member_id: str) -> ShareGroup:
@@ -139,7 +139,9 @@ class ShareMembership:
 
         An unsubscribed topic is taken away at once, although the next target may have to wait.
         """
-        return tuple(one for one in member.assignment if self._image.topic_names.get(one[0]) in member.topics)
+        return tuple(
+            partition for partition in member.assignment if self._image.topic_names.get(partition[0]) in member.topics
+        )
 
     # --- new partitions -----------------------------------------------------------------------------------------------
 
@@ -179,7 +181,7 @@ class ShareMembership:
         group = self._current(shard, name)
         if group is not None and not any(response.error for response in responses.values()):
             partitions = {*group.initialized, *(key[1:] for key in responses)}
-            existing = tuple(one for one in sorted(partitions) if one[0] in self._image.topic_names)
+            existing = tuple(partition for partition in sorted(partitions) if partition[0] in self._image.topic_names)
             self._store(shard, name, replace(group, initialized=existing), "initialized")
 
     # --- sessions -----------------------------------------------------------------------------------------------------
@@ -233,8 +235,8 @@ class ShareMembership:
         value = {
             "why": why,
             "member": member_id,
-            "topics": {one: list(member.topics) for one, member in group.members.items()},
-            "targets": {one: list(map(partition_name, member.target)) for one, member in group.members.items()},
+            "topics": {each_id: list(member.topics) for each_id, member in group.members.items()},
+            "targets": {each_id: list(map(partition_name, member.target)) for each_id, member in group.members.items()},
             "assignment": list(map(partition_name, member.assignment)),
             "assignable": list(map(partition_name, group.assignable)),
         }
@@ -250,7 +252,7 @@ def _is_malformed(request: ShareGroupHeartbeatRequest) -> bool:
 
 
 def _without(group: ShareGroup, member_id: str) -> ShareGroup:
-    members = {one: member for one, member in group.members.items() if one != member_id}
+    members = {other_id: member for other_id, member in group.members.items() if other_id != member_id}
     return replace(group, epoch=group.epoch + 1, members=members)
 
 

@@ -127,9 +127,11 @@ class SharePartition(RecordLocks):
                 self._add_portion(range(offset, offsets.stop), size, batches)
             portion = self.records[offset].portion
             available = [
-                one for one in range(offset, min(portion.stop, offsets.stop)) if self.records[one].is_available
+                candidate
+                for candidate in range(offset, min(portion.stop, offsets.stop))
+                if self.records[candidate].is_available
             ]
-            is_suspect = any(self.records[one].deliveries >= self._suspect_deliveries for one in available)
+            is_suspect = any(self.records[candidate].deliveries >= self._suspect_deliveries for candidate in available)
             if request.is_strict:
                 del available[wanted:]
             if is_suspect:
@@ -142,7 +144,8 @@ class SharePartition(RecordLocks):
         """Start to track a new portion of about `size` offsets. It ends with a batch, or before a tracked offset."""
         first = offsets.start
         stop = min(
-            offsets.stop, next((one.end_offset for one in batches if one.end_offset >= first + size), offsets.stop)
+            offsets.stop,
+            next((batch.end_offset for batch in batches if batch.end_offset >= first + size), offsets.stop),
         )
         portion = range(first, next((offset for offset in range(first, stop) if offset in self.records), stop))
         self.records |= {offset: InFlight(portion) for offset in portion}
@@ -159,7 +162,7 @@ class SharePartition(RecordLocks):
         counts = [self.records[offset].deliveries for offset in available]
         if max(counts) < self._suspect_deliveries:  # A strict fetch has ended before that record.
             return available
-        place, count = next(one for one in enumerate(counts) if one[1] >= self._suspect_deliveries)
+        place, count = next(counted for counted in enumerate(counts) if counted[1] >= self._suspect_deliveries)
         most = max(1, size >> count - self._suspect_deliveries + 1)
         last = self.config.group_share_delivery_limit - 1
         before_last = max(1, counts.index(last)) if last in counts else len(counts)
@@ -170,7 +173,9 @@ class SharePartition(RecordLocks):
     ) -> Delivery:
         """Lock the chosen offsets, but archive those that are aborted, or that compaction has removed."""
         aborted = self.aborted_offsets(read)
-        skipped = {one: True for one in chosen if one in aborted or one < read.batches[0].base_offset}
+        skipped = {
+            candidate: True for candidate in chosen if candidate in aborted or candidate < read.batches[0].base_offset
+        }
         chosen = [offset for offset in chosen if offset not in skipped]
         self.settle(skipped, "no record")
         if not chosen:
@@ -182,7 +187,9 @@ class SharePartition(RecordLocks):
         counts = [(offset, self.records[offset].deliveries) for offset in chosen]
         self._observe_locks("share-acquired", request.member_id, counts, read_committed=is_committed)
         self._node.at_point("share.acquired")
-        batches = tuple(one for one in read.batches if one.end_offset > chosen[0] and one.base_offset <= chosen[-1])
+        batches = tuple(
+            batch for batch in read.batches if batch.end_offset > chosen[0] and batch.base_offset <= chosen[-1]
+        )
         return Delivery(None, tuple(map(Acquired._make, ranges_of(counts))), batches)
 
     def aborted_offsets(self, read: FetchResponse) -> set[int]:

@@ -76,7 +76,7 @@ class ShareSessions:
         session.epoch += 1
         if isinstance(request, ShareFetchRequest) and request.session_epoch != FINAL_EPOCH:
             named = (*session.partitions, *request.added)
-            session.partitions = {one: None for one in named if one not in request.forgotten}
+            session.partitions = {partition: None for partition in named if partition not in request.forgotten}
         return None
 
     def _open(self, request: ShareAcknowledgeRequest, reply: Reply) -> str | None:
@@ -127,7 +127,11 @@ class ShareSessions:
 
     def on_resign(self, topic: str, index: int) -> None:
         """Drop the share-partitions of a partition that this broker no longer leads."""
-        keys = [key for key, one in self.partitions.items() if (one.replica.topic, key.partition) == (topic, index)]
+        keys = [
+            key
+            for key, partition in self.partitions.items()
+            if (partition.replica.topic, key.partition) == (topic, index)
+        ]
         self._drop(keys, errors.NOT_LEADER_OR_FOLLOWER)
 
     def _drop(self, keys: list[ShareKey], error: str) -> None:

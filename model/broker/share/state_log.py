@@ -68,7 +68,9 @@ class ShareStateLog(LoadingCoordinator[StateShard]):
 
     def on_high_watermark(self, topic: str, partition: int, leader_epoch: int, high_watermark: int) -> None:
         if topic == SHARE_TOPIC and (shard := self._shards.get(partition)) is not None and shard.epoch == leader_epoch:
-            for callback in [one for one, waiting in shard.waiting.items() if waiting.end_offset <= high_watermark]:
+            for callback in [
+                request for request, waiting in shard.waiting.items() if waiting.end_offset <= high_watermark
+            ]:
                 self._end_wait(shard, callback, None)
 
     def _later(self, delay_us: int, step: Callable[..., None], shard: StateShard, *args: Any) -> None:
@@ -107,7 +109,9 @@ class ShareStateLog(LoadingCoordinator[StateShard]):
         if shard is None or shard.is_loaded:
             return
         shard.is_loaded = True
-        self._observe("share-states-loaded", shard, states={str(key): _plain(one) for key, one in shard.states.items()})
+        self._observe(
+            "share-states-loaded", shard, states={str(key): _plain(state) for key, state in shard.states.items()}
+        )
         self._node.at_point("share.coordinator-loaded")
         self._later(self._config.share_cold_snapshot_interval_us, self._snapshot_idle_keys, shard, shard.end_offset, -1)
         self._later(self._config.share_prune_interval_us, self._prune, shard, 0)

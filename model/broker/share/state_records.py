@@ -24,7 +24,7 @@ class ShareUpdate(NamedTuple):
 
     def __str__(self) -> str:
         ranges = "".join(
-            f" {one.first}-{one.last}:{'done' if one.is_finished else one.deliveries}" for one in self.ranges
+            f" {span.first}-{span.last}:{'done' if span.is_finished else span.deliveries}" for span in self.ranges
         )
         return f"e{self.leader_epoch} from {self.start_offset}{ranges}"
 
@@ -42,7 +42,7 @@ def updated(state: ShareState, update: ShareUpdate) -> ShareState:
     """
     start_offset = max(state.start_offset, update.start_offset)
     offsets: dict[int, tuple[bool, int]] = {}
-    ranges = [(one.first, one.last, one[2:]) for one in (*state.ranges, *update.ranges)]
+    ranges = [(span.first, span.last, span[2:]) for span in (*state.ranges, *update.ranges)]
     for offset, value in offsets_in(ranges, start_offset):
         offsets[offset] = max(value, offsets.get(offset, value))
     return ShareState(state.state_epoch, update.leader_epoch, start_offset, stored_ranges(offsets))

@@ -71,7 +71,7 @@ class ProducerState:
             f"producer/{producer_id}": [
                 entry.epoch,
                 entry.coordinator_epoch,
-                [[one.base_sequence, one.base_offset] for one in entry.batches],
+                [[batch.base_sequence, batch.base_offset] for batch in entry.batches],
             ]
             for producer_id, entry in self.entries.items()
         }

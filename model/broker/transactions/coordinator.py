@@ -24,15 +24,15 @@ class TransactionCoordinator(TransactionEndings):
     def describe(self) -> dict[str, Any]:
         """The ids that are served here, as plain data."""
         return {
-            one.transactional_id: {
-                "state": one.value.state,
-                "pending": one.pending,
-                "producer_id": one.value.producer_id,
-                "producer_epoch": one.value.producer_epoch,
-                "coordinator_epoch": one.shard.epoch,
-                "partitions": [partition_name(partition) for partition in one.value.partitions],
+            served.transactional_id: {
+                "state": served.value.state,
+                "pending": served.pending,
+                "producer_id": served.value.producer_id,
+                "producer_epoch": served.value.producer_epoch,
+                "coordinator_epoch": served.shard.epoch,
+                "partitions": [partition_name(partition) for partition in served.value.partitions],
             }
-            for one in self.served()
+            for served in self.served()
         }
 
     # --- InitProducerId -------------------------------------------------------------------------------------------
@@ -150,7 +150,9 @@ class TransactionCoordinator(TransactionEndings):
             self.answer_from_memory(request.transactional_id, AddPartitionsToTxnResponse(error), reply)
             return
         missing = {
-            one: errors.TRANSACTION_ABORTABLE for one in request.partitions if one not in transaction.value.partitions
+            partition: errors.TRANSACTION_ABORTABLE
+            for partition in request.partitions
+            if partition not in transaction.value.partitions
         }
         if missing:
             response = AddPartitionsToTxnResponse(errors.TRANSACTION_ABORTABLE, missing)

@@ -231,7 +231,7 @@ class TransactionEndings(MarkerChannel):
                 self._node.at_point("transaction.expiring")
 
     def _idle(self, states: tuple[str, ...]) -> list[TransactionalIdState]:
-        return [one for one in self.served() if one.pending is None and one.value.state in states]
+        return [served for served in self.served() if served.pending is None and served.value.state in states]
 
 
 def _retry_error(value: TxnValue, commit: bool) -> str | None:

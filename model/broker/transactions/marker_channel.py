@@ -101,7 +101,9 @@ class MarkerChannel(TransactionStateManager):
                 self.complete(transaction)
 
     def on_unloaded(self, shard: TransactionShard) -> None:
-        for completion in [one for one in self.completions.values() if one.transaction.shard is shard]:
+        for completion in [
+            completion for completion in self.completions.values() if completion.transaction.shard is shard
+        ]:
             self.cancel(completion)
 
     def complete(self, transaction: TransactionalIdState) -> Completion:
@@ -170,7 +172,9 @@ class MarkerChannel(TransactionStateManager):
             completion.transaction.is_marker_fenced = any(error in _FENCED for error in results.values())
             self.cancel(completion)
             return
-        completion.remaining = [one for one in completion.remaining if results.get(one, "") is not None]
+        completion.remaining = [
+            partition for partition in completion.remaining if results.get(partition, "") is not None
+        ]
         self._node.at_point("transaction.markers-answered")
         failed = [partition for partition, error in results.items() if error is not None]
         if failed:

@@ -173,7 +173,12 @@ class TransactionStateManager(LoadingCoordinator[TransactionShard]):
 
     def served(self) -> list[TransactionalIdState]:
         """Return the ids of all loaded partitions."""
-        return [one for shard in self._shards.values() if shard.is_loaded for one in shard.transactions.values()]
+        return [
+            transaction
+            for shard in self._shards.values()
+            if shard.is_loaded
+            for transaction in shard.transactions.values()
+        ]
 
     @property
     def is_loading(self) -> bool:
@@ -212,7 +217,7 @@ class TransactionStateManager(LoadingCoordinator[TransactionShard]):
             key=transaction.transactional_id,
             value={
                 "state": value.state,
-                "partitions": [partition_name(one) for one in value.partitions],
+                "partitions": [partition_name(partition) for partition in value.partitions],
                 "why": why,
                 "timeout_us": value.timeout_us,
                 "partition": f"{TRANSACTIONS_TOPIC}-{shard.index}",
@@ -284,14 +289,18 @@ class TransactionStateManager(LoadingCoordinator[TransactionShard]):
         In a later epoch of the replica, the log may have changed.
         """
         if shard.is_loaded and shard.epoch == self._announced[shard.index]:
-            ids = [(str(TxnKey(name)), one) for name, one in shard.transactions.items()]
+            ids = [(str(TxnKey(name)), transaction) for name, transaction in shard.transactions.items()]
             self._observe(
                 "derived-state",
                 shard,
                 {
                     "what": "transactions",
-                    "unsettled": [name for name, one in ids if not one.is_last_record],
-                    "rows": {f"transaction/{name}": self._row(one.value) for name, one in ids if one.is_last_record},
+                    "unsettled": [name for name, transaction in ids if not transaction.is_last_record],
+                    "rows": {
+                        f"transaction/{name}": self._row(transaction.value)
+                        for name, transaction in ids
+                        if transaction.is_last_record
+                    },
                 },
             )
             self._observe(
@@ -299,8 +308,10 @@ class TransactionStateManager(LoadingCoordinator[TransactionShard]):
                 shard,
                 {
                     "what": "pending changes",
-                    "rows": {f"pending/{name}": True for name, one in ids if one.pending is not None},
-                    "source": {f"pending/{name}": True for name, one in ids if self.is_in_progress(one)},
+                    "rows": {f"pending/{name}": True for name, transaction in ids if transaction.pending is not None},
+                    "source": {
+                        f"pending/{name}": True for name, transaction in ids if self.is_in_progress(transaction)
+                    },
                 },
             )
 

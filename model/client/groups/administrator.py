@@ -64,7 +64,7 @@ class GroupAdministrator:
 
     def _on_listed(self, response: ListGroupsResponse | None, operation: Operation) -> None:
         if response is not None and response.error is None:
-            self._client.complete(operation, OK, {"groups": {one.group: one.state for one in response.groups}})
+            self._client.complete(operation, OK, {"groups": {group.group: group.state for group in response.groups}})
         else:
             self._client.complete(operation, FAIL, None, errors.DISCONNECTED if response is None else response.error)
 
@@ -115,7 +115,8 @@ def _description(response: DescribeGroupResponse) -> dict[str, Any]:
     members: list[DescribedMember | DescribedConsumer] = [*response.members, *response.consumers]
     return {
         "members": {
-            one.member_id: [f"{topic.partition('@')[0]}-{index}" for topic, index in one.assignment] for one in members
+            member.member_id: [f"{topic.partition('@')[0]}-{index}" for topic, index in member.assignment]
+            for member in members
         },
-        "static": [one.member_id for one in members if one.instance_id is not None],
+        "static": [member.member_id for member in members if member.instance_id is not None],
     }

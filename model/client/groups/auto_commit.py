@@ -109,9 +109,11 @@ class AutoCommit:
             commit.then(response is not None and error is None and not response.refused)
 
     def _record_accepted(self, response: OffsetCommitResponse, request: OffsetCommitRequest, process: int) -> None:
-        accepted = {one: offset for one, offset, _ in request.offsets if one[0] not in response.refused}
+        accepted = {
+            partition: offset for partition, offset, _ in request.offsets if partition[0] not in response.refused
+        }
         self._committed = set(accepted.items())
-        kept = {partition_name(one): offset for one, offset in accepted.items()}
+        kept = {partition_name(partition): offset for partition, offset in accepted.items()}
         if not kept:
             self._client.background.complete(process, FAIL, {}, next(iter(response.refused.values())))
             return

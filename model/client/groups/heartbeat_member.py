@@ -131,12 +131,20 @@ class HeartbeatMember(ListeningMember):
 
     def _ask_for_names(self) -> None:
         metadata, owned = self._client.metadata, self._owned()
-        unnamed = [one for one in self.target if one not in owned and metadata.topic_name(one[0]) is None]
+        unnamed = [
+            partition
+            for partition in self.target
+            if partition not in owned and metadata.topic_name(partition[0]) is None
+        ]
         if unnamed:
             self._client.ask_metadata(self._on_names, unnamed)
 
     def _on_names(self, unnamed: list[TopicIdPartition]) -> None:
-        named = tuple(one for one in unnamed if one in self.target and self._client.metadata.topic_name(one[0]))
+        named = tuple(
+            partition
+            for partition in unnamed
+            if partition in self.target and self._client.metadata.topic_name(partition[0])
+        )
         if named:
             self.target, self._is_target_new = self.target_with(named), True
             self._advance()

@@ -139,7 +139,9 @@ class ListeningMember(GroupMember):
 
     def _give_up(self, partitions: Collection[TopicPartition], how: str, **facts: Any) -> None:
         self.assignment = tuple(partition for partition in self.assignment if partition not in partitions)
-        self.positions = {one: offset for one, offset in self.positions.items() if one not in partitions}
+        self.positions = {
+            partition: offset for partition, offset in self.positions.items() if partition not in partitions
+        }
         self._revoking = ()
         if partitions:
             self._observe_change(how, partitions, **facts)

@@ -91,7 +91,11 @@ class RebalancingMember(ListeningMember, ClassicMember):
         if not self._is_prepared:
             self._is_prepared = True
             self._commit_for_revocation(
-                [one for one in self.assignment if not self.settings.is_cooperative or one[0] not in self.topics]
+                [
+                    partition
+                    for partition in self.assignment
+                    if not self.settings.is_cooperative or partition[0] not in self.topics
+                ]
             )
         if self._is_committed is not None:
             self._revoke()
@@ -186,7 +190,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
     def _assign(self, response: JoinGroupResponse) -> Assignments:
         """Compute the assignment as the group leader. Static members come first, by instance id."""
         self._assigned_counts = self._counts_of(list(self._assigned_counts))
-        order = sorted(response.member_metadata, key=lambda one: (one[1] is None, one[1] or one[0]))
+        order = sorted(response.member_metadata, key=lambda pair: (pair[1] is None, pair[1] or pair[0]))
         topics = dict(response.members)
         return self._client.composer(LeaderAssignment)().assign(
             response.protocol_name or "",

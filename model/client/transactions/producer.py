@@ -323,7 +323,9 @@ class TransactionalProducer:
         elif isinstance(request, AddPartitionsToTxnRequest):
             self._has_started = True
             self._partitions += request.partitions
-            self._new_partitions = [one for one in self._new_partitions if one not in request.partitions]
+            self._new_partitions = [
+                new_partition for new_partition in self._new_partitions if new_partition not in request.partitions
+            ]
             self._sender.send_ready()
         else:
             self._has_started = True

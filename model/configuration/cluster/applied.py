@@ -115,7 +115,7 @@ class _Chooser:
             Holder.CONTROLLER: [node for node in nodes if node[2].roles != {"broker"}],
         }
         self.lacks_controllers = not self._by_role[Holder.CONTROLLER]
-        self._ignores_brokers_minimum = not are_reported and all(one.has_elr for one in self._situations)
+        self._ignores_brokers_minimum = not are_reported and all(situation.has_elr for situation in self._situations)
         self._creates_on_first_use = not self._by_role[Holder.BROKER] or any(
             item is None or item.value.lower() != "false"
             for _, given, _ in self._by_role[Holder.BROKER]

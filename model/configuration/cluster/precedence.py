@@ -115,5 +115,9 @@ def situations(mode: Mode, version: Version | None, has_elr: bool | None) -> Ite
 
     has_elr: None if the files do not say; the cluster is then taken for a new one.
     """
-    for one in [version] if version else [(4, 0), ELR_BY_DEFAULT, _BROKERS_DEFER] if mode == "kraft" else [(3, 9)]:
-        yield Situation(mode, one, mode == "kraft" and (one >= ELR_BY_DEFAULT if has_elr is None else has_elr))
+    for candidate in (
+        [version] if version else [(4, 0), ELR_BY_DEFAULT, _BROKERS_DEFER] if mode == "kraft" else [(3, 9)]
+    ):
+        yield Situation(
+            mode, candidate, mode == "kraft" and (candidate >= ELR_BY_DEFAULT if has_elr is None else has_elr)
+        )

@@ -23,7 +23,7 @@ from fencepost.nemesis.generators.steps.choices import (
 from fencepost.nemesis.generators.steps.leaders import hand_over_at
 from fencepost.nemesis.sequences.kraft import HERE
 
-_Interruption = Callable[[Context, Trigger], list[Fault]]
+type _Interruption = Callable[[Context, Trigger], list[Fault]]
 
 
 def _crash(context: Context, trigger: Trigger) -> list[Fault]:

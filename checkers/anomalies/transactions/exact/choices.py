@@ -96,7 +96,7 @@ class ChoiceSearch:
 
     def _decide(self, literal: int) -> bool:
         """Apply one of the two orders of a pair, first the one that moves events less. False if both close a cycle."""
-        return any(self._apply(one) for one in sorted((literal, -literal), key=self._distance))
+        return any(self._apply(option) for option in sorted((literal, -literal), key=self._distance))
 
     def _distance(self, literal: int) -> int:
         """Return how far the worst edge of a choice leads backward in the present order."""
@@ -110,7 +110,7 @@ class ChoiceSearch:
         self._applied[literal] = None
         for ends in self._graph.edges_of(choice.key, choice.first, choice.second):
             if cycle := self.order.make_room(Edge(*ends, choice)):
-                clause = tuple(sorted(-self._literals[one] for one in choices_on(cycle)))
+                clause = tuple(sorted(-self._literals[choice] for choice in choices_on(cycle)))
                 if self._cycles.setdefault(clause, cycle) is cycle:
                     self._solver.add(clause)
                 self._retract(literal)

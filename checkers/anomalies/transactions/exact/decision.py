@@ -83,9 +83,9 @@ def _guess(problem: Problem) -> list[float]:
     ]
     lengths, done = Counter(transaction.process for transaction in transactions), Counter[Any]()
     by_session = []
-    for one in transactions:
-        done[one.process] += 1
-        by_session.append(done[one.process] / (lengths[one.process] + 1))
+    for session_entry in transactions:
+        done[session_entry.process] += 1
+        by_session.append(done[session_entry.process] / (lengths[session_entry.process] + 1))
 
     def reads_from_the_future(guess: list[float]) -> int:
         return sum(

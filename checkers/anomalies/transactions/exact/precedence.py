@@ -170,8 +170,8 @@ class Precedence:
     def _link_real_time(self) -> None:
         """Link the transactions through a chain of moments. Intervals are closed, so invocations sort first."""
         transactions = list(enumerate(self.problem.transactions))
-        moments = [(one.call, False, node) for node, one in transactions] + [
-            (one.ret, True, node) for node, one in transactions if one.ret is not None
+        moments = [(transaction.call, False, node) for node, transaction in transactions] + [
+            (transaction.ret, True, node) for node, transaction in transactions if transaction.ret is not None
         ]
         # Consecutive completions share one junction. Once an invocation follows it (`is_used`), a new one is needed.
         moment, is_used = None, True

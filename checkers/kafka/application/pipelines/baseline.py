@@ -26,7 +26,7 @@ from fencepost.histories.text import flags
 from fencepost.histories.text.plurals import count
 
 #: The hashes of a record's key and value.
-_Pair = tuple[str | None, str | None]
+type _Pair = tuple[str | None, str | None]
 
 
 def by_key[T: Hashable](pairs: Iterable[tuple[T, T]]) -> dict[T, list[T]]:

@@ -14,7 +14,7 @@ from fencepost.histories.text.plurals import count
 #: Stands for the topic of the ids that a command has printed.
 IDS = flags.OUTPUT_IDS
 #: id -> its records. An id that a command has printed, or that a request had, has None instead.
-_ById = dict[str, list[Stored | None]]
+type _ById = dict[str, list[Stored | None]]
 
 
 def stored_in(reader: ApplicationReader, topics: list[str]) -> Iterator[Stored]:

@@ -24,7 +24,7 @@ def difference(got: Answer, due: Answer) -> str | None:
 
 def _differences(got: Answer, due: Answer) -> Iterator[str]:
     if 0 in (got.revision, due.revision):
-        yield from _field("ClientError", *(one.body if one.revision == 0 else "" for one in (got, due)))
+        yield from _field("ClientError", *(response.body if response.revision == 0 else "" for response in (got, due)))
     yield from _field("Revision", got.revision, due.revision)
     body: Any = got.body
     if body is None:
@@ -50,9 +50,9 @@ def _of_keys(prefix: str, kvs: Sequence[KeyValue], total: int | None, due: Found
         elif held is None or held.key != got[0]:
             yield f"{prefix}KVs should not have the key {got[0]!r}"
         else:
-            for name, one, other in zip(("Value", "ModRevision", "Version"), got[1:], held[1:], strict=True):
-                if one != other:
-                    yield from _field(f"{prefix}{name} of {held.key!r}", one, other)
+            for name, found, other in zip(("Value", "ModRevision", "Version"), got[1:], held[1:], strict=True):
+                if found != other:
+                    yield from _field(f"{prefix}{name} of {held.key!r}", found, other)
     yield from _field(f"{prefix}Count", total, due.total)
 
 

@@ -32,7 +32,7 @@ from fencepost.histories.pairing import FAIL, OK, Call
 from fencepost.histories.text.notation import literal
 
 REQUESTS = ("range", "txn", "leasegrant", "leaserevoke", "defragment", "compact")
-_Struct = dict[str, Any]
+type _Struct = dict[str, Any]
 _KIND_WORDS = {int: "a whole number", str: "a text", bool: "true or false", dict: "an object"}
 
 
@@ -94,7 +94,7 @@ def _structs(struct: _Struct, *names: str) -> list[_Struct]:
     listed = _present(struct, *names) or []
     if not isinstance(listed, list):
         raise _Malformed(f"{names[0]} is not a list")
-    return [_checked(f"an item of {names[0]}", one, dict) for one in listed]
+    return [_checked(f"an item of {names[0]}", item, dict) for item in listed]
 
 
 def _request(f: str, request: _Struct) -> Range | Txn | int | None:

@@ -46,13 +46,17 @@ class _Times:
     """
 
     def __init__(self, returned: Sequence[Operation]) -> None:
-        dated = sorted((one.result.revision, one.call, one.ret or 0) for one in returned if one.result.revision)
+        dated = sorted(
+            (operation.result.revision, operation.call, operation.ret or 0)
+            for operation in returned
+            if operation.result.revision
+        )
         self._revisions = [revision for revision, _, _ in dated]
-        begin, end = min(one.call for one in returned), max(one.ret or 0 for one in returned)
+        begin, end = min(operation.call for operation in returned), max(operation.ret or 0 for operation in returned)
         #: For each place in `_revisions`: the latest call before it, and the earliest return from it on.
         self._calls = list(accumulate((call for _, call, _ in dated), max, initial=begin))
         self._returns = list(accumulate((ret for _, _, ret in reversed(dated)), min, initial=end))[::-1]
-        asked = [_asked_revision(one) for one in returned if one.result.body != FUTURE]
+        asked = [_asked_revision(operation) for operation in returned if operation.result.body != FUTURE]
         self.last = max([1, *self._revisions, *asked])
 
     def made_by(self, revision: int) -> int:
@@ -73,13 +77,13 @@ def use_revisions(operations: Recorded, reading: ReadContext) -> None:
     """Narrow down the failed writes, and add what was seen of old revisions."""
     if not (returned := [operation for operation in operations if not operation.crashed]):
         return
-    results = [found for one in returned for found in _results(one)]
+    results = [found for operation in returned for found in _results(operation)]
     _account_for_fields(results, reading)
     times = _Times(returned)
-    acknowledged = dict.fromkeys(change for one in returned for change in _changes(one))
+    acknowledged = dict.fromkeys(change for operation in returned for change in _changes(operation))
     watched = _watched(times.last, reading)
     made = {change.revision for change in acknowledged}
-    refused = [_asked_revision(one) for one in returned if one.result.body == COMPACTED]
+    refused = [_asked_revision(operation) for operation in returned if operation.result.body == COMPACTED]
     # A refusal may be due to a failed compaction, at a revision that no answer shows.
     last = max([times.last, *map(_asked_revision, operations)]) if refused else times.last
     # Each needs a write of its own, so no more of them can be reached than there are operations.
@@ -96,7 +100,11 @@ def use_revisions(operations: Recorded, reading: ReadContext) -> None:
             reading.left_out["failed writes without a visible effect"] += 1
         else:
             kept.append(narrowed)
-    seen = [times.seen(WATCH, one, None, client) for one, client in watched.items() if one not in acknowledged]
+    seen = [
+        times.seen(WATCH, revision, None, client)
+        for revision, client in watched.items()
+        if revision not in acknowledged
+    ]
     seen += _old_ranges(returned, times)
     if seen:
         reading.note(f"watch events and reads of old revisions are checked as {count(len(seen), 'more operation')}")
@@ -194,15 +202,15 @@ def _results(operation: Operation) -> Sequence[Found | StepResult]:
 
 
 def _read_changes(results: Iterable[Found | StepResult]) -> Iterator[KeyChange]:
-    for one in dict.fromkeys(entry for found in results for entry in found.kvs):
-        if one.mod_revision is not None:
-            yield KeyChange(one.mod_revision, one.key, False, one.value)
+    for stored in dict.fromkeys(entry for found in results for entry in found.kvs):
+        if stored.mod_revision is not None:
+            yield KeyChange(stored.mod_revision, stored.key, False, stored.value)
 
 
 def _old_ranges(returned: Sequence[Operation], times: _Times) -> Iterator[Operation]:
-    for one in returned:
-        if isinstance(one.result.body, Found) and 0 < one.argument.revision < one.result.revision:
-            yield times.seen(OLD_RANGE, one.argument, one.result.body, one.process)
+    for operation in returned:
+        if isinstance(operation.result.body, Found) and 0 < operation.argument.revision < operation.result.revision:
+            yield times.seen(OLD_RANGE, operation.argument, operation.result.body, operation.process)
 
 
 def _account_for_fields(results: Sequence[Found | StepResult], reading: ReadContext) -> None:

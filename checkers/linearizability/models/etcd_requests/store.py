@@ -146,8 +146,8 @@ def _range(state: Store, fields: Any) -> tuple[Store, Answer]:
 def _found(state: Store, request: Range) -> Found:
     held = state.held[state.between(request.start, request.end)]
     shown = [
-        KeyValue(one.key, None if request.keys_only else one.value, one.mod_revision, one.version)
-        for one in held[: request.limit or None]
+        KeyValue(stored.key, None if request.keys_only else stored.value, stored.mod_revision, stored.version)
+        for stored in held[: request.limit or None]
     ]
     return Found(tuple(shown), len(held))
 
@@ -185,9 +185,9 @@ def _lease_grant(state: Store, lease: int) -> tuple[Store, Answer]:
 
 
 def _lease_revoke(state: Store, lease: int) -> tuple[Store, Answer]:
-    after = state._replace(leases=tuple([one for one in state.leases if one != lease]))
-    if lease and (deleted := tuple([one.key for one in state.held if one.lease == lease])):
-        kept = tuple([one for one in state.held if one.lease != lease])
+    after = state._replace(leases=tuple([held for held in state.leases if held != lease]))
+    if lease and (deleted := tuple([stored.key for stored in state.held if stored.lease == lease])):
+        kept = tuple([stored for stored in state.held if stored.lease != lease])
         after = after._replace(revision=state.revision + 1, held=kept, deleted=deleted)
     return after, Answer(after.revision)
 

@@ -161,7 +161,7 @@ class AdviseOptions(SimulationOptions):
 )
 @Option("--verbose", FLAG, "Print all rows and groups of topics, the costs of changes, assumptions, stalls and flaws.")
 @shared.BOOTSTRAP_SERVER.here("Its brokers, racks, quorum, settings and topics are read; nothing is changed.")
-@declared(shared.COMMAND_CONFIG, *(one for one in shared.SIMULATED_CLUSTER if one.name not in _OWN))
+@declared(shared.COMMAND_CONFIG, *(option for option in shared.SIMULATED_CLUSTER if option.name not in _OWN))
 @shared.BROKERS
 @declared(shared.JOBS, shared.DASK, shared.STORE, shared.JUNIT, shared.JSON)
 @click.argument("paths", nargs=-1, type=PATH, metavar="[FILE]...")

@@ -255,7 +255,11 @@ def print_progress(
     lines = [
         *(("change", text) for text in obstacles),
         *(("unknown", text) for text in doubts),
-        *(("downtime", f"step {step}: {one.words}") for step, one in downtime.items() if step >= progress.next_step),
+        *(
+            ("downtime", f"step {step}: {outage.words}")
+            for step, outage in downtime.items()
+            if step >= progress.next_step
+        ),
         *(("note", note) for note in (check, *notes)),
     ]
     nodes = [(f"step {node.stage}", f"{node.name}: {STAGE_WORDS[node.stage]}") for node in progress.nodes]

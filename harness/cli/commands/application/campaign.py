@@ -121,7 +121,9 @@ def _writers(result: SeedResults, reference: ApplicationResult, notes: Sequence[
         campaign_page.store_page(done, _smallest(done, result.reduced), list(refusals.values()), setup, unchecked)
 
     def junit_cases() -> Iterator[JunitCase]:
-        minimal = {rule: one.run_directory for rule, one in result.reduced.items() if len(one.faults) < one.before}
+        minimal = {
+            rule: shrunk.run_directory for rule, shrunk in result.reduced.items() if len(shrunk.faults) < shrunk.before
+        }
         return campaign_export.junit_cases(done, minimal, notes)
 
     return Writers(data, add_rows, junit_cases, retests, store_page)
@@ -200,5 +202,5 @@ def _retest(campaign: Campaign, outcome: SeedOutcome, reduction: Reduced | None 
 
 
 def _data(campaign: Campaign, reduced: Mapping[str, Reduced], notes: Sequence[str]) -> dict[str, Any]:
-    shrunk = {rule: one.to_data() for rule, one in reduced.items()}
+    shrunk = {rule: shrunk.to_data() for rule, shrunk in reduced.items()}
     return campaign_export.runs_data(campaign) | {"shrunk": shrunk, "notes": notes}

@@ -53,7 +53,7 @@ _OWN = (
     ),
     shared.BUDGET.here("This includes reruns. Runs in progress are allowed to finish.", default="90s"),
 )
-_SHARED = [one for one in (*CAMPAIGN, *CLUSTER) if one.name not in (*_FIXED, *(own.name for own in _OWN))]
+_SHARED = [option for option in (*CAMPAIGN, *CLUSTER) if option.name not in (*_FIXED, *(own.name for own in _OWN))]
 
 
 class ClientOptions(ApplicationOptions):

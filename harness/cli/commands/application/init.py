@@ -45,7 +45,7 @@ from fencepost.harness.tools.applications.processes.connection_guard import Conn
 from fencepost.harness.tools.applications.running.plan import ApplicationPlan
 from fencepost.histories.errors import InputError
 
-PlanOf = Callable[[ExecOptions, ConfigFile | None], ApplicationPlan]
+type PlanOf = Callable[[ExecOptions, ConfigFile | None], ApplicationPlan]
 #: Many programs take only one broker.
 _ONE_BROKER = {"KAFKA_BOOTSTRAP_SERVERS": "{kafka}"}
 

@@ -220,7 +220,7 @@ def hunt(options: HuntOptions) -> int:
         pools(options.dask, options.jobs) as make_pool,
         ProgressDisplay() as watch,
     ):
-        for one in hunts.hunt(
+        for result in hunts.hunt(
             hunted,
             options.jobs,
             options.store,
@@ -236,11 +236,11 @@ def hunt(options: HuntOptions) -> int:
             kafka_version=options.kafka_version,
             make_pool=make_pool,
         ):
-            done.append(one)
-    interrupted = len(done) < len(hunted) or any(one.interrupted for one in done)
+            done.append(result)
+    interrupted = len(done) < len(hunted) or any(hunt.interrupted for hunt in done)
     bug_output.print_hunted(done, len(hunted), interrupted, options.as_json)
-    output.warn_unstored(line for one in done for line in one.unstored)
-    return EXIT_UNKNOWN if interrupted or any(one.rule is None for one in done) else EXIT_VALID
+    output.warn_unstored(line for hunt in done for line in hunt.unstored)
+    return EXIT_UNKNOWN if interrupted or any(hunt.rule is None for hunt in done) else EXIT_VALID
 
 
 def _of_release(hunted: list[KnownBug], version: str, mode: Mode) -> list[KnownBug]:

@@ -70,7 +70,9 @@ def print_bug(data: dict[str, Any]) -> None:
         page.listed(f"{name:<9}", [data[name]] if data[name] else [], 2)
     page.listed("named if ", [data["recognised_by"]] if data["recognised_by"] else [], 2)
     page.listed("avoid    ", [data["workaround"]] if data["workaround"] else [], 2)
-    page.listed("code     ", [f"{one['method']} in {one['file']}: {one['decides']}" for one in data["guards"]], 2)
+    page.listed(
+        "code     ", [f"{guard['method']} in {guard['file']}: {guard['decides']}" for guard in data["guards"]], 2
+    )
     page.listed("setting  ", [f"{name}={value} (--bug sets it)" for name, value in data["settings"].items()], 2)
     if data["faults"]:
         kinds = ",".join(data["faults"])
@@ -126,9 +128,9 @@ def print_hunted(hunted: Sequence[BugSearchResult], requested: int, interrupted:
     has_shrunk = any(search.shrunk is not None for search in hunted)
     page = Printer()
     _print_table(page, hunted, has_shrunk)
-    for one in hunted:
-        if one.bug.needs:
-            page.line(f"{one.bug.bug_id}: added to the default campaign: {', '.join(one.bug.needs)}", hang=4)
+    for hunt in hunted:
+        if hunt.bug.needs:
+            page.line(f"{hunt.bug.bug_id}: added to the default campaign: {', '.join(hunt.bug.needs)}", hang=4)
     if middle is not None and len(hunted) > 1:
         page.line(f"found {sum(search.rule is not None for search in hunted)} of {count(len(hunted), 'bug')}")
         if has_shrunk:
@@ -149,13 +151,13 @@ def _print_table(page: Printer, hunted: Sequence[BugSearchResult], has_shrunk: b
     if has_shrunk:
         columns += _SIZES
     rows = []
-    for one in hunted:
-        without_rule = "interrupted" if one.interrupted else "not found"
-        row = [one.bug.bug_id, one.mode, one.rule or without_rule, str(one.runs), f"{one.cpu_seconds:.0f}"]
+    for hunt in hunted:
+        without_rule = "interrupted" if hunt.interrupted else "not found"
+        row = [hunt.bug.bug_id, hunt.mode, hunt.rule or without_rule, str(hunt.runs), f"{hunt.cpu_seconds:.0f}"]
         if has_several_searches:
-            row.append(" ".join(str(runs or "-") for runs in one.searches))
-        if one.shrunk:
-            row += [f"{getattr(one.shrunk.before, size)} to {getattr(one.shrunk.after, size)}" for size in _SIZES]
+            row.append(" ".join(str(runs or "-") for runs in hunt.searches))
+        if hunt.shrunk:
+            row += [f"{getattr(hunt.shrunk.before, size)} to {getattr(hunt.shrunk.after, size)}" for size in _SIZES]
         elif has_shrunk:
             row += [""] * len(_SIZES)
         rows.append(row)

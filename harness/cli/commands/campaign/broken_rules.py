@@ -12,7 +12,7 @@ from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign
 from fencepost.histories.text.plurals import count
 
-ReplayOf = Callable[[SeedOutcome], str]
+type ReplayOf = Callable[[SeedOutcome], str]
 
 
 def harm_words(campaign: Campaign) -> str:
@@ -72,7 +72,7 @@ def add_breaches_as_released(screen: Screen, campaign: Campaign, replay_of: Repl
             is_plain = not (is_open or breach.outcome.is_accepted)  # the heading says it all
             remark = "" if is_plain else " (accepted)" if cause.flaws and not is_open else f" ({cause_words(breach)})"
             # One run often breaks several rules. Its worst says what happened.
-            is_worst = breach is next(one for one in breaches if one.outcome is breach.outcome)
+            is_worst = breach is next(other for other in breaches if other.outcome is breach.outcome)
             rule = (f"  {breach.violation.rule}", "bold")
             screen.heading(
                 rule, f" {_runs_words(breach)}{remark}", hang=4, shown=Shown.ALWAYS if is_worst else Shown.USEFUL
@@ -119,7 +119,9 @@ def _group_words(campaign: Campaign, cause: FailureCause, group: Sequence[Breach
         return f"Caused by your setting, {cause.setting}"
     if not (flaws := cause.flaws):
         return (
-            "New: no known flaw" if all(one.violation.flaws is not None for one in group) else "New: no flaw identified"
+            "New: no known flaw"
+            if all(breach.violation.flaws is not None for breach in group)
+            else "New: no flaw identified"
         )
     fixes = dict.fromkeys(
         flaw["fixed_in"] for breach in group for flaw in breach.violation.flaws or () if flaw["fixed_in"]
@@ -142,17 +144,21 @@ def doubtful_runs(campaign: Campaign) -> list[str]:
     accepted = set(campaign.config.accepted)
 
     def is_doubtful(outcome: SeedOutcome) -> bool:
-        covered = (one.known_flaws and {*one.known_flaws} <= accepted for one in outcome.violations)
+        covered = (violation.known_flaws and {*violation.known_flaws} <= accepted for violation in outcome.violations)
         return not outcome.is_accepted and all(covered)
 
-    return list(dict.fromkeys(one.outcome.name for one in campaign.broken.worst_first() if is_doubtful(one.outcome)))
+    return list(
+        dict.fromkeys(breach.outcome.name for breach in campaign.broken.worst_first() if is_doubtful(breach.outcome))
+    )
 
 
 def add_broken_guarantees(screen: Screen, campaign: Campaign, explained: str | None) -> None:
     """Add each broken guarantee with a seed, unless the only one is the rule that is explained next."""
     guarantees = [breach for breach in campaign.broken.worst_first() if breach.kind is GUARANTEE]
     if [breach.violation.rule for breach in guarantees] not in ([], [explained]):
-        screen.listed("harm", ["; ".join(f"{one.violation.rule} {_runs_words(one)}" for one in guarantees)])
+        screen.listed(
+            "harm", ["; ".join(f"{guarantee.violation.rule} {_runs_words(guarantee)}" for guarantee in guarantees)]
+        )
 
 
 def broken_data(campaign: Campaign, replay_of: ReplayOf) -> dict[str, Any]:

@@ -187,10 +187,12 @@ def print_campaign(
         _add_coverage(screen, campaign)
     output.add_header(screen, cluster)
     add_last_details(screen, campaign)
-    crashed = [one for one in campaign.outcomes.values() if has_crashed(one.gaps)]
+    crashed = [outcome for outcome in campaign.outcomes.values() if has_crashed(outcome.gaps)]
     if (campaign.verdict == "invalid" or crashed) and cluster.model and is_all_generated(campaign.config.spec, cluster):
-        minimal = next((one.run_directory for one in smallest.values() if one.run_directory), None)
-        add_own_failure(screen, minimal or next((one.run_directory for one in campaign.found() or crashed), None))
+        minimal = next((shrunk_run.run_directory for shrunk_run in smallest.values() if shrunk_run.run_directory), None)
+        add_own_failure(
+            screen, minimal or next((outcome.run_directory for outcome in campaign.found() or crashed), None)
+        )
     _add_next(screen, campaign)
     guarantees.add_rule_table(screen, campaign.conclusion().claims)
     screen.show()

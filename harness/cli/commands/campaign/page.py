@@ -104,18 +104,18 @@ def _by_rule(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list
     breaches = {breach.violation.rule: breach for breach in campaign.broken.worst_first()}
     # A card counts each run that breaks its rule, also those that have broken another one first.
     groups = [
-        _of_breach(campaign, breaches[one.rule], one.rule, one.failure)
-        if one.rule in breaches and breaches[one.rule].runs > one.total
-        else _group(campaign, one.rule, one.total, one.outcomes, one.failure)
-        for one in causes
+        _of_breach(campaign, breaches[cause.rule], cause.rule, cause.failure)
+        if cause.rule in breaches and breaches[cause.rule].runs > cause.total
+        else _group(campaign, cause.rule, cause.total, cause.outcomes, cause.failure)
+        for cause in causes
     ]
     if campaign.config.is_simulation:
         groups += [
             _of_breach(campaign, breach, breach.violation.rule)
             for breach in campaign.broken.worst_first()
-            if breach.kind is GUARANTEE and breach.violation.rule not in [one.rule for one in causes]
+            if breach.kind is GUARANTEE and breach.violation.rule not in [cause.rule for cause in causes]
         ]
-    return sorted(groups, key=lambda one: one.violation is not None and not is_guarantee(one.violation))
+    return sorted(groups, key=lambda group: group.violation is not None and not is_guarantee(group.violation))
 
 
 def _as_released(campaign: Campaign, smallest: Mapping[str, FailureSummary]) -> list[FailureGroup]:

@@ -78,7 +78,9 @@ def print_shrunk(shrunk: Shrunk, verbose: bool = False) -> None:
 
 def failure_of(shrunk: Shrunk) -> FailureSummary:
     """Return the minimal failure. If it could not be stored, it has no command."""
-    violation = next(one for one in lowest_first(report_of(shrunk.result).violations) if one.rule == shrunk.rule)
+    violation = next(
+        violation for violation in lowest_first(report_of(shrunk.result).violations) if violation.rule == shrunk.rule
+    )
     directory = shrunk.result.run_directory
     replay = (
         None

@@ -52,7 +52,7 @@ def run_and_print(
 
     def data() -> dict[str, Any]:
         return campaign_export.runs_data(done) | {
-            "shrunk": {rule: one.result.to_data() for rule, one in shrunk.items()}
+            "shrunk": {rule: smallest.result.to_data() for rule, smallest in shrunk.items()}
         }
 
     add_rows, junit_cases = partial(_add_rows, done, target, shrunk), partial(campaign_export.junit_cases, done, {})

@@ -106,7 +106,9 @@ class EvidenceCollector:
         replicas, numbers = self._roles.replicas, count()
         self._groups = GroupCoordinators(journal, of_coordinators, replicas, numbers, has_old_group_coordinator)
         self._transactions = TransactionCoordinators(journal, of_coordinators, replicas, numbers)
-        coordinators: dict[str, Coordinator] = {one.TOPIC: one for one in (self._groups, self._transactions)}
+        coordinators: dict[str, Coordinator] = {
+            collector.TOPIC: collector for collector in (self._groups, self._transactions)
+        }
         self._folders = LogFolders(journal, self._quorum, replicas, coordinators, self._controllers.follow)
         self.store = RemoteStore(journal, recorder, replicas) if has_store else None
         self._rates = RequestRates(lambda: recorder.now_us)
@@ -120,7 +122,9 @@ class EvidenceCollector:
 
     def _subscriptions(self) -> list[Subscription]:
         of_partitions = [
-            one for part in (self._roles, self._groups, self._transactions) for one in part.subscriptions()
+            subscription
+            for part in (self._roles, self._groups, self._transactions)
+            for subscription in part.subscriptions()
         ]
         of_partitions += MetadataResponses(self._journal, self._quorum, bool(self._zookeepers)).subscriptions()
         return [
@@ -189,7 +193,7 @@ class EvidenceCollector:
 
     def trace(self, until_us: int, keys: Collection[str]) -> WireTrace:
         """Return the messages up to a time, for a violation that is about these partitions."""
-        seen = self._seen[: bisect_right(self._seen, until_us, key=lambda one: one.time_us) + 1]
+        seen = self._seen[: bisect_right(self._seen, until_us, key=lambda finding: finding.time_us) + 1]
         return WireTrace(seen, self._recorder.events, self._journal.metadata, keys)
 
     # --- reports ------------------------------------------------------------------------------------------------------

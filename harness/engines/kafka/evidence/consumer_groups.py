@@ -53,7 +53,9 @@ class ConsumerGroup:
         elif assignment_epoch < group_epoch:
             state = "Assigning"
         else:
-            is_stable = all((one["state"], one["epoch"]) == ("STABLE", assignment_epoch) for one in members.values())
+            is_stable = all(
+                (member["state"], member["epoch"]) == ("STABLE", assignment_epoch) for member in members.values()
+            )
             state = "Stable" if is_stable else "Reconciling"
         targets = [partition for member in members.values() for partition in member["target"]]
         value = {"state": state, "members": members, "topics": _topics(metadata, targets), "held": None}
@@ -98,7 +100,7 @@ def _topics(metadata: MetadataView, targets: Iterable[str]) -> dict[str, tuple[s
     topics = {}
     for label, last in highest.items():
         name = label.rpartition("@")[0]
-        for topic_id in (one for one in metadata.ids_of(name) if topic_label(metadata, one) == label):
+        for topic_id in (topic_id for topic_id in metadata.ids_of(name) if topic_label(metadata, topic_id) == label):
             size = 0
             while (states := metadata.states.get(identity(f"{name}-{size}", topic_id))) and (
                 size <= last or states[0][0] == metadata.states[identity(f"{name}-{size - 1}", topic_id)][0][0]

@@ -38,11 +38,11 @@ class ControlRequests:
             (EpochKind.BROKER, exchange.request["brokerEpoch"], self._ensemble.registrations),
         )
         found = (StaleEpoch(kind, None, sent, SeenEpoch(own.get(exchange.server, -1))) for kind, sent, own in known)
-        exchange.stale = [one for one in found if one.seen.fences(one.sent)]
+        exchange.stale = [finding for finding in found if finding.seen.fences(finding.sent)]
         if exchange.request.get(
             "isKRaftController"
         ):  # It sends the epoch of the broker's registration with the quorum.
-            exchange.stale = [one for one in exchange.stale if one.kind != EpochKind.BROKER]
+            exchange.stale = [finding for finding in exchange.stale if finding.kind != EpochKind.BROKER]
 
     def _take_response(self, exchange: Exchange) -> None:
         error, node = exchange.response["errorCode"], exchange.server

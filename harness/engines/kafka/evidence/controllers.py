@@ -175,7 +175,7 @@ class ControllerFences:
                 )
                 seen = SeenEpoch(state.partition_epoch, event)
                 found.append(StaleEpoch(EpochKind.PARTITION, key, asked["partitionEpoch"], seen))
-        exchange.stale = [one for one in found if one.seen.fences(one.sent)]
+        exchange.stale = [finding for finding in found if finding.seen.fences(finding.sent)]
 
     def _take_response(self, exchange: Exchange) -> None:
         error = exchange.response["errorCode"]

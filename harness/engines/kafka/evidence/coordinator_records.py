@@ -44,7 +44,7 @@ class CoordinatorSchemas:
             topic: {schema.name: schema for schema in schemas_in(jar, _MESSAGES)}
             for topic, jar in ((OFFSETS_TOPIC, of_groups), (TRANSACTIONS_TOPIC, of_transactions))
         }
-        self._protocol = {one.name: one for one in schemas_in(of_clients, f"{_MESSAGES}ConsumerProtocol")}
+        self._protocol = {schema.name: schema for schema in schemas_in(of_clients, f"{_MESSAGES}ConsumerProtocol")}
         self._keys: dict[tuple[str, int], Schema | None] = {}
         self._decoded: dict[bytes, list[CoordinatorRecord]] = {}
 
@@ -54,8 +54,8 @@ class CoordinatorSchemas:
             return []
         if batch.data not in self._decoded:
             self._decoded[batch.data] = [
-                self._record(topic, batch.base_offset + one.offset_delta, one.key or b"", one.value)
-                for one in batch.records()
+                self._record(topic, batch.base_offset + record.offset_delta, record.key or b"", record.value)
+                for record in batch.records()
             ]
         return self._decoded[batch.data]
 
@@ -63,7 +63,7 @@ class CoordinatorSchemas:
         number, checksum = int.from_bytes(key[:2]), zlib.crc32(value or b"", zlib.crc32(key))
         if (topic, number) not in self._keys:
             self._keys[topic, number] = next(
-                (one for one in self._schemas[topic].values() if _is_key(one, number)), None
+                (schema for schema in self._schemas[topic].values() if _is_key(schema, number)), None
             )
         if (schema := self._keys[topic, number]) is None:
             return CoordinatorRecord(offset, f"type {number}", {}, {}, checksum)

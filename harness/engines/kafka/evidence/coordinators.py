@@ -70,14 +70,14 @@ class Coordinators[S](ABC):
         """Record what a leader's batch shows, and apply it to the load's state."""
 
     def ids_of(self, batch: SegmentBatch) -> dict[int, str]:
-        return {one.offset: self._schemas.id_of(one) for one in self._schemas.records_of(self.TOPIC, batch)}
+        return {record.offset: self._schemas.id_of(record) for record in self._schemas.records_of(self.TOPIC, batch)}
 
     def load(self, replica: Replica) -> Load[S] | None:
         role = replica.role
         if replica in self._loads or not isinstance(role, ev.LeaderStart) or role.index in self._ended:
             return self._loads.get(replica)
         batches = [batch for batch in replica.files.backwards() if batch.base_offset < replica.end_offset]
-        records = (one for batch in reversed(batches) for one in self._schemas.records_of(self.TOPIC, batch))
+        records = (record for batch in reversed(batches) for record in self._schemas.records_of(self.TOPIC, batch))
         load = self._loads[replica] = Load(replica, role, replica.elected_in, self._replayed(records))
         value = dict.fromkeys(("loaded_to", "log_end_offset"), replica.end_offset)
         self._add(self.LOADED, load, replica.partition.key, value)

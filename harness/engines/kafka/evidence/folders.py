@@ -86,7 +86,11 @@ class LogFolders:
         path, _, name = changed.path.rpartition("/")
         key = path.rpartition("/")[2]
         if change is FileChange.UNDONE:
-            self._undone.update(dict.fromkeys(one for one in (changed.path, path) if is_partition(Path(one).name)))
+            self._undone.update(
+                dict.fromkeys(
+                    changed_path for changed_path in (changed.path, path) if is_partition(Path(changed_path).name)
+                )
+            )
         if change is FileChange.MOVED and (node, changed.path) in self._folders:
             self._give_up(node, changed.path)
         elif name == _STARTS_FILE:

@@ -23,7 +23,7 @@ APIS = {
     "OffsetDelete": "delete-offsets",
     "DeleteGroups": "delete-group",
 }
-Fields = dict[str, Any]
+type Fields = dict[str, Any]
 
 
 def attached_to(leader_epoch: int, metadata: str | None) -> list[int] | None:
@@ -47,7 +47,7 @@ class GroupMessages:
         return named
 
     def _by_id(self, topics: Iterable[TopicPartitions]) -> list[str]:
-        labels = ((topic_label(self._metadata, one["topicId"]), one["partitions"]) for one in topics)
+        labels = ((topic_label(self._metadata, topic["topicId"]), topic["partitions"]) for topic in topics)
         return sorted(f"{label}-{index}" for label, indexes in labels for index in indexes)
 
     def requests(self, exchange: Exchange) -> Iterator[tuple[str, Fields]]:
@@ -62,8 +62,8 @@ class GroupMessages:
         if api == "delete-group":
             yield from ((group, fields) for group in body["groupsNames"])
         elif api == "leave" and body["members"]:
-            for one in body["members"]:
-                yield body["groupId"], {**fields, "member": one["memberId"], "instance": one["groupInstanceId"]}
+            for member in body["members"]:
+                yield body["groupId"], {**fields, "member": member["memberId"], "instance": member["groupInstanceId"]}
         else:
             yield body["groupId"], fields | self._asked(api, body)
 
@@ -79,7 +79,9 @@ class GroupMessages:
                     "rebalance_timeout_us": body["rebalanceTimeoutMs"] * 1_000,
                 }
             case "sync":
-                shares = ((one["memberId"], b64decode(one["assignment"])) for one in body["assignments"])
+                shares = (
+                    (assignment["memberId"], b64decode(assignment["assignment"])) for assignment in body["assignments"]
+                )
                 return {"assignment": {member: self._schemas.assignment(data) for member, data in shares}}
             case "consumer-heartbeat":
                 partitions = body["topicPartitions"]
@@ -97,7 +99,7 @@ class GroupMessages:
                 retention_ms = body.get("retentionTimeMs", -1)
                 return {
                     "offsets": {name: part["committedOffset"] for name, part in parts.items()},
-                    "attached": {name: one for name, one in attached.items() if one},
+                    "attached": {name: value for name, value in attached.items() if value},
                     **({"retention_us": retention_ms * 1_000} if retention_ms >= 0 else {}),
                 }
         return {}
@@ -109,9 +111,11 @@ class GroupMessages:
             return error, {}
         match api:
             case "delete-group":
-                return next((one["errorCode"] for one in body["results"] if one["groupId"] == group), None), {}
+                return next((result["errorCode"] for result in body["results"] if result["groupId"] == group), None), {}
             case "leave":
-                return _first([one["errorCode"] for one in body["members"] if member in ("", one["memberId"])]), {}
+                return _first(
+                    [entry["errorCode"] for entry in body["members"] if member in ("", entry["memberId"])]
+                ), {}
             case "join":
                 return None, {"member": body["memberId"], "generation": body["generationId"], "leader": body["leader"]}
             case "sync":
@@ -131,4 +135,4 @@ class GroupMessages:
 
 def _first(errors: Sequence[str | None]) -> str | None:
     """Return the error that stands for all. One that leaves the outcome open comes first."""
-    return next((one for one in errors if one in INDEFINITE_OF_OFFSETS), next(filter(None, errors), None))
+    return next((error for error in errors if error in INDEFINITE_OF_OFFSETS), next(filter(None, errors), None))

@@ -101,8 +101,8 @@ class GroupCoordinators(Coordinators[_Groups]):
         self._open.pop(node, None)
 
     def _waiting(self, load: Load[_Groups], group: str, *apis: str) -> list[_Open]:
-        requests = (one for listed in self._open.get(load.replica.node, {}).values() for one in listed)
-        return [one for one in requests if one.event.key == group and one.event.api in apis]
+        requests = (request for listed in self._open.get(load.replica.node, {}).values() for request in listed)
+        return [request for request in requests if request.event.key == group and request.event.api in apis]
 
     # --- messages -----------------------------------------------------------------------------------------------------
 
@@ -117,16 +117,16 @@ class GroupCoordinators(Coordinators[_Groups]):
             requests.append(_Open(event, exchange, (load.role, group.generation) if load and group else None))
 
     def _take_response(self, exchange: Exchange) -> None:
-        for one in self._open.get(exchange.server, {}).pop(exchange.number, ()):
-            request = one.event
+        for opened in self._open.get(exchange.server, {}).pop(exchange.number, ()):
+            request = opened.event
             error, fields = self._messages.response(exchange, request.key, request.member)
             load = self._load_of(request.node, request.key, has_answered=error is None)
             self._journal.answered(exchange, error, request.key, generation=request.generation)
             if error is None:
                 # A late response may be from an earlier load, whose generations the present one need not have.
                 if load is not None and load.role.index < request.index:
-                    self._take_classic(load, one)
-                for write in _promised(one, fields):
+                    self._take_classic(load, opened)
+                for write in _promised(opened, fields):
                     self._acknowledge(write)
             self._journal.add(
                 ev.GroupResponse, request.node, request.key, {"request": request.request, **fields}, error
@@ -200,9 +200,9 @@ class GroupCoordinators(Coordinators[_Groups]):
         waiting = self._waiting(load, name, "txn-commit" if producer else "commit")
         commits: list[tuple[list[_Open], dict[str, CoordinatorRecord]]] = []
         for record in records:
-            requests = [one for one in waiting if _asks_for(one, record, producer)]
-            for one in requests:
-                one.writes.setdefault(record.partition, write)
+            requests = [asked for asked in waiting if _asks_for(asked, record, producer)]
+            for request in requests:
+                request.writes.setdefault(record.partition, write)
             if len(requests) == 1:
                 requests[0].taken.add(record.partition)
             if not commits or commits[-1][0] != requests or record.partition in commits[-1][1]:
@@ -231,7 +231,7 @@ class GroupCoordinators(Coordinators[_Groups]):
             value["protocol"] = "consumer"
         elif requests:  # The log does not show when a classic generation began.
             value["batched_us"] = requests[0].event.time_us
-        if len({(one.event.member, one.event.generation) for one in requests}) == 1:
+        if len({(request.event.member, request.event.generation) for request in requests}) == 1:
             request, shown = requests[0].event, requests[0].shown
             value |= {"member": request.member, "instance": request.instance}
             epochs["generation"] = request.generation
@@ -243,9 +243,9 @@ class GroupCoordinators(Coordinators[_Groups]):
         """Record a tombstone. If no request and no deleted topic can be its reason, it is an expiry."""
         value = {"of": partition, "partition": load.replica.partition.key, "record_offset": record.offset}
         requests = self._waiting(load, record.owner, "delete-group") or [
-            one
-            for one in self._waiting(load, record.owner, "delete-offsets")
-            if partition in self._messages.parts(one.exchange.request)
+            asked
+            for asked in self._waiting(load, record.owner, "delete-offsets")
+            if partition in self._messages.parts(asked.exchange.request)
         ]
         if len(requests) == 1 and not self._is_old(load.replica.node):
             requests[0].writes.setdefault(partition, write)
@@ -277,8 +277,8 @@ class GroupCoordinators(Coordinators[_Groups]):
                 has_removed |= record.kind == MEMBER and record.fields is None
                 is_assigned = record.kind == CURRENT and record.fields is not None
                 if is_assigned and record.fields and record.fields["MemberEpoch"] != before:
-                    for one in self._waiting(load, name, "consumer-heartbeat"):
-                        one.writes.setdefault((member, record.fields["MemberEpoch"]), write)
+                    for asked in self._waiting(load, name, "consumer-heartbeat"):
+                        asked.writes.setdefault((member, record.fields["MemberEpoch"]), write)
                 if is_copying and following is not None:
                     is_copying = not is_assigned or following.kind == CURRENT
                 elif group.consumer and (is_assigned or following is None or (has_removed and record.kind == EPOCH)):

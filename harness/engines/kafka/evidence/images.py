@@ -54,7 +54,9 @@ class Image:
                 self._topics[fields["topic_id"]] = fields["name"]
             case "RemoveTopicRecord":
                 name = self._topics.pop(fields["topic_id"], None)
-                self._partitions = {at: one for at, one in self._partitions.items() if at[0] != fields["topic_id"]}
+                self._partitions = {
+                    at: partition for at, partition in self._partitions.items() if at[0] != fields["topic_id"]
+                }
                 self._rows = {key: row for key, row in self._rows.items() if key[:3] != ("config", "topic", name)}
             case "PartitionRecord" | "PartitionChangeRecord":
                 place = fields["topic_id"], fields["partition"]
@@ -68,7 +70,9 @@ class Image:
                     "in_controlled_shutdown": bool(fields["in_controlled_shutdown"]),
                 }
             case "BrokerRegistrationChangeRecord" if fields["broker_id"] in self._brokers:
-                self._brokers[fields["broker_id"]] |= {name: one for name, one in fields.items() if one is not None}
+                self._brokers[fields["broker_id"]] |= {
+                    name: field for name, field in fields.items() if field is not None
+                }
             case "UnregisterBrokerRecord":
                 self._brokers.pop(fields["broker_id"], None)
             case "ConfigRecord":
@@ -78,7 +82,7 @@ class Image:
             case "ProducerIdsRecord":
                 self._set(("producer ids",), fields["next_producer_id"])
             case "ClientQuotaRecord":
-                entity = sorted(repr(one) for one in fields["entity"])
+                entity = sorted(repr(part) for part in fields["entity"])
                 self._set(("quota", *entity, fields["name"]), None if fields["remove"] else fields["value"])
             case "AccessControlEntryRecord" | "RemoveAccessControlEntryRecord":
                 self._set(("acl", fields["id"]), fields if kind == "AccessControlEntryRecord" else None)

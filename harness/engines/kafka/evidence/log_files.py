@@ -148,7 +148,7 @@ class LogFiles:
         for segment in self._live():
             first = bisect_right(segment.batches, segment.synced_bytes, key=attrgetter("end_bytes"))
             if unsynced := segment.batches[first:]:
-                return min(one.base_offset for one in unsynced)
+                return min(batch.base_offset for batch in unsynced)
         return self.end_offset
 
     def segment_after(self, offset: int) -> int | None:
@@ -195,7 +195,9 @@ class LogFiles:
                 segment = self._segments[name] = _Segment(int(name.partition(".")[0]), synced_bytes=len(content))
                 segment.write(content)
                 segment.drop_damaged()
-        swapped = (batch for name, one in self._segments.items() if name.endswith(_SWAP) for batch in one.batches)
+        swapped = (
+            batch for name, segment in self._segments.items() if name.endswith(_SWAP) for batch in segment.batches
+        )
         present = {_position(batch) for batch in (*self.backwards(), *swapped)}
         gone = [batch.base_offset for batch in takewhile(lambda batch: _position(batch) not in present, old)]
         live = self._live()
@@ -204,7 +206,11 @@ class LogFiles:
         self._lower_end(min(gone, default=self.end_offset), is_lost=True)
         if self.start_offset > self.end_offset:
             self._restart(self.start_offset)
-        back = [one for one in self.backwards() if one.base_offset >= self.end_offset and _position(one) not in known]
+        back = [
+            removed
+            for removed in self.backwards()
+            if removed.base_offset >= self.end_offset and _position(removed) not in known
+        ]
         if back:
             self.end_offset = back[0].end_offset
             self._listener.restored(back[::-1])
@@ -224,7 +230,9 @@ class LogFiles:
         if new_name.endswith(_LIVE):
             old, self._replaced = self._replaced, []
             self._listener.compacted(old, segment.batches)
-        elif name.endswith(_LIVE) and any(one.endswith(_SWAP) and one[:20] <= name[:20] for one in self._segments):
+        elif name.endswith(_LIVE) and any(
+            segment_name.endswith(_SWAP) and segment_name[:20] <= name[:20] for segment_name in self._segments
+        ):
             self._replaced += segment.batches
         elif name.endswith(_LIVE):
             self._delete(segment)

@@ -234,4 +234,4 @@ class Exchange:
 
 
 #: What a part of the evidence wants to be called for: (the names of APIs, the moment, the handler).
-Subscription = tuple[Sequence[str], Moment, Callable[[Exchange], Any]]
+type Subscription = tuple[Sequence[str], Moment, Callable[[Exchange], Any]]

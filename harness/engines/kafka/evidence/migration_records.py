@@ -55,9 +55,9 @@ class MigrationRecords:
     def _decoded(self, batch: SegmentBatch) -> Iterator[list[Any]]:
         if batch.header.attributes & CONTROL:
             return
-        for one in batch.records():
-            offset = batch.base_offset + one.offset_delta
-            for _, kind, fields in self._schemas.for_history(offset, one.value or b"", _KINDS):
+        for record in batch.records():
+            offset = batch.base_offset + record.offset_delta
+            for _, kind, fields in self._schemas.for_history(offset, record.value or b"", _KINDS):
                 yield [offset, kind, self._comparable(kind, fields)]
 
     def _comparable(self, kind: str, fields: RecordFields) -> RecordFields:

@@ -151,8 +151,13 @@ class RaftReplica:
 
     def appended(self, batches: Sequence[SegmentBatch], **further: bool) -> None:
         entries = [
-            [one.base_offset, one.header.leader_epoch, f"{zlib.crc32(one.data):08x}", one.end_offset - one.base_offset]
-            for one in batches
+            [
+                batch.base_offset,
+                batch.header.leader_epoch,
+                f"{zlib.crc32(batch.data):08x}",
+                batch.end_offset - batch.base_offset,
+            ]
+            for batch in batches
         ]
         offsets = {"base_offset": entries[0][0], "end_offset": self.files.end_offset}
         self._record(ev.RaftAppend, **offsets, entries=entries, **further)
@@ -171,7 +176,7 @@ class RaftReplica:
 
     def _forget_voters(self) -> None:
         if self.voter_sets and self.voter_sets[-1][0] >= self.files.end_offset:
-            self.voter_sets = [one for one in self.voter_sets if one[0] < self.files.end_offset]
+            self.voter_sets = [voter_set for voter_set in self.voter_sets if voter_set[0] < self.files.end_offset]
             self._quorum.record_voters(self)
 
     def truncated(self, old_end_offset: int) -> None:
@@ -276,8 +281,10 @@ class Quorum:
             return self._of_migration.of(batch)
         return [
             decoded
-            for one in batch.records()
-            for decoded in self._schemas.for_history(batch.base_offset + one.offset_delta, one.value or b"", OF_CLUSTER)
+            for record in batch.records()
+            for decoded in self._schemas.for_history(
+                batch.base_offset + record.offset_delta, record.value or b"", OF_CLUSTER
+            )
         ]
 
     # --- voters and votes ---------------------------------------------------------------------------------------------

@@ -178,14 +178,16 @@ class Replica:
 
     def _last_break(self, epoch: int, leaders: set[int]) -> int:
         """Return the last epoch before this one that had none of these leaders, or -1."""
-        states = (one for _, one in self._journal.metadata.states.get(self.partition.name, ()))
-        others = (one.leader_epoch for one in states if one.leader_epoch < epoch and one.leader not in leaders)
+        states = (state for _, state in self._journal.metadata.states.get(self.partition.name, ()))
+        others = (state.leader_epoch for state in states if state.leader_epoch < epoch and state.leader not in leaders)
         return max(others, default=-1)
 
     def _state_in(self, epoch: int, is_resumed: bool) -> PartitionMetadata | None:
         """Return the committed state with which the epoch began, or its last one if a leader resumes it."""
         states = [
-            one for _, one in self._journal.metadata.states.get(self.partition.name, ()) if one.leader_epoch == epoch
+            state
+            for _, state in self._journal.metadata.states.get(self.partition.name, ())
+            if state.leader_epoch == epoch
         ]
         return states[-1 if is_resumed and epoch in self.partition.led_epochs else 0] if states else None
 
@@ -206,7 +208,7 @@ class Replica:
 
     def records_at(self, base_offset: int) -> tuple[int, list[str]] | None:
         """Return the leader epoch and the records of the batch that begins at this offset."""
-        batch = next((one for one in self.files.backwards() if one.base_offset <= base_offset), None)
+        batch = next((batch for batch in self.files.backwards() if batch.base_offset <= base_offset), None)
         if batch is None or batch.base_offset != base_offset:
             return None
         return batch.header.leader_epoch, self.ids_in(batch)
@@ -313,13 +315,13 @@ class Replica:
         if not self._start_offset < offset <= self._end_offset:
             return
         remote = self.partition.remote
-        only_local = (one for one in (*deleted, *self.files.backwards()) if not remote.has(one.base_offset))
+        only_local = (batch for batch in (*deleted, *self.files.backwards()) if not remote.has(batch.base_offset))
         batches = [one for one in (*only_local, *remote.batches()) if one.end_offset > self._start_offset]
-        stamps_ms = [one.header.max_timestamp_ms for one in batches if one.base_offset < offset]
+        stamps_ms = [batch.header.max_timestamp_ms for batch in batches if batch.base_offset < offset]
         value = {
             "log_start_offset": offset,
             "batch_age_us": self._journal.wall_us - max(stamps_ms) * 1_000 if stamps_ms else None,
-            "file_bytes": sum(len(one.data) for one in batches if one.end_offset > offset),
+            "file_bytes": sum(len(batch.data) for batch in batches if batch.end_offset > offset),
         }
         self._start_offset = self._kept_start_offset = offset
         self.partition.log_start = max(self.partition.log_start, (offset, self.node))
@@ -354,7 +356,7 @@ def _identity(batch: SegmentBatch) -> tuple[int, int, int]:
 
 
 def _offsets_in(batches: Sequence[SegmentBatch]) -> list[int]:
-    return [one.base_offset + record.offset_delta for one in batches for record in one.records()]
+    return [batch.base_offset + record.offset_delta for batch in batches for record in batch.records()]
 
 
 def _of_producer(batch: SegmentBatch) -> dict[str, Any]:

@@ -27,7 +27,10 @@ class ShareFetches:
                     "state_log": self._journal.metadata.home(SHARE_TOPIC, owner),
                     "client": exchange.client,
                     "asked": exchange.read_index,
-                    "ranges": [[one["firstOffset"], one["lastOffset"], one["deliveryCount"]] for one in acquired],
+                    "ranges": [
+                        [acquired_range["firstOffset"], acquired_range["lastOffset"], acquired_range["deliveryCount"]]
+                        for acquired_range in acquired
+                    ],
                 }
                 key = f"{self._journal.topic_name(place.topic_id)}-{place.index}"
                 self._journal.add(ev.ShareFetched, exchange.server, key, value)

@@ -80,47 +80,47 @@ class TransactionCoordinators(Coordinators[_Values]):
 
     def _take_response(self, exchange: Exchange) -> None:
         body = exchange.response
-        for one in self._open.get(exchange.server, {}).pop(exchange.number, ()):
-            request, error = one.event, _error_of(exchange, one.event.key)
+        for asked in self._open.get(exchange.server, {}).pop(exchange.number, ()):
+            request, error = asked.event, _error_of(exchange, asked.event.key)
             self._load_of(request.node, request.key, has_answered=error is None)
             value = {
                 "request": request.request,
                 "producer": [body.get("producerId", -1), body.get("producerEpoch", -1)],
             }
-            if error is None and one.write is not None:
-                self._acknowledge(one.write)
+            if error is None and asked.write is not None:
+                self._acknowledge(asked.write)
             self._journal.add(ev.TxnResponse, request.node, request.key, value, error)
 
     def _take_description(self, exchange: Exchange) -> None:
-        for one in (one for one in exchange.response["transactionStates"] if one["errorCode"] is None):
-            load = self._load_of(exchange.server, one["transactionalId"], has_answered=True)
+        for described in (state for state in exchange.response["transactionStates"] if state["errorCode"] is None):
+            load = self._load_of(exchange.server, described["transactionalId"], has_answered=True)
             if load is not None and load.role.index < exchange.read_index:
-                value = {"state": one["transactionState"], "partitions": _named(one["topics"])}
-                epochs = {"producer_id": one["producerId"], "producer_epoch": one["producerEpoch"]}
-                self._add(ev.TxnDescribed, load, one["transactionalId"], value, **epochs)
+                value = {"state": described["transactionState"], "partitions": _named(described["topics"])}
+                epochs = {"producer_id": described["producerId"], "producer_epoch": described["producerEpoch"]}
+                self._add(ev.TxnDescribed, load, described["transactionalId"], value, **epochs)
 
     def _replayed(self, records: Iterator[CoordinatorRecord]) -> _Values:
         last = {record.owner: record.fields for record in records if record.kind == TRANSACTION}
         return {key: value for key, value in last.items() if value is not None}
 
     def _written(self, load: Load[_Values], write: Write, records: Sequence[CoordinatorRecord]) -> None:
-        for record in (one for one in records if one.kind == TRANSACTION):
+        for record in (record for record in records if record.kind == TRANSACTION):
             key, before = record.owner, load.state.pop(record.owner, {})
             if record.fields is not None:
                 load.state[key] = record.fields
             stored = record.fields or before
             state = DEAD if record.fields is None else _STATES[stored["TransactionStatus"]]
             producer = stored.get("ProducerId", -1), stored.get("ProducerEpoch", -1)
-            requests = (one for listed in self._open.get(load.replica.node, {}).values() for one in listed)
-            waiting = [one for one in requests if one.event.key == key]
+            requests = (asked for listed in self._open.get(load.replica.node, {}).values() for asked in listed)
+            waiting = [request for request in requests if request.event.key == key]
             added = set(_partitions_in(stored)).difference(_partitions_in(before))
-            own = [one for one in waiting if self._asks_for(one.event, state, producer, added)]
-            for one in own:
-                one.write = one.write or write
+            own = [asked for asked in waiting if self._asks_for(asked.event, state, producer, added)]
+            for asked in own:
+                asked.write = asked.write or write
             value = {
                 "state": state,
                 "partitions": _partitions_in(record.fields or {}),
-                "why": _why(state, producer[0], [one.event for one in own], [one.event for one in waiting]),
+                "why": _why(state, producer[0], [asked.event for asked in own], [asked.event for asked in waiting]),
                 "timeout_us": stored.get("TransactionTimeoutMs", 0) * 1_000,
                 "partition": load.replica.partition.key,
                 "record_offset": record.offset,
@@ -163,9 +163,15 @@ def _requests(exchange: Exchange) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield the id and the fields of each `txn-request`. An idempotent producer has no id, and no coordinator."""
     body = exchange.request
     if exchange.api == "AddPartitionsToTxn":
-        for one in body["transactions"]:  # A leader sends these for its producers.
-            producer, api = [one["producerId"], one["producerEpoch"]], "verify" if one["verifyOnly"] else "add"
-            yield one["transactionalId"], {"api": api, "producer": producer, "partitions": _named(one["topics"])}
+        for transaction in body["transactions"]:  # A leader sends these for its producers.
+            producer, api = (
+                [transaction["producerId"], transaction["producerEpoch"]],
+                "verify" if transaction["verifyOnly"] else "add",
+            )
+            yield (
+                transaction["transactionalId"],
+                {"api": api, "producer": producer, "partitions": _named(transaction["topics"])},
+            )
         if key := body["v3AndBelowTransactionalId"]:
             producer = [body["v3AndBelowProducerId"], body["v3AndBelowProducerEpoch"]]
             yield key, {"api": "add", "producer": producer, "partitions": _named(body["v3AndBelowTopics"])}
@@ -184,8 +190,8 @@ def _error_of(exchange: Exchange, key: str) -> str | None:
     body = exchange.response
     if body["errorCode"] is not None or exchange.api != "AddPartitionsToTxn":
         return body["errorCode"]
-    own = [one["topicResults"] for one in body["resultsByTransaction"] if one["transactionalId"] == key]
+    own = [result["topicResults"] for result in body["resultsByTransaction"] if result["transactionalId"] == key]
     topics = own[0] if own else body["resultsByTopicV3AndBelow"]
     return next(
-        filter(None, (one["partitionErrorCode"] for topic in topics for one in topic["resultsByPartition"])), None
+        filter(None, (result["partitionErrorCode"] for topic in topics for result in topic["resultsByPartition"])), None
     )

@@ -84,7 +84,9 @@ class Ensemble:
             file.content += change.data
             new = list(transactions_in(file.content, file.entries[-1][0] if file.entries else FILE_HEADER_BYTES))
             file.entries += new
-            self._uncommitted.update((one.zxid, one) for _, one in new if one.zxid > self._committed_zxid)
+            self._uncommitted.update(
+                (transaction.zxid, transaction) for _, transaction in new if transaction.zxid > self._committed_zxid
+            )
         elif change.change in (FileChange.TRUNCATED, FileChange.LOST, FileChange.DELETED):
             del file.content[change.number :]
             file.entries = [entry for entry in file.entries if entry[0] <= change.number]
@@ -94,21 +96,23 @@ class Ensemble:
         if zxid <= self._committed_zxid:
             return
         self._committed_zxid = zxid
-        for logged in sorted(one for one in self._uncommitted if one <= zxid):
+        for logged in sorted(transaction for transaction in self._uncommitted if transaction <= zxid):
             transaction = self._uncommitted.pop(logged)
             if logged >> 32 == zxid >> 32 or self._is_on_majority(logged):
                 self._record(server, transaction)
 
     def _is_on_majority(self, zxid: int) -> bool:
         files = self._files.items()
-        holders = Counter(node for (node, _), file in files if any(one.zxid == zxid for _, one in file.entries))
+        holders = Counter(node for (node, _), file in files if any(pending.zxid == zxid for _, pending in file.entries))
         return 2 * len(holders) > self._size
 
     def _record(self, server: int, transaction: ZkLogEntry) -> None:
         changes, zxid = list(transaction.changes()), transaction.zxid
         if not changes:
             return
-        checksums = {one.path: 0 if one.data is None else zlib.crc32(one.data, one.version) for one in changes}
+        checksums = {
+            change.path: 0 if change.data is None else zlib.crc32(change.data, change.version) for change in changes
+        }
         self._journal.add(ev.ZkCommitted, server, None, {"zxid": zxid, "znodes": checksums})
         records = self._records.of(changes)
         sender = self.sessions.get(transaction.session)

@@ -22,7 +22,9 @@ def machine_failure(error: str) -> str:
     error: has the text of an errno, which is all that the JDK and `shutil` keep of one.
     """
     number = max(
-        (one for one in _REMEDIES if os.strerror(one) in error), key=lambda one: len(os.strerror(one)), default=0
+        (remedy for remedy in _REMEDIES if os.strerror(remedy) in error),
+        key=lambda code: len(os.strerror(code)),
+        default=0,
     )
     cause, remedy = (os.strerror(number), _REMEDIES[number]) if number else (error, _OTHER_REMEDY)
     return f"this machine could not carry out the run: {cause}; {remedy.format(folder=tempfile.gettempdir())}"

@@ -354,7 +354,7 @@ class VirtualJvm:
                 self._process.send_signal(signal.SIGTERM if waits < _WAITS_FOR_END else signal.SIGKILL)
 
     def _stack_of_runaway(self) -> str:
-        thread = next((one for one in self._threads if one.activity is Activity.RUNS_AWAY), None)
+        thread = next((thread for thread in self._threads if thread.activity is Activity.RUNS_AWAY), None)
         return "" if thread is None else f", at {thread.place}"
 
     def _last_words(self) -> str:

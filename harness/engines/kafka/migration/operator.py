@@ -72,7 +72,7 @@ class KafkaOperator(BaseOperator):
 
     def _are_isrs_complete(self) -> bool:
         partitions = self._evidence.metadata.partitions.values()
-        return all(len(one.isr) == len(one.replicas) for one in partitions if one.leader >= 0)
+        return all(len(partition.isr) == len(partition.replicas) for partition in partitions if partition.leader >= 0)
 
     def _are_writes_dual(self) -> bool:
         """A driver stays in DUAL_WRITE even if all its writes fail, so one must get through."""

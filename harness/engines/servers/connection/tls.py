@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives.serialization import BestAvailableEncryption
 from fencepost.histories.errors import InputError
 from fencepost.model.configuration.properties_file import Property
 
-Given = Mapping[str, Property]
+type Given = Mapping[str, Property]
 
 _VERSIONS = {"TLSv1.2": ssl.TLSVersion.TLSv1_2, "TLSv1.3": ssl.TLSVersion.TLSv1_3}
 #: Java disables these (jdk.tls.disabledAlgorithms), even if they are listed.
@@ -228,7 +228,7 @@ def _pkcs12(store: Property, content: bytes, password: str) -> pkcs12.PKCS12KeyA
 def _certificates(opened: pkcs12.PKCS12KeyAndCertificates) -> str:
     """Return a store's certificates in PEM, that of its key first."""
     found = filter(None, (opened.cert, *opened.additional_certs))
-    return "".join(one.certificate.public_bytes(Encoding.PEM).decode() for one in found)
+    return "".join(entry.certificate.public_bytes(Encoding.PEM).decode() for entry in found)
 
 
 def _unopened(store: Property) -> InputError:

@@ -64,7 +64,9 @@ class ObservedCluster(RealCluster):
             return self._shows_recovery(self._index)
 
     def _shows_recovery(self, events: EventIndex, removed: Container[str] = ()) -> bool:
-        return all(one.node in self.retired for one in absences(events, events.all(Heal)[-1], self.brokers, removed))
+        return all(
+            absence.node in self.retired for absence in absences(events, events.all(Heal)[-1], self.brokers, removed)
+        )
 
     def roles(self) -> dict[str, list[int]]:
         """Return the active controller that the brokers report. Deposed controllers are not known."""

@@ -10,7 +10,7 @@ from fencepost.harness.wire.codec.reader import Reader
 
 _RESOURCES = {2: "topic", 4: "broker"}
 #: Some kinds of record, each with Kafka's field names -> those of histories.
-RecordKinds = Mapping[str, Mapping[str, str]]
+type RecordKinds = Mapping[str, Mapping[str, str]]
 #: The records that clients cause.
 OF_TOPICS: RecordKinds = {
     "TopicRecord": {"Name": "name", "TopicId": "topic_id"},
@@ -133,4 +133,4 @@ def voters_in(value: bytes) -> list[tuple[int, uuid.UUID, str]]:
     levels = field("Levels", "Range", field("Min", "int16"), field("Max", "int16"))
     voters = field("Voters", "[]Voter", field("Id", "int32"), field("Directory", "uuid"), endpoints, levels)
     record = Schema({"flexibleVersions": "0+", "fields": [field("Version", "int16"), voters]}).decode(0, value)
-    return [(one["Id"], one["Directory"], one["Endpoints"][0]["Host"]) for one in record["Voters"]]
+    return [(voter["Id"], voter["Directory"], voter["Endpoints"][0]["Host"]) for voter in record["Voters"]]

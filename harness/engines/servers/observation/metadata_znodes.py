@@ -33,7 +33,9 @@ def metadata_records(changes: Iterable[ZnodeChange]) -> list[list[Any]]:
     The offsets only number the records.
     """
     known = ZnodeRecords()
-    of_topics = (one for one in changes if one.path.rpartition("/")[0] in (znodes.TOPICS, znodes.TOPIC_CONFIGS))
+    of_topics = (
+        change for change in changes if change.path.rpartition("/")[0] in (znodes.TOPICS, znodes.TOPIC_CONFIGS)
+    )
     records = [record for change in of_topics for record in known.of([change])]
     return [[offset, kind, fields] for offset, (_, kind, fields) in enumerate(records)]
 
@@ -98,7 +100,7 @@ def _further_znode(path: str, data: bytes | None) -> tuple[str, object] | None:
     if acl := _ACL.fullmatch(path):
         held = json.loads(data)["acls"] if data else ()
         entries = (
-            (one["principal"], _words(one["operation"], "_").upper(), one["permissionType"].upper()) for one in held
+            (acl["principal"], _words(acl["operation"], "_").upper(), acl["permissionType"].upper()) for acl in held
         )
         name = acl["name"] + (PREFIXED if acl["prefixed"] else "")
         return znodes.acl_path(_words(acl["type"], "-").lower(), name), znodes.AclZnode(tuple(sorted(entries)))

@@ -45,7 +45,7 @@ def _layout(fields: list[dict[str, Any]], version: int, structs: list[dict[str, 
     for field in fields:
         kind, is_array = field["type"].removeprefix("[]"), field["type"].startswith("[]")
         inner: list[dict[str, Any]] = field.get("fields") or next(
-            (one["fields"] for one in structs if one["name"] == kind), []
+            (struct["fields"] for struct in structs if struct["name"] == kind), []
         )
         tag = int(field["tag"]) if within(version, field.get("taggedVersions", "none")) else None
         tag = tag if within(version, field.get("versions") or field["taggedVersions"]) else -1
@@ -71,7 +71,7 @@ def _named(message: Message, layout: tuple[Field, ...]) -> dict[str, Any]:
     def whole(value: Any, field: Field) -> Any:
         if not field.is_array:
             return plain(value, field)
-        return None if value is None else [plain(one, field) for one in value]
+        return None if value is None else [plain(item, field) for item in value]
 
     return {field.name: whole(message.get(field.name), field) for field in layout}
 

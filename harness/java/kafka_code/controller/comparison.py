@@ -41,7 +41,10 @@ def has_arbitrary_size(question: Question, image: MetadataImage) -> bool:
     """Return whether a hash table's order decides whose size new partitions get. Of up to two, partition 0 is first."""
     if not isinstance(question, AdminRequest) or question.operation != "create-partitions":
         return False
-    sizes = [len(one.replicas) for one in image.topic_partitions(image.topics.get(question.arguments["name"], ""))]
+    sizes = [
+        len(topic_partition.replicas)
+        for topic_partition in image.topic_partitions(image.topics.get(question.arguments["name"], ""))
+    ]
     return 2 < len(sizes) < question.arguments["count"] and len(set(sizes)) > 1
 
 
@@ -187,7 +190,9 @@ class ComparedDecisions:
         brokers = self.model.image.brokers.values()
         if question is Task.FENCE_STALE_BROKER:
             again = [
-                BrokerRegistrationChangeRecord(one.broker_id, one.broker_epoch, True) for one in brokers if one.fenced
+                BrokerRegistrationChangeRecord(broker.broker_id, broker.broker_epoch, True)
+                for broker in brokers
+                if broker.fenced
             ]
             if any(kafka == model._replace(records=(*model.records, record)) for record in again):
                 return Listed.FENCED_AGAIN
@@ -196,10 +201,15 @@ class ComparedDecisions:
         if isinstance(question, AdminRequest) and model.response == errors.INVALID_REPLICATION_FACTOR:
             heartbeats = self.model.cluster.heartbeats
             unnoticed = [
-                one
-                for one in brokers
-                if one.in_controlled_shutdown and not one.fenced and not heartbeats.state(one.broker_id).shutting_down
+                broker
+                for broker in brokers
+                if broker.in_controlled_shutdown
+                and not broker.fenced
+                and not heartbeats.state(broker.broker_id).shutting_down
             ]
-            if any(isinstance(one, PartitionRecord) and len(one.replicas) <= len(unnoticed) for one in kafka.records):
+            if any(
+                isinstance(record, PartitionRecord) and len(record.replicas) <= len(unnoticed)
+                for record in kafka.records
+            ):
                 return Listed.RANDOM_PLACEMENT
         return None

@@ -108,7 +108,9 @@ class CodeDecisions:
         is_divisible = isinstance(decision, DivisibleResult)
         if self._tracer is not None and kind not in _PLACING:  # another placement would use up random numbers
             for flaws, objects, repaired in self._tracer.acting(question, next_offset, decision):
-                self._activity.acts += [Act(node.now_us, flaw, one) for flaw in flaws for one in sorted(objects)]
+                self._activity.acts += [
+                    Act(node.now_us, flaw, subject) for flaw in flaws for subject in sorted(objects)
+                ]
                 if not objects.isdisjoint(self._experiment.objects):
                     decision = repaired
         if isinstance(decision, Exception):
@@ -140,5 +142,7 @@ class CodeDecisions:
     def _placement(self, question: Question, next_offset: int) -> Choices:
         """Propose the model's random placement, on which scenarios rely, unless the patch is about placement."""
         choices = choices_of(attempt(self._model.decide, question, next_offset))._replace(seed=self._stream.bits(48))
-        is_patched = any(one.outer_class.startswith(_PLACEMENT_PACKAGE) for one in self._activity.measurement.changes)
+        is_patched = any(
+            change.outer_class.startswith(_PLACEMENT_PACKAGE) for change in self._activity.measurement.changes
+        )
         return choices._replace(placement=()) if is_patched else choices

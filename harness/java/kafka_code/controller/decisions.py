@@ -43,7 +43,7 @@ from fencepost.model.protocol.controller import (
 
 JAVA_CLASS = "org.apache.kafka.controller.BridgedProcess"
 #: (name, simulated time in microseconds, arguments)
-Command = tuple[str, int, Any]
+type Command = tuple[str, int, Any]
 _BROKER_QUESTIONS: dict[type, str] = {
     BrokerRegistrationRequest: "register",
     BrokerHeartbeatRequest: "heartbeat",
@@ -235,7 +235,9 @@ class KafkaDecisions:
                 partition = {"partitionIndex": arguments["partition"], "replicas": arguments["replicas"]}
                 return {"topics": [{"name": arguments["topic"], "partitions": [partition]}]}
             case "alter-config":
-                kind, name, key, value = (arguments[one] for one in ("resource_type", "resource_name", "key", "value"))
+                kind, name, key, value = (
+                    arguments[field] for field in ("resource_type", "resource_name", "key", "value")
+                )
                 is_valid = value is None or is_valid_config(kind, key, value)
                 if is_valid and kind == "topic" and name in self._model.image.topics:
                     is_valid = self._model.configuration.keeps_tiering_valid(name, key, value)
@@ -262,7 +264,9 @@ class KafkaDecisions:
             "assignments": [{"partitionIndex": index, "brokerIds": replicas} for index, replicas in enumerate(manual)],
             "configs": [{"name": name, "value": value} for name, value in configs.items()],
         }
-        is_valid = all(is_valid_config("topic", *one) for one in configs.items()) and is_valid_tiering(configs, config)
+        is_valid = all(is_valid_config("topic", *config) for config in configs.items()) and is_valid_tiering(
+            configs, config
+        )
         placement = self._model.node.simulation.shared(Placement)
         pinned = placement.pinned_replicas(arguments["name"], config.num_partitions if partitions == -1 else partitions)
         return {"topic": topic, "hasValidValues": is_valid, "placement": self._placement(choices, pinned)}
@@ -285,7 +289,11 @@ class KafkaDecisions:
             return ("controller.registered-broker",)
         if isinstance(question, AlterPartitionRequest):
             return ("controller.alter-partition",) if records or error is None else ()
-        fenced = [one.broker_id for one in records if isinstance(one, BrokerRegistrationChangeRecord) and one.fenced]
+        fenced = [
+            record.broker_id
+            for record in records
+            if isinstance(record, BrokerRegistrationChangeRecord) and record.fenced
+        ]
         if isinstance(question, Task):  # it also fences a fenced broker again
             fenced = [broker_id for broker_id in fenced if not self._model.image.brokers[broker_id].fenced]
         return ("controller.fenced-broker",) if fenced else ()

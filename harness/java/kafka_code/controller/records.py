@@ -113,21 +113,23 @@ class Translation:
         """Return the fields of a registration with the broker's rack and its working log directories."""
         failed = {self.directory(broker_id, key) for key in self._image.offline_replicas.get(broker_id, ())}
         every = (_uuid(f"{broker_id}/{slot}") for slot in range(1 if self._has_one_directory else MOST_PARTITIONS + 1))
-        return {"rack": self._racks.get(broker_id), "logDirs": [one for one in every if one not in failed]}
+        return {"rack": self._racks.get(broker_id), "logDirs": [record for record in every if record not in failed]}
 
     def to_kafka(self, records: Iterable[Any], base_offset: int) -> list[KafkaRecord]:
         """Translate records that the image has just applied. Those that Kafka's classes do not need are left out."""
         return [
-            KafkaRecord(*one, offset)
+            KafkaRecord(*encoded, offset)
             for offset, record in enumerate(records, base_offset)
-            for one in self._to_kafka(record)
+            for encoded in self._to_kafka(record)
         ]
 
     def _to_kafka(self, record: Any) -> Iterator[tuple[str, dict[str, Any]]]:
         match record:
             case model.FeatureLevelRecord(name) if name == METADATA_VERSION:
                 # The model's log has no other features. They get the levels of a new cluster.
-                others = {name: one.default for name, one in self._release.features.items() if name != ELR_FEATURE}
+                others = {
+                    name: feature.default for name, feature in self._release.features.items() if name != ELR_FEATURE
+                }
                 for level in {METADATA_VERSION: self._release.metadata_version, **others}.items():
                     yield "FeatureLevelRecord", self._fields(model.FeatureLevelRecord(*level))
             case model.OfflineReplicasRecord(broker_id):

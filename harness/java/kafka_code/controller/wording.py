@@ -35,10 +35,12 @@ def _call_words(name: str, values: dict[str, Any]) -> str:
 def _message_words(message: Any) -> str:
     if isinstance(message, AdminResponse):
         return f"response {message.error or 'NONE'}"
-    values = {one.name: getattr(message, one.name) for one in fields(message)}
+    values = {field.name: getattr(message, field.name) for field in fields(message)}
     if values.get("error"):
         return f"response {message.error}"
-    return _call_words(type(message).__name__, {name: one for name, one in values.items() if one not in (None, ())})
+    return _call_words(
+        type(message).__name__, {name: value for name, value in values.items() if value not in (None, ())}
+    )
 
 
 def _record_words(record: Any) -> str:

@@ -107,7 +107,7 @@ class Evidence:
     def _removals(self, shard: GroupPartition, old: AnyGroup, new: AnyGroup, cause: Cause) -> list[str]:
         """Record the members that are gone. Return those that have only missed a classic group's new generation."""
         late = []
-        for member_id in (one for one in old.members if one not in new.members):
+        for member_id in (member for member in old.members if member not in new.members):
             instance_id = old.members[member_id].instance_id
             heir = new.static_members.get(instance_id or "")
             why = "replaced" if heir else f"{cause.expiry.kind}-timeout" if cause.expiry else "left"
@@ -137,8 +137,8 @@ class Evidence:
 
     def _consumer_group(self, shard: GroupPartition, old: AnyGroup, new: ConsumerGroup, cause: Cause) -> None:
         self._removals(shard, old, new, cause)
-        added = [one for one in new.members if one not in old.members]
-        gone = [one for one in old.members if one not in new.members]
+        added = [member for member in new.members if member not in old.members]
+        gone = [member for member in old.members if member not in new.members]
         member_id = getattr(cause.request, "member_id", None) or next(iter(added + gone), None)
         if isinstance(old, Group):
             why = "upgrade" if old.members else "creation"

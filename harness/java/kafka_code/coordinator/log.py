@@ -61,15 +61,17 @@ class Appends:
         self, shard: GroupPartition, batch: Sequence[Written], transaction: TransactionalWrite | None
     ) -> str | None:
         """Append a batch, and record its commits and tombstones. Return the error if the log refuses it."""
-        write, encoded = Write(), list[KeyValue](one.encoded for one in batch)
+        write, encoded = Write(), list[KeyValue](entry.encoded for entry in batch)
         offset = self._log.append_records(
             *(OFFSETS_TOPIC, shard.index, encoded, None, self._timeout_us, _settle, write),
             transaction=transaction,
             needs_min_isr=False,
         )
         error = write.error if offset < 0 else None
-        for (number, operation, time_us), part in groupby(batch, lambda one: (one.call, one.operation, one.time_us)):
-            records, call = [(one.key, one.value) for one in part], self._calls.get(number or 0)
+        for (number, operation, time_us), part in groupby(
+            batch, lambda entry: (entry.call, entry.operation, entry.time_us)
+        ):
+            records, call = [(entry.key, entry.value) for entry in part], self._calls.get(number or 0)
             decision = Decision(shard.index, shard.epoch, _removal(operation, call, records), time_us)
             record_tombstones(self._node, decision, records, offset, error)
             if error is None:
@@ -116,7 +118,7 @@ class Appends:
 
     def _hit_points(self, batch: Sequence[Written], is_transactional: bool) -> None:
         self._node.at_point("coordinator.appended")
-        if any(isinstance(one.value, OffsetValue) for one in batch):
+        if any(isinstance(entry.value, OffsetValue) for entry in batch):
             self._node.at_point("transaction.offsets-appended" if is_transactional else "coordinator.commit-appended")
         if any(map(_is_assignment, batch)):
             self._node.at_point("coordinator.assignment-appended")

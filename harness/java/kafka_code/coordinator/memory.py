@@ -71,15 +71,17 @@ class Copier:
         group.tables[rows.TARGET_EPOCH][""] = rows.TargetEpoch(data["targetEpoch"])
         group.tables[records.REGEX] = {regex: records.topic_list(names) for regex, names in data["regexes"].items()}
         if data["topicMetadata"] is not None:
-            sizes = (f"{ids.topic_id(one['id'])}*{one['numPartitions']}" for one in data["topicMetadata"])
+            sizes = (f"{ids.topic_id(topic['id'])}*{topic['numPartitions']}" for topic in data["topicMetadata"])
             group.tables[records.TOPICS] = {"": records.topic_list(sizes)}
         for member_id, target in data["targets"].items():
             group.targets[member_id] = rows.MemberTarget(ids.partitions(target))
-        for member_id, one in data["members"].items():
-            subscription = one["topics"], one["regex"], one["assignor"]
-            group.members[member_id] = records.member_row(one["instanceId"], *subscription, one["isClassic"])
-            held = ids.partitions(one["assigned"]), ids.partitions(one["revoking"])
-            group.current[member_id] = records.current_row(one["epoch"], one["previousEpoch"], one["state"], *held)
+        for member_id, member in data["members"].items():
+            subscription = member["topics"], member["regex"], member["assignor"]
+            group.members[member_id] = records.member_row(member["instanceId"], *subscription, member["isClassic"])
+            held = ids.partitions(member["assigned"]), ids.partitions(member["revoking"])
+            group.current[member_id] = records.current_row(
+                member["epoch"], member["previousEpoch"], member["state"], *held
+            )
         # Kafka's index has an epoch for each held partition, and no member.
         holders = {partition: member_id for member_id, current in group.current.items() for partition in current.held}
         group.held = {
@@ -90,9 +92,9 @@ class Copier:
 
 def _classic_group(name: str, data: Mapping[str, Any]) -> Group:
     group = Group(name, data["state"], generation=data["generation"], leader_id=data["leader"])
-    for member_id, one in data["members"].items():
-        assignment = records.named_partitions(one["assignment"])
-        identity, topics = (member_id, one["instanceId"]), tuple(one["topics"])
+    for member_id, member in data["members"].items():
+        assignment = records.named_partitions(member["assignment"])
+        identity, topics = (member_id, member["instanceId"]), tuple(member["topics"])
         group.members[member_id] = Member(*identity, 0, 0, topics, assignment, protocols=(), client_id="")
     return group
 

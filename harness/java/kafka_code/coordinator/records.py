@@ -105,8 +105,8 @@ def _value(key: Key, value: Mapping[str, Any], ids: TopicIds) -> object:
         return StoredOffset(value["offset"], value["leaderEpoch"], "", -1, commit_us, None, value["metadata"])
     if isinstance(key, GroupKey):
         members = (
-            MemberValue(one["memberId"], one["groupInstanceId"], 0, 0, (), named_partitions(one["assignment"]))
-            for one in value["members"]
+            MemberValue(member["memberId"], member["groupInstanceId"], 0, 0, (), named_partitions(member["assignment"]))
+            for member in value["members"]
         )
         return GroupValue(value["generation"], value["leader"], tuple(members))
     return _row(key.table, value, ids)
@@ -129,7 +129,7 @@ def _row(table: str, value: Mapping[str, Any], ids: TopicIds) -> object:
             return current_row(*epochs, value["state"], *map(ids.listed_partitions, held))
     if table == REGEX:
         return topic_list(value["topics"])
-    return topic_list(f"{ids.topic_id(one['topicId'])}*{one['numPartitions']}" for one in value["topics"])
+    return topic_list(f"{ids.topic_id(topic['topicId'])}*{topic['numPartitions']}" for topic in value["topics"])
 
 
 def wall_us_of(timestamp_ms: int) -> int:
@@ -154,7 +154,7 @@ def current_row(
     epoch: int, previous_epoch: int, state: int, *assigned_and_revoking: Iterable[TopicIdPartition]
 ) -> rows.CurrentAssignment:
     """Return those fields of a member's current assignment that the history shows."""
-    assigned, revoking = (tuple((one, epoch) for one in partitions) for partitions in assigned_and_revoking)
+    assigned, revoking = (tuple((partition, epoch) for partition in partitions) for partitions in assigned_and_revoking)
     return rows.CurrentAssignment(epoch, previous_epoch, _MEMBER_STATES.get(state, "UNKNOWN"), assigned, revoking)
 
 

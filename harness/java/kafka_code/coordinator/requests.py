@@ -30,7 +30,7 @@ GroupRequest = (
 )
 #: The first version of TxnOffsetCommit that adds its partition to the transaction (KIP-890).
 SECOND_TRANSACTION_PROTOCOL = 5
-_Fields = dict[str, Any]
+type _Fields = dict[str, Any]
 
 
 class _Api(NamedTuple):

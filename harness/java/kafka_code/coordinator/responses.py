@@ -10,7 +10,7 @@ from fencepost.harness.java.kafka_code.coordinator.topic_ids import TopicIds
 from fencepost.model.client.groups.leader_assignment import OwnedPartitions
 from fencepost.model.protocol import consumer_group, errors, group
 
-_Body = Mapping[str, Any]
+type _Body = Mapping[str, Any]
 
 
 class Place(NamedTuple):
@@ -62,14 +62,14 @@ def response_to(request: GroupRequest, body: Any, place: Place, ids: TopicIds) -
 def listed_groups(body: _Body) -> consumer_group.ListGroupsResponse:
     """Return the response to ListGroups."""
     groups = (
-        consumer_group.ListedGroup(one["groupId"], one["groupType"], one["protocolType"], one["groupState"])
-        for one in body.get("groups", ())
+        consumer_group.ListedGroup(group["groupId"], group["groupType"], group["protocolType"], group["groupState"])
+        for group in body.get("groups", ())
     )
     return consumer_group.ListGroupsResponse(error_in(body), tuple(sorted(groups)))
 
 
 def _joined(body: _Body, place: Place) -> group.JoinGroupResponse:
-    members = [(one["memberId"], one["groupInstanceId"], one["metadata"]) for one in body["members"]]
+    members = [(member["memberId"], member["groupInstanceId"], member["metadata"]) for member in body["members"]]
     return group.JoinGroupResponse(
         None,
         body["generationId"],
@@ -101,30 +101,34 @@ def _reconciled(body: _Body, ids: TopicIds) -> consumer_group.ConsumerGroupHeart
 def _fetched(request: group.OffsetFetchRequest, body: _Body, place: Place) -> group.OffsetFetchResponse:
     if body["errorCode"]:
         return group.OffsetFetchResponse(body["errorCode"], (), place.epoch)
-    found = {(topic["name"], one["partitionIndex"]): one for topic in body["topics"] for one in topic["partitions"]}
+    found = {
+        (topic["name"], partition["partitionIndex"]): partition
+        for topic in body["topics"]
+        for partition in topic["partitions"]
+    }
     order = {partition: position for position, partition in enumerate(request.partitions or ())}
-    partitions = sorted(found, key=lambda one: (order.get(one, 0), one))
+    partitions = sorted(found, key=lambda name: (order.get(name, 0), name))
     return group.OffsetFetchResponse(
         error_in(body),
-        tuple((one, found[one]["committedOffset"]) for one in partitions),
+        tuple((partition, found[partition]["committedOffset"]) for partition in partitions),
         place.epoch,
-        tuple(found[one]["committedLeaderEpoch"] for one in partitions),
-        tuple(one for one in partitions if found[one]["errorCode"] == errors.UNSTABLE_OFFSET_COMMIT),
-        tuple(found[one]["metadata"] for one in partitions),
+        tuple(found[partition]["committedLeaderEpoch"] for partition in partitions),
+        tuple(partition for partition in partitions if found[partition]["errorCode"] == errors.UNSTABLE_OFFSET_COMMIT),
+        tuple(found[partition]["metadata"] for partition in partitions),
     )
 
 
 def _classic_group(body: _Body, place: Place) -> consumer_group.DescribeGroupResponse:
     members = tuple(
         consumer_group.DescribedMember(
-            one["memberId"],
-            one["groupInstanceId"],
-            one["clientId"],
-            tuple(one["memberMetadata"]["topics"]),
-            _claim(one["memberMetadata"]),
-            named_partitions(one["memberAssignment"]),
+            member["memberId"],
+            member["groupInstanceId"],
+            member["clientId"],
+            tuple(member["memberMetadata"]["topics"]),
+            _claim(member["memberMetadata"]),
+            named_partitions(member["memberAssignment"]),
         )
-        for one in body["members"]
+        for member in body["members"]
     )
     return consumer_group.DescribeGroupResponse(
         None, body["groupState"], body["protocolType"], body["protocolData"], place.generation, members=members
@@ -134,17 +138,17 @@ def _classic_group(body: _Body, place: Place) -> consumer_group.DescribeGroupRes
 def _consumer_group(body: _Body, ids: TopicIds) -> consumer_group.DescribeGroupResponse:
     consumers = (
         consumer_group.DescribedConsumer(
-            one["memberId"],
-            one["instanceId"],
-            one["clientId"],
-            tuple(sorted(one["subscribedTopicNames"])),
-            one["subscribedTopicRegex"] or "",
-            consumer_group.CONSUMER if one["memberType"] else consumer_group.CLASSIC,
-            member_epoch=one["memberEpoch"],
-            assignment=ids.listed_partitions(one["assignment"]["topicPartitions"]),
-            target=ids.listed_partitions(one["targetAssignment"]["topicPartitions"]),
+            member["memberId"],
+            member["instanceId"],
+            member["clientId"],
+            tuple(sorted(member["subscribedTopicNames"])),
+            member["subscribedTopicRegex"] or "",
+            consumer_group.CONSUMER if member["memberType"] else consumer_group.CLASSIC,
+            member_epoch=member["memberEpoch"],
+            assignment=ids.listed_partitions(member["assignment"]["topicPartitions"]),
+            target=ids.listed_partitions(member["targetAssignment"]["topicPartitions"]),
         )
-        for one in body["members"]
+        for member in body["members"]
     )
     return consumer_group.DescribeGroupResponse(
         None,
@@ -153,5 +157,5 @@ def _consumer_group(body: _Body, ids: TopicIds) -> consumer_group.DescribeGroupR
         body["assignorName"],
         body["groupEpoch"],
         body["assignmentEpoch"],
-        consumers=tuple(sorted(consumers, key=lambda one: one.member_id)),
+        consumers=tuple(sorted(consumers, key=lambda consumer: consumer.member_id)),
     )

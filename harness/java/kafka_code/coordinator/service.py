@@ -259,7 +259,7 @@ class KafkaCoordinator(GroupService):
             verified, records = rest
             guard = self._calls[verified].guard if verified in self._calls else None
             transaction = TransactionalWrite(producer_id, producer_epoch, guard) if producer_id >= 0 else None
-            error = self._appends.records(shard, [written_record(one, self._ids) for one in records], transaction)
+            error = self._appends.records(shard, [written_record(record, self._ids) for record in records], transaction)
         if error is not None:
             self._cause = self._cause._replace(is_undo=True)
         return error or shard.end_offset

@@ -42,7 +42,9 @@ class CoordinatorWording:
         lines = [line for effect in answer["effects"] for line in _effect_lines(effect)]
         match answer.get("waits"):
             case ["records", *_, records]:
-                lines += [f"writes {one['type']} {_text(one['key'])} = {_text(one['value'])}" for one in records]
+                lines += [
+                    f"writes {record['type']} {_text(record['key'])} = {_text(record['value'])}" for record in records
+                ]
             case ["marker", _, producer_id, _, commits, *_]:
                 lines.append(f"writes {'COMMIT' if commits else 'ABORT'} for producer {producer_id}")
         if "fault" in answer:
@@ -74,5 +76,5 @@ def _text(value: object) -> str:
 
 def _without_empty(value: object) -> object:
     if isinstance(value, dict):
-        return {name: _without_empty(one) for name, one in value.items() if one not in (None, "", [], {})}
+        return {name: _without_empty(item) for name, item in value.items() if item not in (None, "", [], {})}
     return list(map(_without_empty, value)) if isinstance(value, list) else value

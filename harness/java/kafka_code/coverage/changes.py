@@ -59,7 +59,7 @@ class ChangedCode(NamedTuple):
         for pattern in patterns:
             owner, _, method = pattern.rpartition(".")
             of_class = [pattern, owner] if fnmatchcase(self.method, method) else [pattern]
-            if any(fnmatchcase(name, one) for name in classes for one in of_class):
+            if any(fnmatchcase(name, pattern) for name in classes for pattern in of_class):
                 return True
         return False
 
@@ -67,7 +67,7 @@ class ChangedCode(NamedTuple):
 def _spellings(class_name: str) -> set[str]:
     full = class_name.replace("/", ".")
     simple = full.rpartition(".")[2]
-    return {name for one in (full, simple) for name in (one, one.replace("$", "."), one.partition("$")[0])}
+    return {name for form in (full, simple) for name in (form, form.replace("$", "."), form.partition("$")[0])}
 
 
 def check_exclusions(patterns: Iterable[str], build: Build, baseline: Build) -> None:
@@ -83,7 +83,7 @@ def check_exclusions(patterns: Iterable[str], build: Build, baseline: Build) -> 
 
 def _is_in(build: Build, pattern: str) -> bool:
     def matching(part: str) -> list[str]:
-        return [name for name in classes_of(build) if any(fnmatchcase(one, part) for one in _spellings(name))]
+        return [name for name in classes_of(build) if any(fnmatchcase(spelling, part) for spelling in _spellings(name))]
 
     if matching(pattern):
         return True
@@ -91,7 +91,7 @@ def _is_in(build: Build, pattern: str) -> bool:
     if not (owners := matching(owner)):
         return False
     methods = run_tool("Methods", [jars_of(build), *owners], purpose=f"read {build.words}")
-    return any(fnmatchcase(one, method) for one in methods.splitlines())
+    return any(fnmatchcase(line, method) for line in methods.splitlines())
 
 
 @lru_cache(maxsize=4)
@@ -122,7 +122,7 @@ def _changes_in(rows: Iterable[str]) -> Iterator[ChangedCode]:
             own = sum(1 << int(probe) for probe in probes.split() if ":" not in probe)
             change = change._replace(probes=own, elsewhere=_by_class(probes))
         changes.append(change)
-    for change in sorted(changes, key=lambda one: (one.is_removed, one.outer_class, one.place.line)):
+    for change in sorted(changes, key=lambda change: (change.is_removed, change.outer_class, change.place.line)):
         place = change.place
         name = f"{place.class_name.rpartition('/')[2]}.{change.method}" + (f":{place.line}" if place.line else "")
         name += " of the baseline" if change.is_removed else ""
@@ -133,6 +133,6 @@ def _changes_in(rows: Iterable[str]) -> Iterator[ChangedCode]:
 
 def _by_class(probes: str) -> tuple[tuple[str, int], ...]:
     bits = Counter[str]()
-    for name, _, probe in (one.rpartition(":") for one in probes.split() if ":" in one):
+    for name, _, probe in (probe.rpartition(":") for probe in probes.split() if ":" in probe):
         bits[name] |= 1 << int(probe)
     return tuple(bits.items())

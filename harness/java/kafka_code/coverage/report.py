@@ -37,7 +37,7 @@ def check_folder(folder: Path) -> None:
 def write_report(code: KafkaCode, parts: Mapping[str, tuple[str, ...]], hits: Hits, folder: Path) -> str:
     """Write the report on the parts' packages and the changed classes, and return a sentence. Raises InputError."""
     packages = tuple(chain.from_iterable(parts.values()))
-    changed = {one.place.class_name for one in changes_of(code.build, code.baseline) if not one.is_removed}
+    changed = {change.place.class_name for change in changes_of(code.build, code.baseline) if not change.is_removed}
     names = sorted(name for name in classes_of(code.build) if name.startswith(packages) or name in changed)
     probes = hits.to_data()
     rows = [jars_of(code.build), *(f"{name}\t{probes.get(name, '')}" for name in names)]

@@ -277,7 +277,7 @@ class KafkaReplica(Replica):
         self._sync(self.log.snapshots.write(snapshot), snapshot)
 
     def _on_appended(self, batches: Sequence[Sequence[Any]]) -> None:
-        for batch in (one for described in batches for one in self._meanings.batches(*described)):
+        for batch in (batch for described in batches for batch in self._meanings.batches(*described)):
             try:
                 self.log.append(self.node.now_us, batch)
             except ValueError as error:

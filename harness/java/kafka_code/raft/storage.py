@@ -23,9 +23,9 @@ from fencepost.model.raft.metadata_log import MetadataLog, make_batch
 from fencepost.model.raft.snapshots import Snapshot
 
 #: A voter as the bridge has it: its id, the number of its directory, and its host.
-BridgedVoter = tuple[int, int, str]
+type BridgedVoter = tuple[int, int, str]
 #: Records as the bridge describes them: each is its kind and its content.
-Content = Sequence[Sequence[Any]]
+type Content = Sequence[Sequence[Any]]
 
 
 @dataclass(slots=True, eq=False)
@@ -136,8 +136,12 @@ class Meanings:
         batches = log.read(log.start_offset, log.end_offset, log.end_offset)
         return {
             "startOffset": log.start_offset,
-            "batches": [one.encoded for one in batches if isinstance(one, StoredBatch) and one.encoded],
-            "snapshots": [(*one.snapshot_id, one.encoded) for one in log.snapshots if isinstance(one, StoredSnapshot)],
+            "batches": [batch.encoded for batch in batches if isinstance(batch, StoredBatch) and batch.encoded],
+            "snapshots": [
+                (*snapshot.snapshot_id, snapshot.encoded)
+                for snapshot in log.snapshots
+                if isinstance(snapshot, StoredSnapshot)
+            ],
             "election": election.encoded if isinstance(election, StoredElection) else None,
             "initialVoters": list(map(self.bridged, initial_voters)),
         }

@@ -226,7 +226,9 @@ def _express_settings(own: Sequence[Property], description: Description) -> list
 
 def _volumes(module: Module, cluster: Block, brokers: int) -> list[BrokerVolumes]:
     """Return the size of the EBS volumes, or that to which autoscaling may grow them."""
-    scalings = [one for one in module.blocks.inner("resource", "aws_appautoscaling_target") if "kafka:" in _text(one)]
+    scalings = [
+        target for target in module.blocks.inner("resource", "aws_appautoscaling_target") if "kafka:" in _text(target)
+    ]
     try:
         sizes = [size for block in (cluster, *scalings) for size in _sizes_gib(module, block)]
     except NotKnown, ValueError:
@@ -369,9 +371,9 @@ def _mapping(module: Module, block: Block, name: str) -> list[Property]:
         except ValueError:
             raise NotKnown("valid JSON") from None
         return [
-            Property(str(key), as_text(text).strip(), getattr(one, "origin", block.origin))
-            for key, one in pairs
-            if (text := module.evaluator.value(one)) is not None
+            Property(str(key), as_text(text).strip(), getattr(assigned, "origin", block.origin))
+            for key, assigned in pairs
+            if (text := module.evaluator.value(assigned)) is not None
         ]
 
     return module.get(block, name, properties) or []

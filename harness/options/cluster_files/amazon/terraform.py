@@ -170,8 +170,8 @@ class Module:
         """Return a variable's value with its maps marked `Incomplete`, because its type may add default attributes."""
         value = self.evaluator.value(given)
         if isinstance(value, dict):
-            return Incomplete({key: partial(self._incomplete, one) for key, one in value.items()})
-        return [partial(self._incomplete, one) for one in value] if isinstance(value, list) else value
+            return Incomplete({key: partial(self._incomplete, item) for key, item in value.items()})
+        return [partial(self._incomplete, item) for item in value] if isinstance(value, list) else value
 
     def _resource(self, block: Block) -> Any:
         instances = [Incomplete(own.attributes) for own in self.instances(block)]
@@ -186,8 +186,8 @@ class Module:
             names = [{"count": {"index": index}} for index in range(number)]
         elif "for_each" in block.attributes:
             names = [
-                {"each": {"key": key if isinstance(key, str) else one, "value": one}}
-                for key, one in self.evaluator.pairs(block.attributes["for_each"])
+                {"each": {"key": key if isinstance(key, str) else item, "value": item}}
+                for key, item in self.evaluator.pairs(block.attributes["for_each"])
             ]
         for own in names:
             yield _with_names(block, own)

@@ -181,7 +181,7 @@ def _is_unapplied(key: str, value: Any) -> bool:
         case "autoscaling":
             return bool(flag_at(value, "enabled") or flag_at(value, "hpa", "enabled"))
         case "provisioning" if flag_at(value, "enabled"):
-            rest = [one for name, one in value.items() if name != "topics"]
+            rest = [item for name, item in value.items() if name != "topics"]
             return may_change_cluster(flat_text(rest))
     return False
 

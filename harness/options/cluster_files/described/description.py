@@ -270,7 +270,9 @@ def spread_over_zones(description: Description, zones: int, origin: str) -> None
         key=lambda properties: "controller" not in roles_of(properties),
     )
     for is_broker in (True, False):
-        for index, properties in enumerate(one for one in ranked if ("broker" in roles_of(one)) == is_broker):
+        for index, properties in enumerate(
+            candidate for candidate in ranked if ("broker" in roles_of(candidate)) == is_broker
+        ):
             properties.append(Property(RACK, f"zone-{index % zones + 1}", origin))
     description.has_assumed_racks = True
 

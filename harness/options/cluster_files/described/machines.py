@@ -120,11 +120,13 @@ def machine_facts(sites: Sequence[Site], otherwise: Callable[[Site], Fact | None
     if crowded:
         return [fact for machine in crowded for fact in _of_crowded(machine)]
     facts = []
-    for one, other in _rivals(sites):
-        unknown = without_source(FactName.MACHINES, f"the nodes of {NODES} may share a machine", one.origin, one.remedy)
-        usual = otherwise(one) and otherwise(other)
-        apart = (_separation(one, other) or usual or unknown).about(one.name, other.name)
-        facts += [apart, _of_disks(one, other, apart).about(one.name, other.name)]
+    for site, other in _rivals(sites):
+        unknown = without_source(
+            FactName.MACHINES, f"the nodes of {NODES} may share a machine", site.origin, site.remedy
+        )
+        usual = otherwise(site) and otherwise(other)
+        apart = (_separation(site, other) or usual or unknown).about(site.name, other.name)
+        facts += [apart, _of_disks(site, other, apart).about(site.name, other.name)]
     if sites and not facts:
         return [
             shown(name, "no two nodes have the same role", sites[0].origin)
@@ -145,10 +147,10 @@ def _of_crowded(machine: Machine) -> list[Fact]:
 
 def _rivals(sites: Sequence[Site]) -> Iterator[tuple[Site, Site]]:
     """Yield the pairs of sites whose nodes stand in for each other. A site with several nodes pairs with itself."""
-    for one, other in combinations_with_replacement([site for site in sites if site.count], 2):
-        has_same_role = (one.is_broker and other.is_broker) or (one.is_voter and other.is_voter)
-        if has_same_role and (one is not other or one.count > 1):
-            yield one, other
+    for first_site, other in combinations_with_replacement([site for site in sites if site.count], 2):
+        has_same_role = (first_site.is_broker and other.is_broker) or (first_site.is_voter and other.is_voter)
+        if has_same_role and (first_site is not other or first_site.count > 1):
+            yield first_site, other
 
 
 def _separation(one: Site, other: Site) -> Fact | None:

@@ -37,7 +37,11 @@ def one_per_machine(site: Site, origin: str) -> Site:
 
 def in_swarm(site: Site, placement: Any) -> Site:
     """Apply a service's `deploy.placement`."""
-    pairs = [match.groups() for one in list_at(placement, "constraints") if (match := _CONSTRAINT.fullmatch(str(one)))]
+    pairs = [
+        match.groups()
+        for constraint in list_at(placement, "constraints")
+        if (match := _CONSTRAINT.fullmatch(str(constraint)))
+    ]
     allowed = {HOSTNAME if key in ("node.hostname", "node.id") else key: frozenset({value}) for key, value in pairs}
     site = replace(site, allowed=allowed, remedy="give each its own host in deploy.placement")
     most = text_at(placement, "max_replicas_per_node")
@@ -59,7 +63,9 @@ def in_kubernetes(site: Site, pod: Any, namespace: str | None = None) -> Site:
     # Two pods that need the same port of the host cannot run on one machine.
     if as_flag(text_at(pod, "hostNetwork") or ""):
         return one_per_machine(site, pod["hostNetwork"].origin)
-    ports = [text_at(port, "hostPort") for one in list_at(pod, "containers") for port in list_at(one, "ports")]
+    ports = [
+        text_at(port, "hostPort") for container in list_at(pod, "containers") for port in list_at(container, "ports")
+    ]
     return next((one_per_machine(site, port.origin) for port in ports if port is not None and port != "0"), site)
 
 
@@ -75,9 +81,9 @@ def _allowed(pod: Any) -> dict[str, frozenset[str]]:
     """
     terms = [
         {
-            str(at(one, "key")): frozenset(map(str, list_at(one, "values")))
-            for one in list_at(term, "matchExpressions")
-            if at(one, "operator") == "In"
+            str(at(expression, "key")): frozenset(map(str, list_at(expression, "values")))
+            for expression in list_at(term, "matchExpressions")
+            if at(expression, "operator") == "In"
         }
         for term in list_at(pod, "affinity", "nodeAffinity", _REQUIRED, "nodeSelectorTerms")
     ]
@@ -121,8 +127,10 @@ def _selects(term: Any, site: Site) -> bool:
         return False
     if at(selector, "matchLabels") and not mapping_at(selector, "matchLabels"):
         return False
-    equal = [{"key": key, "operator": "In", "values": [one]} for key, one in labels_at(selector, "matchLabels").items()]
-    return all(_fits(one, site.labels) for one in (*equal, *list_at(selector, "matchExpressions")))
+    equal = [
+        {"key": key, "operator": "In", "values": [label]} for key, label in labels_at(selector, "matchLabels").items()
+    ]
+    return all(_fits(expression, site.labels) for expression in (*equal, *list_at(selector, "matchExpressions")))
 
 
 def _fits(expression: Any, labels: Mapping[str, str | None]) -> bool:

@@ -89,7 +89,11 @@ def named_stores(text: str, source: str) -> Iterator[StateTopic]:
         for position, name in enumerate(names):
             # Several workers in one file may not all state a factor. The weakest one then stands for each.
             own = [factors[position]] if len(factors) == len(names) else factors
-            few = min((one for one in own if one.value in ("1", "2")), key=lambda one: one.value, default=None)
+            few = min(
+                (setting for setting in own if setting.value in ("1", "2")),
+                key=lambda setting: setting.value,
+                default=None,
+            )
             yield StateTopic(name.value, purpose, name.origin, few)
 
 

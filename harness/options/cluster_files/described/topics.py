@@ -80,12 +80,21 @@ class DescribedTopic:
     @property
     def stages(self) -> list[Partition]:
         """The topic's partitions as they are, and as the running reassignments will leave them."""
-        moving = [one for one in self.placement if one.target]
-        return [*self.placement, *(Partition(one.number, one.target, one.target, one.target[0]) for one in moving)]
+        moving = [partition for partition in self.placement if partition.target]
+        return [
+            *self.placement,
+            *(
+                Partition(partition.number, partition.target, partition.target, partition.target[0])
+                for partition in moving
+            ),
+        ]
 
     def spare_replicas(self, default_replicas: int, minimum: int) -> int:
         """Return how many in-sync replicas its weakest partition has above this min.insync.replicas."""
-        return min((len(one.isr) for one in self.placement), default=self.replicas or default_replicas) - minimum
+        return (
+            min((len(partition.isr) for partition in self.placement), default=self.replicas or default_replicas)
+            - minimum
+        )
 
     @property
     def modelled(self) -> dict[str, str]:

@@ -160,9 +160,9 @@ def _running(members: Iterable[ZooKeeper]) -> int:
 
 def _members(found: Sequence[ZooKeeper], hosts: set[str]) -> Sequence[ZooKeeper]:
     """The servers that the broker names, and those that they list. All of them, if the names do not show which."""
-    named = [one for one in found if one.service.name in hosts]
-    listed = {host for one in named for host in _hosts(one)}
-    members = [*named, *(one for one in found if one.service.name in listed - hosts)]
+    named = [server for server in found if server.service.name in hosts]
+    listed = {host for server in named for host in _hosts(server)}
+    members = [*named, *(server for server in found if server.service.name in listed - hosts)]
     return members if named and _running(members) >= max(len(hosts), len(named[0].listed)) else found
 
 

@@ -41,7 +41,7 @@ _ON_PROFILE = ("springconfigactivateonprofile", "springprofiles")
 _MOST_NESTED, _LONGEST_VALUE = 10, 1000
 _SUFFIXES = (".yaml", ".yml", ".properties")
 #: Canonical name -> the property as written in the file.
-_Document = dict[str, Property]
+type _Document = dict[str, Property]
 
 
 def is_springs(name: str) -> bool:
@@ -265,6 +265,6 @@ def _flattened(value: Any, prefix: str) -> Iterator[Property]:
             yield from _flattened(inner, name)
         elif inner is not None:
             texts = [
-                one.strip() for one in (inner if isinstance(inner, list) else [inner]) if isinstance(one, YamlText)
+                item.strip() for item in (inner if isinstance(inner, list) else [inner]) if isinstance(item, YamlText)
             ]
             yield Property(name, ",".join(texts), key.origin)

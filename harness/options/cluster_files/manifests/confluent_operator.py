@@ -88,12 +88,12 @@ def read_confluent_operator(documents: Sequence[Any]) -> Description:
             f"{origin_of(controller or zookeeper)}: there is no broker here; give the Kafka resource, too"
         )
     description.resources = found = distinct(found)
-    description.topics = [_topic(one) for one in found if kind_of(one) == "kafkatopic"]
+    description.topics = [_topic(resource) for resource in found if kind_of(resource) == "kafkatopic"]
     return description
 
 
 def _only(found: Sequence[Any], kind: str) -> Any:
-    listed = [one for one in found if kind_of(one) == kind]
+    listed = [resource for resource in found if kind_of(resource) == kind]
     if len(listed) > 1:
         raise PropertyError(
             f"{origin_of(listed[1])}: a second {listed[1]['kind']} resource ({name_of(listed[1])}, "

@@ -43,7 +43,12 @@ def is_kustomization(document: Any) -> bool:
 
 def patch_files(documents: Sequence[Any]) -> set[Path]:
     """The files that are patches. They look like resources, but are not whole."""
-    entries = (entry for one in filter(is_kustomization, documents) for key in _PATCHES for entry in list_at(one, key))
+    entries = (
+        entry
+        for document in filter(is_kustomization, documents)
+        for key in _PATCHES
+        for entry in list_at(document, key)
+    )
     return {path for entry in entries if (path := _patch_file(entry))}
 
 
@@ -64,8 +69,11 @@ def unapplied_directives(documents: Sequence[Any], used: Sequence[Any], given: C
     """
     sources = [(Path(resource["kind"].source).resolve(), resource) for resource in used]
     listed = {
-        Path(next(iter(one)).source).resolve().parent: (one, [name for key in _LISTS for name in _names(one, key)])
-        for one in filter(is_kustomization, documents)
+        Path(next(iter(document)).source).resolve().parent: (
+            document,
+            [name for key in _LISTS for name in _names(document, key)],
+        )
+        for document in filter(is_kustomization, documents)
     }
     # What deploys the cluster: its files, and each kustomization that lists something which does.
     deploying = {path for path, _ in sources}
@@ -94,7 +102,7 @@ def _may_apply(key: str, entry: Any, used: Sequence[Any]) -> bool:
     """Whether one entry of a directive may change these resources. An unknown directive may."""
     if key in _BY_NAME:
         name = text_at(entry, "name") or ""
-        return any(name == name_of(one) or f"image: {name}" in flat_text(one) for one in used)
+        return any(name == name_of(resource) or f"image: {name}" in flat_text(resource) for resource in used)
     if key not in _PATCHES:
         return True
     kinds = [kind_of(target) for target in _targets(entry)]

@@ -27,7 +27,7 @@ from fencepost.model.configuration.properties_file import Property
 #: Stands for a value that the manifests do not show, such as one from a Secret or from a command.
 HIDDEN = "\0hidden\0"
 #: The name of a ConfigMap -> its data.
-ConfigMaps = Mapping[str, Mapping[YamlText, Any]]
+type ConfigMaps = Mapping[str, Mapping[YamlText, Any]]
 _REFERENCE = re.compile(r"\$\(([A-Za-z_][\w.-]*)\)", re.ASCII)
 #: The kinds of volume that outlive a pod, and follow it to another machine.
 _LASTING = frozenset(
@@ -80,7 +80,9 @@ class PodContainer:
         """Map the mount path of each volume for data to its size. `claims` are the PersistentVolumeClaims."""
 
         def requested(found: Sequence[Any]) -> dict[str | None, YamlText | None]:
-            return {name_of(one): text_at(one, "spec", "resources", "requests", "storage") for one in found}
+            return {
+                name_of(template): text_at(template, "spec", "resources", "requests", "storage") for template in found
+            }
 
         sizes = requested(list_at(self.workload, "spec", "volumeClaimTemplates"))
         for volume in list_at(self.pod, "volumes"):

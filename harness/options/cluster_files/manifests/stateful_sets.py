@@ -73,7 +73,7 @@ _SERVER_FILE = re.compile(r"(?:.*[/_.-])?(?:server|kafka|broker|controller|kraft
 _OTHER_FILES = re.compile(r"jmx|log4j|logging|jaas|metric|prometheus|exporter|cert|tls|ssl|client|store", re.IGNORECASE)
 _VOTERS, _BOOTSTRAP = "controller.quorum.voters", "controller.quorum.bootstrap.servers"
 #: A container, and the properties of each of its pods.
-_Group = tuple[PodContainer, list[list[Property]]]
+type _Group = tuple[PodContainer, list[list[Property]]]
 
 
 def has_kafka(documents: Sequence[Any]) -> bool:
@@ -102,19 +102,19 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
     members, other_voters = _members(groups)
     description.nodes = counted_nodes(first.workload["kind"].source, members, connect, other_voters)
     description.facts += _unlisted_controllers(groups, sum("controller" in roles for _, roles, _ in members))
-    description.sites = [one.service.site_of_node(pods[0]) for one, pods in groups]
+    description.sites = [stateful_set.service.site_of_node(pods[0]) for stateful_set, pods in groups]
     if not values_of(properties).get("process.roles"):
         read_ensemble(ensemble, properties, description)
     racks = [item for _, pods in groups for pod in pods for item in pod if item.name == RACK and HIDDEN in item.value]
     if racks:
         guess_zones(description, racks[0].origin)
     claims = resources(documents, ("persistentvolumeclaim",))
-    for one, pods in groups:
+    for stateful_set, pods in groups:
         if "broker" in roles_of(pods[0]):
-            description.volumes += _volumes(one, pods[0], claims)
-    description.release = oldest_release(one.service for one, _ in groups)
+            description.volumes += _volumes(stateful_set, pods[0], claims)
+    description.release = oldest_release(stateful_set.service for stateful_set, _ in groups)
     for name, own in description.nodes:
-        alike = (one.service for one, pods in groups if roles_of(pods[0]) == roles_of(own))
+        alike = (stateful_set.service for stateful_set, pods in groups if roles_of(pods[0]) == roles_of(own))
         description.node_releases[name] = oldest_release(alike)
     description.topics = list(dict.fromkeys(_topics(documents, maps, description)))
     servers = [*nodes.values(), *(container for container in containers if is_zookeeper(container.service))]
@@ -169,7 +169,9 @@ def _topics(documents: Sequence[Any], maps: ConfigMaps, description: Description
             if topics := list(created_topics(service)):
                 scripts = _scripts(container, maps)
                 holders = [
-                    one for one in config_maps if any(text in scripts for text in mapping_at(one, "data").values())
+                    config_map
+                    for config_map in config_maps
+                    if any(text in scripts for text in mapping_at(config_map, "data").values())
                 ]
                 description.resources += [workload, *holders]
                 yield from topics
@@ -189,7 +191,10 @@ def _scripts(container: PodContainer, maps: ConfigMaps) -> list[YamlText]:
 
 
 def _config_maps(documents: Sequence[Any]) -> ConfigMaps:
-    return {name_of(one): mapping_at(one, "data") for one in distinct(resources(documents, ("configmap",)))}
+    return {
+        name_of(config_map): mapping_at(config_map, "data")
+        for config_map in distinct(resources(documents, ("configmap",)))
+    }
 
 
 def _containers(documents: Sequence[Any], maps: ConfigMaps) -> list[PodContainer]:
@@ -345,7 +350,9 @@ def _check_one_cluster(groups: Sequence[_Group]) -> None:
 
 def _unlisted_controllers(groups: Sequence[_Group], voters: int) -> list[Fact]:
     """Return an unverified fact if more pods are controllers than vote. A start script may still change their roles."""
-    origins = [one.service.origin for one, pods in groups for pod in pods if "controller" in roles_of(pod)]
+    origins = [
+        stateful_set.service.origin for stateful_set, pods in groups for pod in pods if "controller" in roles_of(pod)
+    ]
     if len(origins) <= voters:
         return []
     finding = f"{len(origins)} pods are controllers, but Kafka starts only the {voters} in {_VOTERS}"

@@ -80,7 +80,7 @@ _NOT_IGNORED = (
 _NOT_INHERITED = ("app.kubernetes.io/", "kustomize.toolkit.fluxcd.io")
 _ROLES = ("broker", "controller")
 #: A node's id, its roles as in process.roles (empty on ZooKeeper), and its settings.
-_Member = tuple[int, str, list[Property]]
+type _Member = tuple[int, str, list[Property]]
 
 
 def own_resources(documents: Sequence[Any]) -> list[Any]:
@@ -216,7 +216,7 @@ def _members(
 ) -> Iterator[_Member]:
     """The nodes of the pools. Those without an id in the status of their pool get the lowest free ones."""
     known = [
-        [count_at({"nodeIds": one}, "nodeIds", high=2**31 - 1) for one in list_at(pool, "status", "nodeIds")]
+        [count_at({"nodeIds": node_id}, "nodeIds", high=2**31 - 1) for node_id in list_at(pool, "status", "nodeIds")]
         for pool in pools
     ]
     taken = {node_id for ids in known for node_id in ids}
@@ -295,7 +295,7 @@ def _merges_templates(cluster: Any, pool: Any) -> bool:
 
     kafka = numbers("spec", "kafka", "version")
     return (
-        any(text_at(one, "apiVersion") == "kafka.strimzi.io/v1" for one in (cluster, pool))
+        any(text_at(resource, "apiVersion") == "kafka.strimzi.io/v1" for resource in (cluster, pool))
         or numbers("status", "operatorLastSuccessfulVersion") >= (0, 49)
         or (4, 0, 1) <= kafka < (4, 1)
         or kafka >= (4, 1, 1)

@@ -102,7 +102,10 @@ def read_cluster_files(
     usable = _usable_forms(all_files)
     folders = {path: chosen(path, found, usable) for path, found in given if path.is_dir()}
     files = [file for path, found in given for file in (folders[path].taken if path in folders else found)]
-    in_use = [*files, *(one for own in folders.values() for one in own.left if one.path.name not in SHIPPED_EXAMPLES)]
+    in_use = [
+        *files,
+        *(leftover for own in folders.values() for leftover in own.left if leftover.path.name not in SHIPPED_EXAMPLES),
+    ]
     stores = {file.path: list(named_stores(file.text, str(file.path))) for file in in_use}
     # Another program's file may be named for its stores, but only beside a cluster.
     of_cluster = [file for file in files if file.form in usable or not stores[file.path]] or files

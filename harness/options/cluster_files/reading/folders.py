@@ -153,7 +153,7 @@ def chosen(path: Path, files: Sequence[File], usable: set[Form]) -> Folder:
 
     def is_taken(file: File) -> bool:
         if file.form is Form.KUBERNETES:  # brokers, controllers and ZooKeeper often have a folder each
-            return not forms or Form.KUBERNETES in forms or any(has_kafka(one.documents) for one in nearest)
+            return not forms or Form.KUBERNETES in forms or any(has_kafka(nearby.documents) for nearby in nearest)
         if file.form in (Form.DESCRIBED, *_OF_OPERATORS):
             return file.path not in others
         fits = (file.form in forms and not project) or (not forms and file.form is not Form.TERRAFORM)
@@ -189,7 +189,7 @@ def _compose_files(path: Path, of_nodes: Sequence[File]) -> list[File]:
 def _nearest(path: Path, files: Sequence[File]) -> list[File]:
     depth = min((len(file.path.parts) for file in files), default=0)
     nearest = [file for file in files if len(file.path.parts) == depth]
-    nearest = [one for one in nearest if one.form is Form.SERVER and one.path.suffix == ".properties"] or nearest
+    nearest = [file for file in nearest if file.form is Form.SERVER and file.path.suffix == ".properties"] or nearest
     homes = sorted({file.path.parent for file in nearest if file.form in _OF_ONE_FOLDER})
     if len(homes) > 1:
         raise PropertyError(f"{path}: {homes[0]} and {homes[1]} each describe a cluster; give one of them")

@@ -60,7 +60,9 @@ def leftover_facts(taken: Sequence[File], folders: Sequence[Folder], description
     given = {file.path.resolve() for file in (*taken, *left)}
     yield from unapplied_directives(documents, description.resources, given)
     patches = patch_files(documents)
-    left = [one for one in left if one.path.resolve() not in patches and not any(map(is_kustomization, one.documents))]
+    left = [
+        file for file in left if file.path.resolve() not in patches and not any(map(is_kustomization, file.documents))
+    ]
     manifests = [document for file in (*taken, *left) if file.form in _MANIFESTS for document in file.documents]
     yield from _of_resources(resources(manifests), description)
     for document in manifests:
@@ -90,7 +92,7 @@ def _has_bearing(file: File, taken: Sequence[File], description: Description) ->
     if description.platform is Platform.MSK and (".tfvars" in file.path.name or file.path.name == "terragrunt.hcl"):
         return True
     # Values that override a few keys of a chart are in no form of their own.
-    charts = [one for one in taken if one.form in _CHARTS]
+    charts = [chart for chart in taken if chart.form in _CHARTS]
     if charts and re.search(r"helm\b(?=.*kafka).* --set", file.text.replace("\\\n", " ")):
         return True
     keys = {key for chart in charts for document in chart.documents for key in mapping_at(document)}

@@ -63,7 +63,11 @@ def read_described_topics(text: str, source: str, notes: list[str]) -> list[Desc
             topic.has_observers |= bool(_NUMBER.match(fields.get("observers", "")))
         else:
             topic.origin, topic.fields = origin, fields
-    topics = [_topic(name, one) for name, one in seen.items() if one.fields.get("markedfordeletion") != "true"]
+    topics = [
+        _topic(name, described)
+        for name, described in seen.items()
+        if described.fields.get("markedfordeletion") != "true"
+    ]
     partial = [topic.name for topic in topics if len(topic.placement) != topic.partitions]
     if partial:
         notes.append(

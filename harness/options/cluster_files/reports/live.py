@@ -172,7 +172,10 @@ class _ClusterReader:
             for partition in topic.partitions
         }
         for position, topic in enumerate(description.topics):
-            own = tuple(one.reassigning(*moves.get((topic.name, one.number), ((), ()))) for one in topic.placement)
+            own = tuple(
+                partition.reassigning(*moves.get((topic.name, partition.number), ((), ())))
+                for partition in topic.placement
+            )
             description.topics[position] = replace(topic, placement=own, replicas=usual_replicas(own))
         description.facts.append(shown(FactName.NO_REASSIGNMENT, "no replicas are being removed", self._source))
 
@@ -299,7 +302,7 @@ class _ClusterReader:
                     settings,
                     placement,
                     self._source,
-                    other_settings=[one.item for one in reported],
+                    other_settings=[entry.item for entry in reported],
                 )
 
     def _add_brokers_that_are_down(

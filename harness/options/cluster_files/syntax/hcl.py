@@ -237,8 +237,8 @@ class Evaluator:
         """Like `value`, but evaluate the elements of lists and maps too."""
         value = self.value(given)
         if isinstance(value, dict):
-            return {key: self._whole(one) for key, one in value.items()}
-        return [self._whole(one) for one in value] if isinstance(value, list) else value
+            return {key: self._whole(item) for key, item in value.items()}
+        return [self._whole(item) for item in value] if isinstance(value, list) else value
 
     def _of_expr_term(self, _: Expression, inner: Expression) -> Any:
         return inner
@@ -349,7 +349,7 @@ class Evaluator:
         for key, element in self.pairs(collection):
             values = (element,) if len(variables) == 1 else (key, element)
             names = {variable.word(): value for variable, value in zip(variables, values, strict=True)}
-            if all(self.value(one.parts()[0].given(names)) is True for one in condition):
+            if all(self.value(clause.parts()[0].given(names)) is True for clause in condition):
                 found.append(body.given(names))
         return found
 
@@ -369,12 +369,12 @@ class Evaluator:
         given = rest[-1].parts() if rest else []
         if name.word() == "try":
             return self._try(given)
-        arguments = [self.value(one) for one in given]
+        arguments = [self.value(argument) for argument in given]
         functions: dict[str, Callable[..., Any]] = {
             **_PLAIN_FUNCTIONS,
             "toset": self._set,
             "tomap": self._merge,
-            "values": lambda mapping: [one for _, one in self.pairs(mapping)],
+            "values": lambda mapping: [item for _, item in self.pairs(mapping)],
             "merge": self._merge,
             "lookup": self._lookup,
             "join": lambda separator, items: separator.join(as_text(self.value(item)) for item in items),
@@ -405,7 +405,7 @@ class Evaluator:
             return default[0]
 
     def _merge(self, *maps: Any) -> dict[str, Any]:
-        merged = {key: one for mapping in maps for key, one in (mapping or {}).items()}
+        merged = {key: item for mapping in maps for key, item in (mapping or {}).items()}
         return Incomplete(merged) if any(isinstance(mapping, Incomplete) for mapping in maps) else merged
 
     def _set(self, items: list[Any]) -> _Set:

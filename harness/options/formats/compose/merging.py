@@ -7,7 +7,7 @@ from fencepost.harness.options.formats.compose.dotenv import EnvFile
 from fencepost.harness.options.formats.compose.long_syntax import Listed, Mount
 from fencepost.harness.options.formats.yaml_tree import mapping_at
 
-KeyPath = tuple[str, ...]
+type KeyPath = tuple[str, ...]
 
 _RESET = "!reset"
 _OVERRIDE = "!override"

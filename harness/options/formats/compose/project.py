@@ -22,7 +22,7 @@ from fencepost.harness.options.formats.yaml_tree import YamlText, at, list_at, m
 from fencepost.model.configuration.properties_file import PropertyError, read_text
 
 #: A file and one of its YAML documents.
-Source = tuple[Path, Any]
+type Source = tuple[Path, Any]
 
 #: In the order in which Compose looks for them.
 _FILES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")

@@ -95,7 +95,7 @@ def measured(header: Header, events: Sequence[Event], claims: Sequence[Claim]) -
     counts = {claim.id: claim.counts for claim in claims}
     records = counts.get(ClaimId(ClaimKind.ACKNOWLEDGED_RECORDS))
     offsets = counts.get(ClaimId(ClaimKind.COMMITTED_OFFSETS))
-    deleted = sum(one.waivers[DELETED_TOPIC.name] for one in claims if one.kind == ClaimKind.ACKNOWLEDGED_RECORDS)
+    deleted = sum(claim.waivers[DELETED_TOPIC.name] for claim in claims if claim.kind == ClaimKind.ACKNOWLEDGED_RECORDS)
     all_outages = outages(header, events, shortest_us=1)
     figures = {
         Measure.LOST_RECORDS: records[Count.LOST] + records[Count.EXPECTED_LOSSES] if records else 0,
@@ -105,7 +105,7 @@ def measured(header: Header, events: Sequence[Event], claims: Sequence[Claim]) -
         Measure.WRITE_DOWNTIME: write_downtime_us(events),
         Measure.FAILED_CALLS: sum(isinstance(event, ev.KafkaOperation) and bool(event.error) for event in events),
         Measure.REPEATED_DELIVERIES: repeated_deliveries(events),
-        Measure.STORM_REQUESTS: sum(one.requests for one in starmap(Storm, header.storms))
+        Measure.STORM_REQUESTS: sum(storm.requests for storm in starmap(Storm, header.storms))
         if header.virtual_time
         else None,
         Measure.LEADER_FAILOVER: _total_us(all_outages, LEADER),

@@ -52,7 +52,9 @@ class PatchTotals:
         for group, meaning in _MEANINGS.items():
             if rules := [rule + self._where(group, rule, runs) for rule, runs in self._rules(group).items()]:
                 yield group, [f"{meaning}: {', '.join(rules)}"]
-        for name, exception in sorted(self._exceptions.values(), key=lambda one: not one[1].is_new)[:_MOST_EXCEPTIONS]:
+        for name, exception in sorted(self._exceptions.values(), key=lambda exception: not exception[1].is_new)[
+            :_MOST_EXCEPTIONS
+        ]:
             first, *frames = exception.lines()
             yield "exception", [f"{name}: {first}" if name else first, *frames]
         if self._slowed_runs:

@@ -139,7 +139,9 @@ class Causes:
             for event in self.history_index.all(ChangeDecided)
             if event.index < scope.end and event.method in overrides
         ]
-        related = [event for event in decisions if event.key in scope.keys] or [one for one in decisions if not one.key]
+        related = [event for event in decisions if event.key in scope.keys] or [
+            decision for decision in decisions if not decision.key
+        ]
         if not related:
             return steps
         last = related[-1]

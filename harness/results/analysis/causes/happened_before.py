@@ -14,7 +14,7 @@ from typing import Any
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 
-_Names = list[tuple[Any, ...]]
+type _Names = list[tuple[Any, ...]]
 
 
 def inferred_messages(events: Sequence[Event]) -> list[tuple[int, int]]:

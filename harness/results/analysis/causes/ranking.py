@@ -88,7 +88,11 @@ def _up_to(candidates: Candidates, harm: Event) -> list[Candidate]:
     """Return the event that did the harm, and then the candidates before it."""
     last = candidates.of_event(harm)
     last.is_traced, last.score = True, max(candidate.score for candidate in candidates) + _LINKED
-    return [one for one in candidates.ranked() if one.position <= harm.index and one.time_us <= harm.time_us]
+    return [
+        candidate
+        for candidate in candidates.ranked()
+        if candidate.position <= harm.index and candidate.time_us <= harm.time_us
+    ]
 
 
 def _add_changes(candidates: Candidates, events: Sequence[Event]) -> None:

@@ -82,7 +82,9 @@ def _keys_of_transactions(states: Sequence[ev.TxnStateWritten], named: Sequence[
     named: the partitions that a violation about a transactional id names. The transaction's others then play no part.
     """
     partitions = [partition for state in states[-_LAST_STATES:] for partition in state.partitions]
-    return [state.key for state in states] + ([one for one in partitions if one in named] or partitions)
+    return [state.key for state in states] + (
+        [partition for partition in partitions if partition in named] or partitions
+    )
 
 
 def _involved_keys(history_index: HistoryIndex, own: list[str], details: Details) -> list[str]:

@@ -299,7 +299,11 @@ class Wording:
             main_remark=main_remark,
             has_trigger=has_trigger,
             is_traced=best.is_traced,
-            events=[one.position for one in sorted(clauses, key=lambda one: one is main) if one.event is not None],
+            events=[
+                clause.position
+                for clause in sorted(clauses, key=lambda clause: clause is main)
+                if clause.event is not None
+            ],
             position=max(clause.position - (1 if clause.event is None else 0) for clause in clauses),
             message=_journey(message),
             message_number=trace.messages.index(message) if trace and trace.is_complete and message else None,
@@ -311,7 +315,7 @@ class Wording:
         last = self._scope.harm or next(reversed(self._scope.evidence), None)
         is_event = clause.event is not None
         # A remark on a sender that still waits makes sense only below its request.
-        is_owed = not (is_event or clause.is_sent) and any(one.kind is RemarkKind.WAITS for one in clause.remarks)
+        is_owed = not (is_event or clause.is_sent) and any(remark.kind is RemarkKind.WAITS for remark in clause.remarks)
         return is_event and clause.event is last, is_owed, is_event, clause.is_traced, clause.score
 
     def _beside(self, main: Candidate, clauses: Sequence[Candidate]) -> list[str]:

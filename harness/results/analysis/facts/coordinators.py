@@ -43,7 +43,7 @@ def unloaded(
         )
         # `replica.start` may be a later poll that has seen the same leadership.
         starts = history_index.earlier(event.index, ev.LeaderStart, key=event.key, node=event.node)
-        start = next((one for one in starts if one.leader_epoch == replica.epoch), replica.start)
+        start = next((start for start in starts if start.leader_epoch == replica.epoch), replica.start)
         yield Remark(weight, f"it had become the leader of that partition {at(start)}, in epoch {replica.epoch}{never}")
 
 
@@ -155,10 +155,16 @@ def missing_marker(history_index: HistoryIndex, event: ev.LogAppend) -> Iterator
     # Another leader may have written the last marker, and a truncation may have removed what came before it.
     cut = history_index.last(event.index, ev.LogTruncate, ev.LogReset, key=event.key)
     earlier = history_index.earlier(event.index, ev.LogAppend, key=event.key)
-    own = (one for one in earlier if producer_of(one) == producer_of(event) and (cut is None or cut.index < one.index))
-    records = {record for append in takewhile(lambda one: not one.marker, own) for record in append.records}
+    own = (
+        append
+        for append in earlier
+        if producer_of(append) == producer_of(event) and (cut is None or cut.index < append.index)
+    )
+    records = {record for append in takewhile(lambda append: not append.marker, own) for record in append.records}
     contrary, verb = (OK, "committed") if event.marker[0] == "ABORT" else (FAIL, "aborted")
-    for ended in (one for one in history_index.earlier(event.index, ev.Txn) if one.type == contrary):
+    for ended in (
+        transaction for transaction in history_index.earlier(event.index, ev.Txn) if transaction.type == contrary
+    ):
         if sent := [record for partition, record, _ in ended.sends if partition == event.key and record in records]:
             words = f"it ended {sent[0]}, whose transaction had {verb} {at(ended)} and got no marker in {event.key}"
             yield Remark(CONTRARY, words, ended)
@@ -190,7 +196,10 @@ def completed_early(history_index: HistoryIndex, event: ev.TxnStateWritten) -> I
         return
     for partition in decision.partitions:
         appends = history_index.earlier(event.index, ev.LogAppend, key=partition)
-        last = next((one for one in appends if one.role == "leader" and producer_of(one) == decision.producer_id), None)
+        last = next(
+            (append for append in appends if append.role == "leader" and producer_of(append) == decision.producer_id),
+            None,
+        )
         if last is not None and not last.marker:
             yield Remark(CONTRARY, f"its records had got no marker in {partition}", last)
             return

@@ -28,7 +28,7 @@ from fencepost.histories.event import OBSERVE, Event
 #: What reading an event raises if it lacks a field. A history from another version may.
 MALFORMED: tuple[type[Exception], ...] = (AttributeError, KeyError, IndexError, TypeError, ValueError)
 
-_Remarker = Callable[[HistoryIndex, Any], Iterator[Remark]]
+type _Remarker = Callable[[HistoryIndex, Any], Iterator[Remark]]
 _REMARKERS: dict[type[Event], tuple[_Remarker, ...]] = {
     ev.HighWatermark: (partitions.high_watermark,),
     ev.FollowerStart: (partitions.follower_start, partitions.topic_identity),

@@ -29,8 +29,8 @@ def can_have_caused(timeline: Timeline, parts: Sequence[ev.Injected], change: Ro
     timing, is_zk = timeline.header.timing, timeline.header.mode == "zk"
     session_us = timing.get("zookeeper_session_timeout_us" if is_zk else "broker_session_timeout_us", 0)
     since_us = min(parts[0].time_us, change.time_us - session_us * 3 // 2)
-    others = (one for one in timeline.faults if one.index < change.event and one not in parts)
-    active = (one for one in others if (end_us := timeline.fault_end_us(one)) is None or end_us >= since_us)
+    others = (fault for fault in timeline.faults if fault.index < change.event and fault not in parts)
+    active = (other for other in others if (end_us := timeline.fault_end_us(other)) is None or end_us >= since_us)
     return all(_reach(timeline, other, change) is not _Reach.DIRECT for other in active)
 
 

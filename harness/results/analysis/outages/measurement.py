@@ -131,7 +131,9 @@ def _observed(
     for stall in stalls(timeline, events):
         unexplained_us = stall.last.time_us - stall.from_us
         at_us = stall.from_us
-        for outage in sorted((one for one in inferred if one.key == stall.key), key=lambda one: one.from_us):
+        for outage in sorted(
+            (outage for outage in inferred if outage.key == stall.key), key=lambda outage: outage.from_us
+        ):
             unexplained_us -= max(0, min(outage.until_us, stall.last.time_us) - max(outage.from_us, at_us))
             at_us = max(at_us, outage.until_us)
         if unexplained_us > usual_us and stall.last.time_us - stall.from_us >= shortest_us:
@@ -301,7 +303,7 @@ class _Observer:
         before, self._controller = self._controller, self._timeline.controller.at(event.index)
         if isinstance(event, ev.ControllerClaimed) and event.node == self._controller.node:
             self._quorum_passed_us = event.time_us
-            claims = (one.node for one in reversed(self.changes) if one.kind is ChangeKind.NEW_CONTROLLER)
+            claims = (change.node for change in reversed(self.changes) if change.kind is ChangeKind.NEW_CONTROLLER)
             self._note(ChangeKind.NEW_CONTROLLER, event.node, next(claims, None))
         if self._controller._replace(waiting=before.waiting) != before or isinstance(event, ev.RaftVoters):
             self._update_controller(event.node if isinstance(event, ev.ControllerRenounced) else None)

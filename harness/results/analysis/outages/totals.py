@@ -67,7 +67,7 @@ class OutageStats:
                 stats.worst_in_use = _longer(stats.worst_in_use, outage)
                 cause = outage.fault or NO_FAULT
                 both = stats.worst_by_cause.get(cause, outage), outage
-                stats.worst_by_cause[cause] = max(both, key=lambda one: (one.until_back, one.length_us))
+                stats.worst_by_cause[cause] = max(both, key=lambda outage: (outage.until_back, outage.length_us))
         return stats
 
     def add(self, other: OutageStats) -> None:
@@ -117,7 +117,7 @@ class OutageStats:
 
 
 def _longer(*outages: Outage | None) -> Outage | None:
-    return max(filter(None, outages), key=lambda one: (one.length_us, SERVICES.index(one.what)), default=None)
+    return max(filter(None, outages), key=lambda outage: (outage.length_us, SERVICES.index(outage.what)), default=None)
 
 
 class Lengths(NamedTuple):

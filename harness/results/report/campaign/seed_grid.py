@@ -9,7 +9,7 @@ from typing import Any
 from fencepost.harness.results.report.campaign.summary import SeedResult
 
 #: Returns the address of the report of the run with this name, or None if it has no report.
-ReportLink = Callable[[str | None], str | None]
+type ReportLink = Callable[[str | None], str | None]
 
 MOST_SQUARES = 1000
 #: A square has the first of these states that any of its seeds has.

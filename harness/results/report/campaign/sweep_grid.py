@@ -71,22 +71,24 @@ class SweepGrid(NamedTuple):
         return [
             f"{count(len(self.states), 'case')} at {count(steps, 'step')} of {count(len(self.failovers), 'failover')}; "
             f"{counts[CaseState.NOT_RUN]:,} did not run, {counts[CaseState.NOT_FIRED]:,} did not fire{idle}",
-            *(f"{one.name} did not happen" for one in self.failovers if not one.steps),
+            *(f"{failover.name} did not happen" for failover in self.failovers if not failover.steps),
             *(f"{name} is left out, because {why}" for name, why in self.left_out.items()),
             NO_PROOF,
         ]
 
     def to_data(self) -> dict[str, Any]:
         """Return the field `sweep` of `--json` and of the summary's overview."""
-        failovers = [one._asdict() | {"steps": [step._asdict() for step in one.steps]} for one in self.failovers]
+        failovers = [
+            failover._asdict() | {"steps": [step._asdict() for step in failover.steps]} for failover in self.failovers
+        ]
         return {"cases": len(self.states), "counts": self.counts, **self._asdict(), "failovers": failovers}
 
     @classmethod
     def from_data(cls, data: Mapping[str, Any]) -> Self:
         """Read the result of `to_data`."""
         failovers = [
-            FailoverGrid(one["name"], one["title"], [StepRow(**step) for step in one["steps"]])
-            for one in data["failovers"]
+            FailoverGrid(failover["name"], failover["title"], [StepRow(**step) for step in failover["steps"]])
+            for failover in data["failovers"]
         ]
         states = {name: CaseState(state) for name, state in data["states"].items()}
         return cls(list(data["kinds"]), failovers, states, dict(data["runs"]), dict(data["left_out"]))

@@ -42,7 +42,7 @@ class _Role(NamedTuple):
 
 
 #: By the entry's record and leader epoch.
-_Kinds = Mapping[tuple[str, int], _Transactional]
+type _Kinds = Mapping[tuple[str, int], _Transactional]
 _MAX_MOMENTS, _MAX_COLUMNS = 3, 6
 
 

@@ -20,9 +20,9 @@ from fencepost.harness.results.analysis.sentences import without_topic_ids
 from fencepost.histories import vocabulary as ev
 
 #: A text and its style: "leads", "wrong" or "".
-Cell = tuple[str, str]
+type Cell = tuple[str, str]
 #: By the name of the row.
-Cells = dict[str, Cell]
+type Cells = dict[str, Cell]
 _MAX_COLUMNS, _MAX_ROWS = 5, 12
 #: The row that follows those of a group's members.
 _LAST_COMMIT = "last commit"

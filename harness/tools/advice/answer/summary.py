@@ -107,10 +107,10 @@ def summary_of(
     first = [*fault_lines(advice.deployment), *(Sentence(whole=text, brief=text) for text in texts)]
     questions = question_lines(advice.deployment)
     of_retention = [finding for finding in advice.forecast.findings if finding.harm is not Harm.WARNING]
-    needed = [*first, *(Sentence(one.text, one.text) for one in of_retention), *remedies.needed, *questions]
+    needed = [*first, *(Sentence(risk.text, risk.text) for risk in of_retention), *remedies.needed, *questions]
     besides = [
-        *(one.whole for one in (*first, *questions)),
-        *(one.text for one in of_retention if one.shortage or not one.settings),
+        *(question.whole for question in (*first, *questions)),
+        *(risk.text for risk in of_retention if risk.shortage or not risk.settings),
     ]
     risk = _risk(advice)
     ahead = [*without_effect, *_causes(advice, risk, remedies)[:1]]
@@ -119,7 +119,7 @@ def summary_of(
     # Those about this cluster come before those that hold for any.
     warnings = (
         removed_replica_warning(advice.release, [group.subject for group in advice.groups]),
-        *(one.text for one in sorted(advice.forecast.having(Harm.WARNING), key=lambda finding: not finding.shortage)),
+        *(risk.text for risk in sorted(advice.forecast.having(Harm.WARNING), key=lambda finding: not finding.shortage)),
         _short_session(advice, times),
         remedies.warning,
         order_warning(remedies.order),
@@ -128,9 +128,9 @@ def summary_of(
         risk=risk,
         verdict=verdict,
         headline=headline,
-        needed=tuple(dict.fromkeys(one.whole for one in needed)),
-        in_brief=tuple({one.whole: one.brief for one in needed}.values()),
-        optional=tuple(one.whole for one in remedies.optional),
+        needed=tuple(dict.fromkeys(remedy.whole for remedy in needed)),
+        in_brief=tuple({remedy.whole: remedy.brief for remedy in needed}.values()),
+        optional=tuple(remedy.whole for remedy in remedies.optional),
         still_lost="" if verdict == INVALID else _still_lost(advice),
         warnings=tuple(filter(None, warnings)),
         besides_settings=tuple(dict.fromkeys(besides)),

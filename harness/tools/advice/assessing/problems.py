@@ -119,13 +119,13 @@ def problems(subject: AdviceSubject, known: Circumstances, table: Table) -> list
     table: its simulated rows.
     """
     found = [*_unmodelled(subject, known), *_not_given(subject, known)]
-    if not any(one.voids for one in found):
+    if not any(problem.voids for problem in found):
         if subject.state:
             found += _of_topics(subject, subject.state, known, table)
         if subject.offsets_state:
             found += _of_offsets(subject, subject.offsets_state, known)
         found += _of_quorum(subject, table)
-    return sorted(found, key=lambda one: one.headline is None)
+    return sorted(found, key=lambda problem: problem.headline is None)
 
 
 def _unmodelled(subject: AdviceSubject, known: Circumstances) -> Iterator[Problem]:
@@ -293,14 +293,16 @@ def with_problems(table: Table, found: Sequence[Problem]) -> dict[str, RowResult
     """Return the table with the downtimes and caveats that these problems add to its rows."""
     rows = dict(table)
     for name in table:
-        blocking = [one for one in found if one.gap is not None and name in one.rows]
+        blocking = [problem for problem in found if problem.gap is not None and name in problem.rows]
         outcomes = table[name].outcomes
-        if any(one.voids for one in blocking):
+        if any(problem.voids for problem in blocking):
             outcomes = tuple(FailureOutcome(Evidence()) for _ in outcomes)
         if name != RANDOM:
             outcomes = tuple(reduce(_with_downtime, found, outcome) for outcome in outcomes)
         rows[name] = replace(
-            table[name], outcomes=outcomes, caveats=(*table[name].caveats, *(one.gap for one in blocking if one.gap))
+            table[name],
+            outcomes=outcomes,
+            caveats=(*table[name].caveats, *(problem.gap for problem in blocking if problem.gap)),
         )
     return rows
 

@@ -217,7 +217,7 @@ def _of_topics(description: Description, typed: Sequence[Property]) -> list[Fact
             if "broker" in roles_of(own)
         ]
     for topic in description.topics:
-        if targets := [len(one.target) for one in topic.placement if one.target]:
+        if targets := [len(partition.target) for partition in topic.placement if partition.target]:
             finding = f"a running reassignment leaves {NODES} with {count(min(targets), 'replica')}"
             facts.append(refuted(FactName.NO_REASSIGNMENT, finding, topic.origin, "").about(topic.name))
     return facts
@@ -225,7 +225,7 @@ def _of_topics(description: Description, typed: Sequence[Property]) -> list[Fact
 
 def _of_creation(broker: list[Property], platform: Platform) -> Fact:
     """Return whether the described topics are the only ones. They are not if this broker creates topics on use."""
-    item = {one.name: one for one in broker}.get(AUTO_CREATE, Property(AUTO_CREATE, "true", ""))
+    item = {setting.name: setting for setting in broker}.get(AUTO_CREATE, Property(AUTO_CREATE, "true", ""))
     fact = shown(FactName.NO_OTHER_TOPICS, f"{AUTO_CREATE} is false", item.origin)
     if item.value.lower() != "false":
         fact = refuted(fact.name, f"topics are created on first use ({AUTO_CREATE})", item.origin, "")

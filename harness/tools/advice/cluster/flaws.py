@@ -34,7 +34,7 @@ def _is_replicated_without_fsync(subject: AdviceSubject) -> bool:
 
 
 def _is_flushed(subject: AdviceSubject) -> bool:
-    values = [subject.setting(one.of_brokers, one.name) for one in (FLUSH_MESSAGES, FLUSH_TIME)]
+    values = [subject.setting(flush.of_brokers, flush.name) for flush in (FLUSH_MESSAGES, FLUSH_TIME)]
     return any(value not in NO_FLUSH for value in (*values, subject.setting(FLUSH_PERIOD)))
 
 

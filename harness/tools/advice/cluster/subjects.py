@@ -199,11 +199,16 @@ class _Cluster:
     def _states(self, topic: DescribedTopic, factor: int, minimum: int) -> Iterator[tuple[int, ReplicaState]]:
         # `stages` has each partition as it is, and again as a running reassignment will leave it.
         placed = [partition for partition in topic.stages if partition.replicas]
-        for one in placed:
-            assigned = min(len(one.replicas), self._spec.shape.brokers)
+        for described_partition in placed:
+            assigned = min(len(described_partition.replicas), self._spec.shape.brokers)
             yield (
-                one.number,
-                ReplicaState(assigned, max(1, min(len(one.isr), assigned)), minimum, one.leader is not None),
+                described_partition.number,
+                ReplicaState(
+                    assigned,
+                    max(1, min(len(described_partition.isr), assigned)),
+                    minimum,
+                    described_partition.leader is not None,
+                ),
             )
         if not placed:
             yield 0, ReplicaState(factor, factor, minimum)
@@ -213,7 +218,10 @@ class _Cluster:
         subject = self._build_subject(topic, state, self._offsets_state, crowding)
         if not (state.is_degraded or self._offsets_state.is_degraded):
             return subject
-        whole, offsets = (one._replace(in_sync=one.assigned, has_leader=True) for one in (state, self._offsets_state))
+        whole, offsets = (
+            replication._replace(in_sync=replication.assigned, has_leader=True)
+            for replication in (state, self._offsets_state)
+        )
         return replace(
             subject, repaired=self._build_subject(topic, whole, offsets, None if state.is_degraded else crowding)
         )

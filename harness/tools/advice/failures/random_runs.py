@@ -97,7 +97,7 @@ def _outcome_without_loss(result: RunResult, violations: list[Violation]) -> Fai
     return FailureOutcome(
         evidence,
         offsets=DataLoss.KEPT if has_commits else None,
-        duplicates=any(found.rule == _DUPLICATE for one in result.results for found in one.violations),
+        duplicates=any(found.rule == _DUPLICATE for checker in result.results for found in checker.violations),
         is_set_aside=is_set_aside,
     )
 

@@ -257,7 +257,7 @@ def _racks(layout: Layout) -> Iterator[ScenarioInRow]:
         hits = _hits(members, kind)
         yield ScenarioInRow("rack-disks" if kind == DISK else "rack", FailureScenario(hits, active), is_key)
         # The same failure while a broker of another rack is stopped.
-        outside = ([one for one in (LEADER, *order) if one not in members] for order in layout.follower_orders)
+        outside = ([member for member in (LEADER, *order) if member not in members] for order in layout.follower_orders)
         for other in dict.fromkeys(brokers[0] for brokers in outside if brokers):
             yield ScenarioInRow(
                 "rack-disks-maintenance" if kind == DISK else "rack-during-maintenance",

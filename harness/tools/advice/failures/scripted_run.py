@@ -394,7 +394,9 @@ class ScriptedRun:
             if self._down and position < self._layout.brokers:
                 has_leader = self._driver.wait_until(lambda: bool(self._reachable_leaders()), 2 * self._waits.detect_us)
                 if has_leader and not had_leader:
-                    self.overtaken = next((one for one in self._down if self._ids[one] in self._copies.damaged), None)
+                    self.overtaken = next(
+                        (server for server in self._down if self._ids[server] in self._copies.damaged), None
+                    )
                 had_leader = has_leader
 
     def _reachable_leaders(self) -> set[int]:

@@ -24,7 +24,7 @@ from fencepost.harness.tools.advice.results.table import RowResult
 
 #: A scenario, or the seed of a run with random faults.
 Case = FailureScenario | int
-Cases = Mapping[str, Sequence[Case]]
+type Cases = Mapping[str, Sequence[Case]]
 
 
 def work(task: ScenarioTask | RunSpec) -> FailureOutcome:

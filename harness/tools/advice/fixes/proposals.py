@@ -47,7 +47,9 @@ class Proposal:
         """Return this proposal extended to the other's topics, so that one sentence can describe both."""
         topics = tuple(dict.fromkeys((*self.subject.topics, *other.subject.topics)))
         has_new_topics = self.subject.has_new_topics or other.subject.has_new_topics
-        present = [one.before.split(" or ") for one in (*self.changes, *other.changes) if one.name == REPLICATION]
+        present = [
+            change.before.split(" or ") for change in (*self.changes, *other.changes) if change.name == REPLICATION
+        ]
         before = " or ".join(sorted({number for numbers in present for number in numbers}))
         changes = tuple(
             replace(change, before=before) if change.name == REPLICATION else change for change in self.changes

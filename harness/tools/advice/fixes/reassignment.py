@@ -84,12 +84,12 @@ def _factors(proposals: Sequence[Proposal]) -> dict[str, int]:
 
 def _usable_brokers(description: Description) -> dict[int, str | None]:
     """Each broker with its rack. One that has replicas, and none in sync, is taken to be down."""
-    in_sync = {broker for topic in description.topics for one in topic.placement for broker in one.isr}
+    in_sync = {broker for topic in description.topics for partition in topic.placement for broker in partition.isr}
     ids = {node_id_of(own) for _, own in description.nodes if "broker" in roles_of(own)}
     # The ids of pods are only counted, so they may differ from the real ones.
     empty = set() if description.platform is Platform.KUBERNETES else ids.difference(description.placed_brokers)
     racks = real_racks(description)
-    return {broker: racks.get(broker) for broker in sorted(one for one in in_sync | empty if one is not None)}
+    return {broker: racks.get(broker) for broker in sorted(broker for broker in in_sync | empty if broker is not None)}
 
 
 def _why_not(
@@ -113,7 +113,9 @@ def _spread(present: Sequence[int], factor: int, racks: Mapping[int, str | None]
         filled = Counter(racks[broker] for broker in chosen)
         # Prefer the emptiest rack, then a broker that has the replica already, then the least loaded one.
         ranked = [
-            (filled[rack], one not in present, load[one], one) for one, rack in racks.items() if one not in chosen
+            (filled[rack], broker not in present, load[broker], broker)
+            for broker, rack in racks.items()
+            if broker not in chosen
         ]
         chosen.append(min(ranked)[-1])
     return chosen

@@ -169,7 +169,7 @@ def _files_check(
         len(nodes[1]),
         [f"{problem.headline}. {problem.sentence}" for problem in problems if problem.headline],
         [
-            *(one.sentence for one in problems if one.gap and not one.headline),
+            *(problem.sentence for problem in problems if problem.gap and not problem.headline),
             *checks.last_replicas(spec, today, *nodes),
         ],
         [problem.sentence for problem in problems if not (problem.gap or problem.headline)],

@@ -150,7 +150,9 @@ def _adds_nodes(statement: Statement, today: Description, planned: Description, 
     if today.platform is Platform.COMPOSE:
         section, name, *_ = (*statement.path, "")
         if statement.path[-1] == "image":
-            return all(statement.value in {one.value for one in statements_of(files)} for files in (today, planned))
+            return all(
+                statement.value in {stated.value for stated in statements_of(files)} for files in (today, planned)
+            )
         volumes = (files.volume_sources.get(site, ()) for files in (today, planned) for site in sites)
         if section == "services":
             return name in sites and _is_like_today(statement, today, planned)

@@ -83,6 +83,9 @@ def rehearse_migration(
             FileCheck(ClaimKind.INPUT, len(procedure.steps), doubts=doubts),
             *([writes] if writable_rows else []),
         ]
-        notes += [*(() if writable_rows else writes.obstacles), *(one.message for one in outcome.effects.settings)]
+        notes += [
+            *(() if writable_rows else writes.obstacles),
+            *(setting.message for setting in outcome.effects.settings),
+        ]
     obstacles = [*obstacles_of(checks), *([outcome.failure.message] if outcome.failure else [])]
     return MigrationRehearsal(conclusion_of(checks, outcome.claims), obstacles, notes, outcome.effects.downtime)

@@ -50,21 +50,27 @@ def statements_of(description: Description) -> set[Statement]:
 def differing_statements(today: Description, planned: Description) -> list[Statement]:
     """Return the statements that only one side has. An empty mapping that the other side fills counts by its keys."""
     differing = statements_of(today) ^ statements_of(planned)
-    filled = {one.path[:length] for one in differing for length in range(len(one.path))}
-    return sorted(one for one in differing if one.value != _EMPTY or one.path not in filled)
+    filled = {statement.path[:length] for statement in differing for length in range(len(statement.path))}
+    return sorted(statement for statement in differing if statement.value != _EMPTY or statement.path not in filled)
 
 
 def uses_of(variable: Statement, description: Description) -> list[Statement]:
     """Return the statements of Compose's services that refer to a variable of an environment file, with its value."""
     if description.platform is not Platform.COMPOSE or len(variable.path) > 1:
         return []
-    stated = sorted(one for one in statements_of(description) if one.path[0] == "services")
+    stated = sorted(statement for statement in statements_of(description) if statement.path[0] == "services")
     # Through an env_file, a server may get the variable itself.
-    if any("env_file" in one.path and one.path[1] not in description.other_services for one in stated):
+    if any(
+        "env_file" in statement.path and statement.path[1] not in description.other_services for statement in stated
+    ):
         return []
     name, value = re.escape(variable.path[0]), variable.value.strip("\"'")
     reference = re.compile(rf"\${name}\b|\$\{{{name}\b[^}}]*\}}")
-    return [one._replace(value=value.join(reference.split(one.value))) for one in stated if reference.search(one.value)]
+    return [
+        statement._replace(value=value.join(reference.split(statement.value)))
+        for statement in stated
+        if reference.search(statement.value)
+    ]
 
 
 def _of_value(path: tuple[str, ...], value: Any) -> Iterator[Statement]:

@@ -44,14 +44,18 @@ def _users(statement: Statement, files: Description) -> list[Statement]:
     """Return the statements of Compose's services that use this variable or this volume."""
     if files.platform is not Platform.COMPOSE or statement.path[0] != "volumes" or len(statement.path) < 2:
         return uses_of(statement, files)
-    mounts = sorted(one for one in statements_of(files) if one.path[0] == "services" and "volumes" in one.path)
-    return [one for one in mounts if one.value.partition(":")[0] == statement.path[1] or one.value.startswith("$")]
+    mounts = sorted(
+        stated for stated in statements_of(files) if stated.path[0] == "services" and "volumes" in stated.path
+    )
+    return [
+        mount for mount in mounts if mount.value.partition(":")[0] == statement.path[1] or mount.value.startswith("$")
+    ]
 
 
 def _parts(files: Description) -> dict[tuple[str, ...], bool]:
     """Return the path of each service, resource or subchart -> whether it is apart from the cluster."""
     if files.platform is Platform.COMPOSE:
-        paths = {one.path[:2] for one in statements_of(files) if one.path[0] == "services"}
+        paths = {statement.path[:2] for statement in statements_of(files) if statement.path[0] == "services"}
         return {path: path[-1] in files.other_services for path in sorted(paths)}
     parts: dict[tuple[str, ...], bool] = {}
     for document in (content for _, content in files.contents if isinstance(content, dict)):
@@ -71,7 +75,7 @@ def _is_other_resource(resource: Any, files: Description) -> bool:
 def _is_other_program(name: str, values: Any) -> bool:
     text = flat_text(values)
     images = re.findall(r"\n(?:image|repository): (\S*)", text)
-    is_related = any(_OF_CLUSTER.search(one) and not image_of(one).is_companion for one in (name, *images))
+    is_related = any(_OF_CLUSTER.search(text) and not image_of(text).is_companion for text in (name, *images))
     return bool(images) and not is_related and not administers_cluster(text) and "claimName" not in text
 
 
@@ -107,4 +111,4 @@ def _owners_of_file(path: Path, files: Description) -> list[str]:
         documents = recognize(path).documents if path.suffix in (".yaml", ".yml") else []
     except PropertyError:
         return []
-    return list(map(name_of, documents)) if all(_is_other_resource(one, files) for one in documents) else []
+    return list(map(name_of, documents)) if all(_is_other_resource(document, files) for document in documents) else []

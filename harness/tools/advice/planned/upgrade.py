@@ -164,7 +164,9 @@ def _add_strimzis_levels(upgrade: Upgrade, today: Description, planned: Descript
     if is_simulated and min(old, new) >= LOWEST_SIMULATED:
         upgrade.levels = old, new
         statements = statements_of(today) | statements_of(planned)
-        upgrade.derived |= {one for one in statements if one.path[2:] == ("spec", "kafka", "metadataVersion")}
+        upgrade.derived |= {
+            statement for statement in statements if statement.path[2:] == ("spec", "kafka", "metadataVersion")
+        }
     elif old != new:
         for_good = " (which cannot be undone)" if changes_format(old, new) else ""
         upgrade.untested.append(f"{METADATA_VERSION} from {LEVEL_NAMES[old]} to {LEVEL_NAMES[new]}{for_good}")

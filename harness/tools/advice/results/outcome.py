@@ -74,7 +74,7 @@ def worse_of(first: FailureOutcome, second: FailureOutcome) -> FailureOutcome:
         records=max(first.records, second.records),
         writes_us=_longer(first.writes_us, second.writes_us),
         groups_us=_longer(first.groups_us, second.groups_us),
-        offsets=max((one.offsets for one in (first, second) if one.offsets is not None), default=None),
+        offsets=max((side.offsets for side in (first, second) if side.offsets is not None), default=None),
     )
 
 

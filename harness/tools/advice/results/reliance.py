@@ -95,7 +95,9 @@ def relying_rows(name: FactName, table: Table) -> Collection[str]:
 
 
 def _survives_disk_loss(row: str, table: Table) -> bool:
-    return row in _WITH_DISK_LOSS and all(one in table and table[one].verdict == VALID for one in _WITH_DISK_LOSS[row])
+    return row in _WITH_DISK_LOSS and all(
+        cell in table and table[cell].verdict == VALID for cell in _WITH_DISK_LOSS[row]
+    )
 
 
 def with_facts(table: Table, deployment: DeploymentFacts, of_machines: Table) -> dict[str, RowResult]:

@@ -18,7 +18,7 @@ _MIB = 2**20
 _USABLE = 0.8
 _SEGMENTS_IN_A_REPLICA = 4
 #: Topics on so many brokers.
-Load = tuple[Sequence[Policy], int]
+type Load = tuple[Sequence[Policy], int]
 
 
 @dataclass(frozen=True, slots=True)

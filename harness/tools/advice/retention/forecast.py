@@ -91,7 +91,7 @@ class RetentionForecast:
         stores = {
             policy.topic.name for policy in self.policies if policy.purpose and policy.topic.name not in KAFKAS_TOPICS
         }
-        caveats = tuple(one.text for one in self.having(Harm.UNFIT, Harm.MAY_DELETE))
+        caveats = tuple(risk.text for risk in self.having(Harm.UNFIT, Harm.MAY_DELETE))
         if not stores and not lost and not caveats:
             return {}
         outcome = FailureOutcome(Evidence({"topics": len(stores) or len(lost)}))
@@ -156,7 +156,7 @@ class RetentionForecast:
     def shortest(self, name: str) -> tuple[int, Policy] | None:
         """The lowest retention time or size of the topics that consumers read, with its policy."""
         read = [policy for policy in self.policies if not policy.purpose and policy.topic.name != REMOTE_METADATA_TOPIC]
-        limits = [(limit, one) for one in read if (limit := one.limit(name)) is not None]
+        limits = [(limit, policy) for policy in read if (limit := policy.limit(name)) is not None]
         return min(limits, key=lambda pair: pair[0], default=None)
 
     def absence(self, offsets_ms: int) -> str:
@@ -204,7 +204,7 @@ def forecast_of(description: Description, options: RetentionOptions) -> Retentio
         for own in nodes or [[]]
     ]
     distinct = {frozenset(values_of(setting.values()).items()): setting for setting in reversed(settings)}
-    variants = [list(_policies(description, options, one)) for one in distinct.values()]
+    variants = [list(_policies(description, options, topic)) for topic in distinct.values()]
     findings: list[RetentionRisk] = []
     for policies in variants:
         space = Space(_on_disks(policies), volumes, brokers)
@@ -284,15 +284,23 @@ def _without_effect(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:
     if item := next((item for item in misnamed if item.name.startswith(("log.", "retention", "cleanup"))), None):
         yield RetentionRisk(Harm.UNFIT, f"Rename {item.name} ({item.origin}): topics have {TIME}, {SIZE} and {POLICY}")
     plain = [policy for policy in policies if policy.purpose is None and policy.topic.name not in KAFKAS_TOPICS]
-    if unlimited := [one for one in plain if one.compacts and not one.deletes and _expects_deletion(one)]:
+    if unlimited := [
+        policy for policy in plain if policy.compacts and not policy.deletes and _expects_deletion(policy)
+    ]:
         text = f"with {stated_words(unlimited[0].setting(POLICY))}, no retention applies to {names_of(unlimited)}"
-        yield RetentionRisk(Harm.WARNING, f"{text}; new keys fill the disks", tuple(one.topic for one in unlimited))
-    if cut := [one for one in plain if one.limit(TIME) is None and one.limit(SIZE) and not one.is_overridden(SIZE)]:
+        yield RetentionRisk(
+            Harm.WARNING, f"{text}; new keys fill the disks", tuple(policy.topic for policy in unlimited)
+        )
+    if cut := [
+        policy
+        for policy in plain
+        if policy.limit(TIME) is None and policy.limit(SIZE) and not policy.is_overridden(SIZE)
+    ]:
         text = f"{stated_words(cut[0].setting(SIZE))} deletes records of {names_of(cut)}, although time does not"
-        yield RetentionRisk(Harm.WARNING, text, tuple(one.topic for one in cut))
+        yield RetentionRisk(Harm.WARNING, text, tuple(policy.topic for policy in cut))
 
 
 def _expects_deletion(policy: Policy) -> bool:
     return POLICY not in policy.own or any(
-        policy.is_overridden(one) and policy.number(one) >= 0 for one in (TIME, SIZE)
+        policy.is_overridden(limit) and policy.number(limit) >= 0 for limit in (TIME, SIZE)
     )

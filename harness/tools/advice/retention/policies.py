@@ -47,7 +47,7 @@ class Policy:
     def inherited(self, name: str) -> list[Property]:
         """Return the brokers' properties and Kafka's default for a topic's setting, in order of precedence."""
         stem, _, unit = OF_RETENTION[name].rpartition(".")
-        names = [f"{stem}.{one}" for one in (_UNITS_MS if unit == "ms" else (unit,))]
+        names = [f"{stem}.{suffix}" for suffix in (_UNITS_MS if unit == "ms" else (unit,))]
         stated = [self.brokers[name] for name in names if name in self.brokers]
         return [*stated, Property(name, _DEFAULTS[name], KAFKAS_DEFAULT)]
 

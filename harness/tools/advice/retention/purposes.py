@@ -47,7 +47,7 @@ _REQUIREMENTS = {
     Purpose.COORDINATOR: _Requirement(_Keeps.EACH_KEY, "Kafka's GroupCoordinator and TransactionStateManager"),
     Purpose.PERMANENT: _Requirement(_Keeps.ANY_AGE, "--permanent"),
 }
-_Settings = tuple[tuple[str, str], ...]
+type _Settings = tuple[tuple[str, str], ...]
 
 
 def purpose_findings(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:
@@ -65,16 +65,16 @@ def purpose_findings(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:
             yield RetentionRisk(Harm.UNFIT, f"{text}: {reason}", (policy.topic,), source=required.source)
     for (required, settings, loses), own in alike.items():
         first = own[0]
-        held = joined(dict.fromkeys(one.purpose.value for one in own if one.purpose))
+        held = joined(dict.fromkeys(policy.purpose.value for policy in own if policy.purpose))
         reason = _loss(first, settings) or f"{stated_words(first.setting(POLICY))} is not accepted for"
         values = joined(f"{name}={value}" for name, value in settings)
         text = f"Set {values} for {names_of(own)}: {reason} {held} (source: {required.source})"
-        topics = tuple(one.topic for one in own)
+        topics = tuple(policy.topic for policy in own)
         yield RetentionRisk(Harm.DELETES if loses else Harm.UNFIT, text, topics, settings, required.source)
     yield from _of_remote_metadata(policies)
     if compacted := [policy for policy in policies if policy.purpose is Purpose.PERMANENT and policy.compacts]:
         text = f"compaction keeps only the last record of each key in {names_of(compacted)}"
-        yield RetentionRisk(Harm.WARNING, text, tuple(one.topic for one in compacted))
+        yield RetentionRisk(Harm.WARNING, text, tuple(policy.topic for policy in compacted))
 
 
 def _of_remote_metadata(policies: Sequence[Policy]) -> Iterator[RetentionRisk]:

@@ -102,7 +102,7 @@ class Space:
 
     def _placed(self, policy: Policy, by_id: dict[int | None, _Broker]) -> list[tuple[_Broker, int]]:
         if by_id and len(policy.topic.placement) == policy.partitions:
-            numbers = Counter(broker for one in policy.topic.placement for broker in one.replicas)
+            numbers = Counter(broker for partition in policy.topic.placement for broker in partition.replicas)
             return [(by_id[broker], number) for broker, number in numbers.items() if broker in by_id]
         ranked = sorted(self._brokers, key=lambda broker: broker.held_bytes)
         each, rest = divmod(policy.partitions * min(policy.replicas, len(ranked)), len(ranked))
@@ -119,16 +119,16 @@ class Space:
 
     def overflow(self) -> RetentionRisk | None:
         """Say that the limits of the topics exceed the volumes, if they do."""
-        full = [one for one in self._sized if one.overflows()]
+        full = [volume for volume in self._sized if volume.overflows()]
         if not full:
             return None
-        worst = max(full, key=lambda one: one.held_bytes / one.size_bytes)
+        worst = max(full, key=lambda volume: volume.held_bytes / volume.size_bytes)
         assert worst.volumes is not None
         largest, number = max(worst.replicas, key=lambda replica: held_bytes(replica[0]) * replica[1])
-        kept = sum((one.limit(SIZE, on_brokers=True) or 0) * number for one, number in worst.replicas)
+        kept = sum((policy.limit(SIZE, on_brokers=True) or 0) * number for policy, number in worst.replicas)
         # One full broker of several is the failure that the row `full-disk` simulates.
         together = min(2, len(self._brokers))
-        if sum(one.overflows(at_any_rate=True) for one in full) >= together:
+        if sum(volume.overflows(at_any_rate=True) for volume in full) >= together:
             harm, effect = Harm.FILLS, "so the disks fill together"
         elif len(full) >= together:
             harm, effect = Harm.MAY_FILL, "so the disks can fill together"
@@ -151,11 +151,13 @@ class Space:
 
     def findings(self) -> Iterator[RetentionRisk]:
         """Yield the risks of full disks that follow from the known volume sizes."""
-        for one in self._volumes:
-            if not one.sizes_bytes:
-                yield RetentionRisk(Harm.MAY_FILL, f"Give --volume-size: the size in {one.origin} cannot be read")
+        for described_volume in self._volumes:
+            if not described_volume.sizes_bytes:
+                yield RetentionRisk(
+                    Harm.MAY_FILL, f"Give --volume-size: the size in {described_volume.origin} cannot be read"
+                )
         if full := sorted(
-            (volume for volume in self._volumes if volume.used >= _NEARLY_FULL), key=lambda one: -one.used
+            (volume for volume in self._volumes if volume.used >= _NEARLY_FULL), key=lambda volume: -volume.used
         ):
             others = f", and {len(full) - 1} more are above {_NEARLY_FULL:.0%}" if full[1:] else ""
             text = f"Add space or lower the retention: broker {full[0].broker_id} is {full[0].used:.0%} full{others}"
@@ -179,17 +181,24 @@ class Space:
 
         That is the user's choice if the topic is meant to last.
         """
-        endless = [one for one in self._unbounded() if one[0].limit(TIME, on_brokers=True) is None]
-        endless = [one for one in endless if one[0].purpose is None] or endless
+        endless = [growing for growing in self._unbounded() if growing[0].limit(TIME, on_brokers=True) is None]
+        endless = [growing for growing in endless if growing[0].purpose is None] or endless
         if not endless:
             return
-        policy, number, broker = min(endless, key=lambda one: one[2].size_bytes * one[0].partitions / one[1])
+        policy, number, broker = min(
+            endless, key=lambda growing: growing[2].size_bytes * growing[0].partitions / growing[1]
+        )
         rate = _MIB * number / policy.partitions
         grows = f"adds {size_words(rate * 86_400)} a day to a broker"
         if broker.volumes and broker.size_bytes:
             time_ms = broker.filled_after_ms(policy, number)
             grows = f"fills {_volume_words(broker.volumes)} in {time_words(time_ms)}"
-        policies = list({one.topic.name: one for one in (policy, *(one for one, _, _ in endless))}.values())
+        policies = list(
+            {
+                growing_policy.topic.name: growing_policy
+                for growing_policy in (policy, *(growing for growing, _, _ in endless))
+            }.values()
+        )
         text = f"no retention limits {names_of(policies)}; 1 MiB/s of writes {grows}"
         topics = tuple(policy.topic for policy in policies)
         if policy.purpose is None and broker.size_bytes:
@@ -207,7 +216,7 @@ class Space:
         if rates:
             # A described topic says more than one that may never exist.
             rate, policy, volumes = min(rates, key=lambda rate: (not rate[1].topic.name, rate[0]))
-            number = len({one.topic.name for _, one, _ in rates} - {""})
+            number = len({growing_policy.topic.name for _, growing_policy, _ in rates} - {""})
             topic, whom = (names_of([policy]), "it") if number < 2 else ("one topic", f"{number:,} topics")
             text = (
                 f"{size_words(rate)}/s of writes to {topic} can fill the disks of {_volume_words(volumes)}; "
@@ -238,8 +247,15 @@ class Space:
 
     def demand(self) -> str:
         """Say how much disk space a broker needs, where the input has no sizes or no topics to compare."""
-        busiest = max(self._sized or self._brokers, key=lambda one: one.peak_bytes)
-        new = next((one for one, _ in busiest.replicas if not one.topic.name and peak_bytes(one)), None)
+        busiest = max(self._sized or self._brokers, key=lambda replica: replica.peak_bytes)
+        new = next(
+            (
+                replica_policy
+                for replica_policy, _ in busiest.replicas
+                if not replica_policy.topic.name and peak_bytes(replica_policy)
+            ),
+            None,
+        )
         if new and self._sized and not busiest.overflows():
             number = busiest.size_bytes // peak_bytes(new) + 1
             return f"{number:,} full partitions on one broker fill its disk of {size_words(busiest.size_bytes)}"

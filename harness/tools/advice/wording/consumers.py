@@ -52,7 +52,7 @@ def consumer_lines(advice: Advice, auto_offset_reset: str | None) -> list[tuple[
     truncating = [name for name, row in table.items() if row.records and name != EXPIRED_RECORDS]
     of_log = f"By retention, {advice.forecast.absence(offsets_ms)}."
     if compacted := [policy for policy in advice.forecast.policies if policy.compacts and not policy.purpose]:
-        first = min(compacted, key=lambda one: one.number(_TOMBSTONES))
+        first = min(compacted, key=lambda policy: policy.number(_TOMBSTONES))
         of_log += f" After {time_words(first.number(_TOMBSTONES))} it can miss tombstones of {names_of([first])}."
     if truncating:
         of_log += (

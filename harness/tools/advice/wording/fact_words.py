@@ -95,7 +95,7 @@ def question_lines(deployment: DeploymentFacts) -> list[Sentence]:
 
 
 def _advice(start: str, alike: list[Fact]) -> Sentence:
-    fact, names = alike[0], ",".join(dict.fromkeys(one.name for one in alike))
+    fact, names = alike[0], ",".join(dict.fromkeys(fact.name for fact in alike))
     finding, where = f"{start}: {_brief(fact)}", f" ({fact.origin})" if fact.origin else ""
     return Sentence(f"{finding}; {fact.remedy}{where}, or --assume {names}", f"{finding}{where}; or --assume {names}")
 

@@ -7,7 +7,7 @@ from typing import Any
 from fencepost.checkers.kafka.client_library.facts import PARTITIONS, SESSION_TIMEOUT_MS
 from fencepost.checkers.kafka.client_library.rules import DriverRole, Usage
 
-Job = dict[str, Any]
+type Job = dict[str, Any]
 #: The step that has the load, from 1. Each earlier step of a producer is one request, so that a fault can aim at it.
 LOADED_STEP = 8
 #: Just below the 10,000 that librdkafka puts into a batch. In a random run, a consumer must read them too.

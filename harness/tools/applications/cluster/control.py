@@ -25,7 +25,7 @@ from fencepost.nemesis.schedule.lines import SYNTAX
 
 _MOST_FAULTS, _MOST_GAPS = 100, 100
 
-Locked = Callable[[], AbstractContextManager[WireExecution]]
+type Locked = Callable[[], AbstractContextManager[WireExecution]]
 
 
 class SkippedFaultError(InputError):

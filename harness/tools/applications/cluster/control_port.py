@@ -31,7 +31,7 @@ _IDLE_S = 10
 _DRAIN_BYTES, _DRAIN_S = 1 << 24, 1
 
 #: (method, path) -> the function that gets the body and returns JSON data
-Routes = Mapping[tuple[str, str], Callable[[str], Any]]
+type Routes = Mapping[tuple[str, str], Callable[[str], Any]]
 
 
 class ControlPort(HttpServer):

@@ -39,7 +39,7 @@ from fencepost.harness.tools.applications.registry.client import Registry
 from fencepost.harness.wire.execution import WireExecution
 
 #: Returns a context with the bootstrap servers for the checking commands.
-Serving = Callable[[], contextlib.AbstractContextManager[str]]
+type Serving = Callable[[], contextlib.AbstractContextManager[str]]
 
 
 class RunningApplication:

@@ -101,7 +101,7 @@ class Feed:
         found: list[object] = [self.key, self.value, *dict(self.headers).values()]
         if self.endpoint is not None:
             found += [self.endpoint.target, self.endpoint.id, *dict(self.endpoint.headers).values()]
-        return [one for one in found if isinstance(one, Template)]
+        return [feed for feed in found if isinstance(feed, Template)]
 
     def due(self, elapsed_us: int) -> int:
         """Return how many records are written within this time. The first is written at once."""

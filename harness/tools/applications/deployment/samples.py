@@ -75,7 +75,7 @@ class Sample:
         with suppress(PayloadError):
             if place.name.strip("."):
                 span = span_of(self.text, place.name)
-                inner = [one for _, one in members(self.text, span.start)]
+                inner = [span_of for _, span_of in members(self.text, span.start)]
                 return inner[0] if len(inner) == 1 else span  # a union in Avro's JSON has its type around it
         return None
 
@@ -115,15 +115,15 @@ class Samples:
         samples have only one id, that cannot be tested. A header then counts only if its name ends in "id" or "key".
         """
         first = [item for item in self.items[:COMPARED_SAMPLES] if item.key or item.headers]
-        ids = [one.id_at(place) for one in first]
-        names = dict.fromkeys(name for one in first[:1] for name, _ in one.headers)
+        ids = [sample.id_at(place) for sample in first]
+        names = dict.fromkeys(name for sample in first[:1] for name, _ in sample.headers)
         likely = [name for name in names if len(set(ids)) > 1 or name.lower().endswith(("id", "key"))]
         others = [IdPlace("key"), *(IdPlace("header", name=name) for name in likely)]
         return place, *(
             other
             for other in others
             if any(ids)
-            and all(own is None or one.id_at(other) in (own, None) for one, own in zip(first, ids, strict=True))
+            and all(own is None or sample.id_at(other) in (own, None) for sample, own in zip(first, ids, strict=True))
         )
 
 

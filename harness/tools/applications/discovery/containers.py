@@ -94,7 +94,9 @@ class Container:
     def hosts(self) -> list[str]:
         """The host names of the container."""
         own = self.definition
-        aliases = [one for net in mapping_at(own.keys, "networks") for one in own.texts_at("networks", net, "aliases")]
+        aliases = [
+            alias for net in mapping_at(own.keys, "networks") for alias in own.texts_at("networks", net, "aliases")
+        ]
         return list(dict.fromkeys([self.name, *own.texts_at("hostname"), *own.texts_at("container_name"), *aliases]))
 
     @property
@@ -106,7 +108,7 @@ class Container:
         found = [port for host, port in re.findall(r"://([\w.-]+):(\d+)", listeners) if host in self.hosts]
         usual = _USUAL_PORTS.get(self.role) or _OTHER_SERVERS.get(image_of(self.stage.base).name)
         found = found or ([usual] if usual else self.stage.ports)
-        return list(dict.fromkeys(port for one in found for port in re.findall(r"(\d{1,5})(?:/tcp)?$", one)))
+        return list(dict.fromkeys(port for text in found for port in re.findall(r"(\d{1,5})(?:/tcp)?$", text)))
 
     @property
     def published(self) -> list[str]:

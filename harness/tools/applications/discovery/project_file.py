@@ -70,7 +70,7 @@ class Draft:
             if self.services.setdefault(name, new) is not new:
                 self.left_out[container.name] = f"counted among the instances of {name}"
             self._instances[name] += container.definition.replicas or 1
-        self.jobs = [Wiring(one, project) for one in project.having(ContainerRole.JOB)]
+        self.jobs = [Wiring(container, project) for container in project.having(ContainerRole.JOB)]
         self.dependencies = project.having(
             ContainerRole.POSTGRESQL, ContainerRole.REDIS, ContainerRole.OTHER, ContainerRole.TESTS
         )

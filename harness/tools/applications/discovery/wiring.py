@@ -103,7 +103,9 @@ class Wiring:
         public.update(
             value for name, value in pairs if re.fullmatch("POSTGRES(?:QL)?_(?:USER|USERNAME|DB|DATABASE)", name)
         )
-        self._secrets = {one for pair in pairs for one in _secrets_in(*pair) if len(one) >= _SHORTEST_SECRET} - public
+        self._secrets = {
+            secret for pair in pairs for secret in _secrets_in(*pair) if len(secret) >= _SHORTEST_SECRET
+        } - public
         context = own.definition.context
         self.directory = (
             directory or own.stage.outside(".") or (context if context and os.path.isdir(context) else Path())
@@ -114,7 +116,7 @@ class Wiring:
         self.command = self._command()
         #: Containers can all have one port, but processes cannot.
         self._moved_port: dict[str, str] = {}
-        rivals = [one for one in project.having(ContainerRole.SERVICE) if self.port in one.ports]
+        rivals = [service for service in project.having(ContainerRole.SERVICE) if self.port in service.ports]
         if sum(rival.definition.replicas for rival in rivals) > 1 and self._can_redirect:
             self._moved_port, self.port = {f"localhost:{self.port}": "{port}"}, "{port}"
 
@@ -157,13 +159,16 @@ class Wiring:
         """Count another container as an instance of this service if only their names differ. Return whether they do."""
         own, others = (
             {
-                name: "{service}-{instance}" if value in one.container.hosts and _OWN_NAME.fullmatch(name) else value
-                for name, value in one.environment.items()
+                name: "{service}-{instance}" if value in wiring.container.hosts and _OWN_NAME.fullmatch(name) else value
+                for name, value in wiring.environment.items()
             }
-            for one in (self, other)
+            for wiring in (self, other)
         )
-        builds = [[*map(one.container.definition.keys.get, _OF_ITS_FILES), one.variable_keys] for one in (self, other)]
-        words = [one.container.stage.words for one in (self, other)]
+        builds = [
+            [*map(wiring.container.definition.keys.get, _OF_ITS_FILES), wiring.variable_keys]
+            for wiring in (self, other)
+        ]
+        words = [wiring.container.stage.words for wiring in (self, other)]
         if (own, builds[0], words[0], self.directory) != (others, builds[1], words[1], other.directory):
             return False
         self.environment = own
@@ -190,7 +195,9 @@ class Wiring:
         variables = self.container.stage.environment.items()
         named = {*self.container.definition.needs, *(value for name, value in variables if HOST_NAME.fullmatch(name))}
         needed = [
-            one for one in (*servers, *self._project.having(ContainerRole.OTHER)) if named.intersection(one.hosts)
+            server
+            for server in (*servers, *self._project.having(ContainerRole.OTHER))
+            if named.intersection(server.hosts)
         ]
         if all(server.role is not ContainerRole.BROKER for server in self.servers):
             needed += self._project.having(ContainerRole.BROKER)
@@ -320,7 +327,7 @@ class Wiring:
         return _ANY_ADDRESS.sub(LOOPBACK, re.sub(r"(,\s*\{kafka\})+", "", text))
 
     def _has_secret(self, text: str, own: list[str]) -> bool:
-        is_written = any(one and one != _ANY_PASSWORD and not UNSET.search(one) for one in own)
+        is_written = any(password and password != _ANY_PASSWORD and not UNSET.search(password) for password in own)
         return is_written or any(secret in UNSET.sub("", text) for secret in self._secrets)
 
     def _with_local_path(self, word: str) -> str:

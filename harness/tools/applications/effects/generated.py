@@ -18,7 +18,7 @@ _WHOLE_NUMBER = re.compile(r"\d{1,20}")
 def generated_fields(place: str, traces: Traces) -> set[str]:
     """Return the fields of a place that a database has numbered, or that repeat such a number from another place."""
     numbered: dict[int, set[str]] = {}
-    for other in (one for one in traces.places if one != place):
+    for other in (other for other in traces.places if other != place):
         for field in _numbered_fields(other, traces.new[other]):
             for number, items in traces.at(other).items():
                 numbered.setdefault(number, set()).update(item.fields.get(field, "") for item in items)

@@ -78,7 +78,7 @@ class Item:
 
 
 #: The items of each place at one moment.
-Dump = dict[str, list[Item]]
+type Dump = dict[str, list[Item]]
 
 
 def tokens_in(text: str) -> set[str]:

@@ -95,7 +95,7 @@ class Control(NamedTuple):
 
 
 #: Returns a run with the input of the first control in the same order, but at once; None if it did not finish.
-Repetition = Callable[[], Traces | None]
+type Repetition = Callable[[], Traces | None]
 
 
 def learn(first: Control, second: Control, demands: Demands, repetition: Repetition = lambda: None) -> ExpectedEffects:

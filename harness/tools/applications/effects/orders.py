@@ -66,5 +66,6 @@ def _switches(traces: Traces, source: str) -> int:
         for delivery in traces.deliveries[batch]:
             arrivals.setdefault(delivery.service, []).append((delivery.event, delivery.partition))
     return min(
-        (sum(one != other for (_, one), (_, other) in pairwise(sorted(own))) for own in arrivals.values()), default=0
+        (sum(order != other for (_, order), (_, other) in pairwise(sorted(own))) for own in arrivals.values()),
+        default=0,
     )

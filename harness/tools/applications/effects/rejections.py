@@ -116,10 +116,10 @@ def _have_different_reasons(usual: Traces, fates: Sequence[dict[str, list[Item]]
 
     An encoding of the record is no such reason: it differs between ordinary inputs, and makes no words of `{}`.
     """
-    for one, other in pairwise(fates):
-        for place in one.keys() & other.keys():
+    for fate, other in pairwise(fates):
+        for place in fate.keys() & other.keys():
             ordinary = [_words_in(items[0]) for items in usual.at(place).values()]
-            first, second = _words_in(one[place][0]), _words_in(other[place][0])
+            first, second = _words_in(fate[place][0]), _words_in(other[place][0])
             for field in first.keys() & second.keys():
                 phrases = {words.get(field) for words in ordinary}
                 if len(phrases) == 1 and not first[field] <= second[field]:

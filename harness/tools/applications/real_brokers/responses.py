@@ -25,9 +25,9 @@ from fencepost.model.client.classification import PRODUCE, is_definite
 
 Values = dict[str, Any]
 #: The name of each point, with the topics, groups or transactional ids that it concerns.
-Points = dict[str, list[str]]
+type Points = dict[str, list[str]]
 #: By Streams group and subtopology, the topics that it reads.
-Topologies = dict[str, dict[str, list[str]]]
+type Topologies = dict[str, dict[str, list[str]]]
 
 
 class Responses:

@@ -25,7 +25,7 @@ _START_US = 2_000_000
 #: The targets that would mean another node without the steps, instances and faults that are removed.
 _RELATIVE = ("here", "peer", "client", "struck", "previous")
 
-Faults = list[Fault]
+type Faults = list[Fault]
 
 
 def began_us(violation: ReportedViolation, events: Sequence[Event]) -> int:

@@ -19,7 +19,7 @@ from fencepost.harness.wire.server import WireServer
 from fencepost.histories.errors import InputError
 
 #: The host, the first port and the advertised host, as for `WireServer`.
-Address = tuple[str, int, str | None]
+type Address = tuple[str, int, str | None]
 
 
 def fork() -> int:

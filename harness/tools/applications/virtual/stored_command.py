@@ -109,7 +109,11 @@ def read_command(run_directory: Path) -> tuple[StoredCommand, bool] | None:
 
 def _line_of(data: dict[str, Any]) -> CommandLine:
     arguments, directory = data["arguments"], data["directory"]
-    if not isinstance(arguments, list) or not arguments or any(type(one) is not str for one in (*arguments, directory)):
+    if (
+        not isinstance(arguments, list)
+        or not arguments
+        or any(type(argument) is not str for argument in (*arguments, directory))
+    ):
         raise TypeError
     return CommandLine(arguments, directory)
 

@@ -69,7 +69,7 @@ class RealJob(NamedTuple):
     def stored_name(self, result: RealRunResult) -> str | None:
         """Return the run's name in the store, or None if it is not stored."""
         # Each checker's result counts its violations by rule.
-        if any(self.shrunk_rule in one.counts for one in result.results):
+        if any(self.shrunk_rule in checker.counts for checker in result.results):
             return result.spec.name + SHRUNK
         return result.spec.name if result.verdict in self.stored_verdicts else None
 
@@ -186,6 +186,6 @@ def _outcome(job: RealJob, notes: int) -> SeedOutcome:
             gaps=list(result.gaps),
             claims=list(result.claims),
             faults=json.dumps([result.spec.schedule[index].to_data() for index in injected]),
-            notes=checker_notes(result.verdict, ((one.checker, one.notes) for one in result.results)),
+            notes=checker_notes(result.verdict, ((checker.checker, checker.notes) for checker in result.results)),
             extra=real.campaign_data(),
         )

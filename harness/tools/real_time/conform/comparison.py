@@ -84,10 +84,10 @@ def compare(real: RealRun, found: ObservedBehaviour, simulated: Sequence[Observe
     if len(simulated) < MIN_SEEDS:
         comparison.not_compared.append(f"{MIN_SEEDS} seeds are needed, but only {len(simulated)} completed")
         return comparison
-    for operation in dict.fromkeys(chain(found.answers, *(one.answers for one in simulated))):
+    for operation in dict.fromkeys(chain(found.answers, *(run.answers for run in simulated))):
         _compare_answers(comparison, real, found, simulated, operation)
     for number, (fault, after) in enumerate(zip(real.faults, found.after, strict=True)):
-        _compare_after(comparison, real, fault, after, [one.after[number] for one in simulated])
+        _compare_after(comparison, real, fault, after, [run.after[number] for run in simulated])
     return comparison
 
 
@@ -102,7 +102,7 @@ def _compare_answers(
     operation: str,
 ) -> None:
     here: Counter[str] = found.answers.get(operation, Counter())
-    there = [one.answers.get(operation, Counter()) for one in simulated]
+    there = [run.answers.get(operation, Counter()) for run in simulated]
     for error in dict.fromkeys(chain(here, *there)):
         counts = [answers[error] for answers in there]
         times = here[error]
@@ -130,7 +130,7 @@ def _compare_after(
     """
     name = f"{fault.f}{'' if fault.node is None else f' of {fault.node}'} at {seconds(fault.time_us)}"
     for (role, is_faulted), successions in after.successions.items():
-        there = [one.successions[role, is_faulted] for one in simulated if (role, is_faulted) in one.successions]
+        there = [run.successions[role, is_faulted] for run in simulated if (role, is_faulted) in run.successions]
         label = f"{name}: {role}{'' if is_faulted else ' on other nodes'}"
         if len(there) < MIN_SEEDS:
             simulations = count(len(there), "simulation")
@@ -145,7 +145,7 @@ def _compare_after(
             model = " or ".join(sorted(set(map(succession_text, possible))))
             comparison.differences.append(Difference(ROLES, label, seen, model, fault.index))
     for what, recovery_us in after.recoveries_us.items():
-        times_us = [one.recoveries_us[what] for one in simulated if what in one.recoveries_us]
+        times_us = [run.recoveries_us[what] for run in simulated if what in run.recoveries_us]
         if len(times_us) < MIN_SEEDS:
             continue  # the comparison of roles already covers this
         # A fault that restarts a server again and again also depends on how long Java takes to start.

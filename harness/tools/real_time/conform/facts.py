@@ -102,7 +102,7 @@ def _is_client(event: Event) -> bool:
 # --- roles ------------------------------------------------------------------------------------------------------------
 
 #: Role (`CONTROLLER`, `ENSEMBLE` or a partition) -> (since when, node) of each holder.
-Roles = dict[str, list[tuple[int, int]]]
+type Roles = dict[str, list[tuple[int, int]]]
 
 
 def roles_in(events: Sequence[Event]) -> Roles:
@@ -146,7 +146,7 @@ def _succession(holders: list[tuple[int, int]], begin_us: int, end_us: int, faul
 # --- recoveries -------------------------------------------------------------------------------------------------------
 
 #: (service, key) -> (start, end, whether it succeeded) of each request.
-_Requests = dict[tuple[str, str], list[tuple[int, int, bool]]]
+type _Requests = dict[tuple[str, str], list[tuple[int, int, bool]]]
 
 
 def _requests(events: Iterable[Event]) -> _Requests:

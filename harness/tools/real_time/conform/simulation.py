@@ -22,10 +22,10 @@ def simulate(spec: RunSpec, seeds: int, jobs: int, watch: ProgressListener) -> l
     watch.begin("playing", "seeds", seeds)
     with Workers(simulate_seed, jobs) as workers:
         found = []
-        for one in workers.run(replace(spec, seed=seed) for seed in range(seeds)):
-            found.append(one)
+        for summary in workers.run(replace(spec, seed=seed) for seed in range(seeds)):
+            found.append(summary)
             watch.at(len(found))
-    return [one for one in found if one is not None]
+    return [summary for summary in found if summary is not None]
 
 
 def simulate_seed(spec: RunSpec) -> ObservedBehaviour:
@@ -36,4 +36,4 @@ def simulate_seed(spec: RunSpec) -> ObservedBehaviour:
     events = execution.recorder.events
     # `fault` is the position in the schedule. A fault may have several events; in reverse order the first one wins.
     first = {event.fault: event for event in reversed(events) if isinstance(event, Injected)}
-    return facts(events, sorted(first.values(), key=lambda one: one.fault or 0))
+    return facts(events, sorted(first.values(), key=lambda call: call.fault or 0))

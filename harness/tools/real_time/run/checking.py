@@ -22,7 +22,7 @@ class RealRunResult(RunResult):
     @property
     def broken_rules(self) -> list[str]:
         """The rules that have violations, each once."""
-        return list(dict.fromkeys(str(violation.rule) for one in self.results for violation in one.violations))
+        return list(dict.fromkeys(str(violation.rule) for result in self.results for violation in result.violations))
 
     def _cluster(self) -> ServersUnderTest:
         return ServersUnderTest(self.header.release, upgrade_to=self.header.upgrade_to, upgrades=self.coverage.upgrades)

@@ -69,7 +69,10 @@ def random_schedule(seed: int, timing: FaultTiming, kinds: Sequence[str], rest_u
         if rest_us is None or not episode:
             begin_us += spread_us
         else:
-            begin_us = max(begin_us, *(one.begin_us + min(one.duration_us, longest_us) for one in episode)) + rest_us
+            begin_us = (
+                max(begin_us, *(planned.begin_us + min(planned.duration_us, longest_us) for planned in episode))
+                + rest_us
+            )
     if len(kinds) <= _FEW_KINDS:
         faults += episodes_of_missing(rng, timing, kinds, faults)
     # Drop the faults that begin too late, and the references to them. `draws` is the number of a fault's random stream.

@@ -23,7 +23,7 @@ TIMEOUT_S = 3.0
 _ANSWER_S = 2.0
 _CLOSE_ATTEMPTS = 20
 #: A session's id and password.
-Credentials = tuple[int, bytes]
+type Credentials = tuple[int, bytes]
 #: Silences kazoo, because lost connections are expected in a run.
 QUIET = logging.getLogger("fencepost.kazoo")
 QUIET.addHandler(logging.NullHandler())

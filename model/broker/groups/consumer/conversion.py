@@ -47,7 +47,9 @@ def upgraded_rows(group: Group, image: MetadataImage) -> Iterator[tuple[str, str
         yield (
             records.CURRENT,
             member_id,
-            records.CurrentAssignment(epoch, epoch, records.STABLE, tuple((one, epoch) for one in partitions)),
+            records.CurrentAssignment(
+                epoch, epoch, records.STABLE, tuple((partition, epoch) for partition in partitions)
+            ),
         )
     yield records.GROUP, "", records.GroupEpoch(epoch)
     yield records.TARGET_EPOCH, "", records.TargetEpoch(epoch)

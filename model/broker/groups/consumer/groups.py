@@ -255,7 +255,7 @@ class ConsumerGroups(ConsumerHeartbeats):
 
         since: for each partition, the epoch in which the member got it, or None if it does not hold it (KIP-1251).
         """
-        is_too_old = epoch < member_epoch and any(one is None or one > epoch for one in since)
+        is_too_old = epoch < member_epoch and any(later_epoch is None or later_epoch > epoch for later_epoch in since)
         return epoch > member_epoch or is_too_old or self.commits_unheld(since)
 
     def commits_unheld(self, since: list[int | None]) -> bool:

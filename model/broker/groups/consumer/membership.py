@@ -81,7 +81,7 @@ class ConsumerMembership(ConsumerGroupStore):
                 JOIN_EPOCH,
                 JOIN_EPOCH,
                 current.state,
-                tuple((one, JOIN_EPOCH) for one in current.partitions),
+                tuple((partition, JOIN_EPOCH) for partition in current.partitions),
                 current.revoking,
             ),
         )
@@ -137,14 +137,20 @@ class ConsumerMembership(ConsumerGroupStore):
         Static members come first, by instance id, so that a restart does not move their ranges.
         """
         group, members = change.group, change.group.members
-        order = sorted(members, key=lambda one: (members[one].instance_id is None, members[one].instance_id or one))
+        order = sorted(
+            members, key=lambda member: (members[member].instance_id is None, members[member].instance_id or member)
+        )
         ids = {topic.name: topic.topic_id for topic in group.metadata.topics}
-        subscriptions = {one: [ids[name] for name in group.topics_of(one) if name in ids] for one in order}
+        subscriptions = {
+            member_id: [ids[name] for name in group.topics_of(member_id) if name in ids] for member_id in order
+        }
         counts = {topic.topic_id: topic.partitions for topic in group.metadata.topics}
         targets = (
             range_assignment(subscriptions, counts)
             if self.assignor_of(group) == "range"
-            else (sticky_assignment(subscriptions, counts, {one: group.target_of(one) for one in order}))
+            else (
+                sticky_assignment(subscriptions, counts, {member_id: group.target_of(member_id) for member_id in order})
+            )
         )
         for member_id, partitions in targets.items():
             self.put(change, records.TARGET, member_id, records.MemberTarget(tuple(partitions)))

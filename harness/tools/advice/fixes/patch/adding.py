@@ -91,12 +91,12 @@ def _in_empty_value(document: Document, number: int, slot: Slot, settings: Mappi
 
 def _in_terraform(document: Document, number: int, slot: Slot, settings: Mapping[str, str]) -> Splice:
     """Add settings to the Terraform block that begins in this line, and ends at the next brace in the first column."""
-    end = next((one for one in range(number, len(document.lines)) if document.line(one).rstrip() == "}"), None)
+    end = next((index for index in range(number, len(document.lines)) if document.line(index).rstrip() == "}"), None)
     inside = document.lines[number + 1 : end]
     if (
         end is None
         or not document.line(number).rstrip().endswith("{")
-        or any(re.match(r"[^\s#/]", one) for one in inside)
+        or any(re.match(r"[^\s#/]", line) for line in inside)
     ):
         raise NotSafe(_LAYOUT)
     lines = _indented(written(slot.syntax, settings))
@@ -136,7 +136,7 @@ def _in_yaml(document: Document, number: int, slot: Slot, settings: Mapping[str,
     if not isinstance(node, wanted):
         raise NotSafe(_LAYOUT)
     if not path and any(
-        str(one.value).partition("=")[0] in settings for one in _nodes([node]) if isinstance(one, yaml.ScalarNode)
+        str(child.value).partition("=")[0] in settings for child in _nodes([node]) if isinstance(child, yaml.ScalarNode)
     ):
         raise NotSafe("the key is there already, without a value")
     lines = written(syntax, settings)

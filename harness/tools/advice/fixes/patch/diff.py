@@ -66,7 +66,7 @@ def _lines(document: Document, number: int, splices: Collection[Splice]) -> Iter
     """Yield what the diff has for one line of the file."""
     old = new = document.line(number)
     # Of two additions in one place, the one with more indentation belongs to the lines above.
-    own = sorted((splice for splice in splices if splice.line == number), key=lambda one: (-one.start, one.text))
+    own = sorted((splice for splice in splices if splice.line == number), key=lambda edit: (-edit.start, edit.text))
     for splice in own:
         if splice.end:
             new = new[: splice.start] + splice.text + new[splice.end :]

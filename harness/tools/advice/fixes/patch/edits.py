@@ -186,7 +186,9 @@ def _strongest(every: Iterable[SettingEdit]) -> list[SettingEdit]:
     found: dict[SettingEdit, SettingEdit] = {}
     for setting_edit in every:
         place = replace(setting_edit, value="")
-        found[place] = max(setting_edit, found.get(place, setting_edit), key=lambda one: whole_number(one.value) or 0)
+        found[place] = max(
+            setting_edit, found.get(place, setting_edit), key=lambda setting: whole_number(setting.value) or 0
+        )
     return list(found.values())
 
 

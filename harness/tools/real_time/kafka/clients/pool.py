@@ -26,7 +26,7 @@ from fencepost.histories.event import Event
 
 _BARRIER_POLL_S = 0.1
 
-StartThread = Callable[..., threading.Thread]
+type StartThread = Callable[..., threading.Thread]
 
 
 class Procedure(Protocol):

@@ -61,7 +61,7 @@ class ProducerOperations:
             except FAILURES as failure:
                 raise RequestFailed(name_of(failure), in_doubt=bool(sent), never_sent=not sent) from None
         try:
-            return [self._answer(one).offset for one in sent]
+            return [self._answer(future).offset for future in sent]
         except FAILURES as failure:
             error = name_of(failure)
             # The error is only that of one batch, and of its last attempt.

@@ -36,8 +36,8 @@ _PENDING = "the deletion did not take effect in time"
 _WITHOUT_ACLS = (errors.SECURITY_DISABLED, errors.UNSUPPORTED_VERSION)
 
 #: A description of each leftover -> why it is still there.
-Left = dict[str, str]
-Removal = Callable[[KafkaAdminClient, str], Left]
+type Left = dict[str, str]
+type Removal = Callable[[KafkaAdminClient, str], Left]
 
 
 def may_have_acls(events: Iterable[Event]) -> bool:

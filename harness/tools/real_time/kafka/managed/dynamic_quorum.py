@@ -65,9 +65,14 @@ class DynamicQuorumCluster(KafkaCluster):
             with suppress(OSError):
                 answer = self.ask(node, api.DescribeQuorumRequest(topics=(topic,))).topics[0].partitions[0]
                 if not answer.error_code:
-                    ends = {one.replica_id: one.log_end_offset for one in (*answer.current_voters, *answer.observers)}
-                    voters = frozenset(one.replica_id for one in answer.current_voters)
-                    return QuorumView(node, voters, frozenset(one for one, end in ends.items() if end == ends[node]))
+                    ends = {
+                        current_voter.replica_id: current_voter.log_end_offset
+                        for current_voter in (*answer.current_voters, *answer.observers)
+                    }
+                    voters = frozenset(current_voter.replica_id for current_voter in answer.current_voters)
+                    return QuorumView(
+                        node, voters, frozenset(voter for voter, end in ends.items() if end == ends[node])
+                    )
         return None
 
     def change_voter(self, leader: int, node: int, is_voter: bool) -> bool:

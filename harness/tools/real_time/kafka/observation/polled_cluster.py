@@ -94,8 +94,8 @@ class PolledCluster(SandboxCluster, ObservedCluster):
         self.observer.poll_state(self.brokers)
 
     def administer(self, operation: Op) -> None:
-        for one in renamed([operation], self.prefix) if self.prefix else [operation]:
-            self.operators.do(one)
+        for step in renamed([operation], self.prefix) if self.prefix else [operation]:
+            self.operators.do(step)
 
     def restore(self) -> None:
         self.give_up(*self.operators.stop())

@@ -56,7 +56,8 @@ def elected_twice(stage: Stage) -> None:
             hand_over(stage, f"{OFFSETS_TOPIC}-{index}", (leader, 3 - leader), has_noticed)
 
         stage.wait(
-            "broker 1 serves the groups", lambda: all(_role(first, one) is CoordinatorRole.SERVING for one in fillers)
+            "broker 1 serves the groups",
+            lambda: all(_role(first, filler) is CoordinatorRole.SERVING for filler in fillers),
         )
         for filler in fillers:
             _fill(first, filler)

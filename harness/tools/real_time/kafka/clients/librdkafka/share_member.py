@@ -24,7 +24,7 @@ _POISON_EVERY = 41
 #: How long the drain waits for a partition that delivers nothing.
 _PATIENCE_US = 45_000_000
 #: partition -> [(offset, record, delivery count), ...]
-Deliveries = dict[str, list[tuple[int, str, int]]]
+type Deliveries = dict[str, list[tuple[int, str, int]]]
 
 
 class ShareMember:
@@ -94,7 +94,9 @@ class ShareMember:
 
     def acknowledge(self, group: str, records: Deliveries, rng: Stream | None = None) -> None:
         """Acknowledge each record and wait for the responses. Without `rng`, all are accepted."""
-        offsets = {key: [(one[0], _answer(one[0], rng)) for one in found] for key, found in records.items()}
+        offsets = {
+            key: [(delivery[0], _answer(delivery[0], rng)) for delivery in found] for key, found in records.items()
+        }
         value = {"consumer": self._name, "offsets": offsets}
         self._process.write(INVOKE, ev.ShareAcknowledge.F, group, value)
         try:
