@@ -175,6 +175,6 @@ def run_arguments(flaw: str, folder: Path, is_control: bool = False) -> list[str
     if flaw not in FLAW_STEPS:
         return ["--real-kafka", "--schedule", flaw]
     # A file that is named exactly like a bug would switch that bug on in the model.
-    schedule = folder / f"{flaw.lower()}{'-control' * is_control}.json"
+    schedule = folder / f"{flaw.lower()}{'-control' if is_control else ''}.json"
     schedule.write_text(flaw_schedule(flaw, is_control), encoding="utf-8")
     return [*FLAW_STEPS[flaw].arguments, "--schedule", str(schedule)]
