@@ -191,9 +191,9 @@ def test_model_refuses_faults_of_single_reads(fencepost: Command, option: str) -
     assert "the model cannot follow the fault read-error; take that out, or add --real-kafka" in error
 
 
-def test_model_refuses_calls_of_javas_consumer(fencepost: Command) -> None:
+def test_model_refuses_calls_of_javas_consumer(fencepost: Command, tmp_path: Path) -> None:
     close = {"at": "1s", "client": 0, "f": "unsubscribe", "group": "g", "membership": "remain"}
-    Path("close.json").write_text(json.dumps({"faults": [], "workload": [close]}))
-    assert (
-        "the model cannot follow the field membership of unsubscribe" in fencepost("run", "--schedule", "close.json")[2]
-    )
+    schedule = tmp_path / "close.json"
+    schedule.write_text(json.dumps({"faults": [], "workload": [close]}))
+    _, _, error = fencepost("run", "--schedule", schedule)
+    assert "the model cannot follow the field membership of unsubscribe" in error
