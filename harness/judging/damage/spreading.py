@@ -58,6 +58,8 @@ def _through_leadership(history: History, sign: Sign, until_us: int) -> Iterator
     offsets = range(start.end_offset, NEVER) if sign.offsets is None else sign.offsets
     if sign.kind is DamageKind.REPLICA:  # All records behind a wrong one belong to another log.
         offsets = range(offsets.start, NEVER)
+        # Its followers keep their own records there, so the replicas disagree whoever leads next.
+        yield Damage(sign.cause, sign.kind, start.key, start.index, start.time_us, until_us, offsets=offsets)
     yield from entries_of(history, Sign(start, sign.cause, sign.subject, DamageKind.RECORDS, offsets=offsets))
 
 

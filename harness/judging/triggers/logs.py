@@ -64,6 +64,8 @@ def _deletions_after_power_loss(history: History) -> Iterator[Sign]:
 
     The history has no rolls. But retention deletes whole segments, so the next one began at the new log start offset.
     """
+    # One violation stands for all records that are missing from the start of a log. (partition, end) -> first offset
+    deleted: dict[tuple[str, int], int] = {}
     for loss in history.all(ev.DiskLost):
         if (file := PurePosixPath(loss.key)).suffix != ".timeindex" or not file.stem.isdecimal():
             continue
@@ -78,7 +80,9 @@ def _deletions_after_power_loss(history: History) -> Iterator[Sign]:
         for raised in (raised for raised in raises if not _is_requested(history, raised)):
             is_closed = base_offset < raised.log_start_offset and (name_of(raised), raised.log_start_offset) in recent
             if is_closed and _is_flushed(history, topic_of(key)):
-                yield early_deletion("UNSYNCED-TIME-INDEX", raised, base_offset)
+                first = deleted.get((name_of(raised), base_offset), base_offset)
+                deleted[name_of(raised), raised.log_start_offset] = first
+                yield early_deletion("UNSYNCED-TIME-INDEX", raised, first)
                 break
 
 

@@ -17,6 +17,7 @@ from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.suite.damage import Account, Checked, Damage, DamageKind, Relation
 from fencepost.checkers.suite.settlement import conclude
 from fencepost.harness.judging.damage import account as accounts
+from fencepost.harness.judging.damage import healing
 from fencepost.harness.judging.damage.share import damaged_checks
 from fencepost.harness.judging.questions.damage import ask_about_damage
 from fencepost.harness.judging.triggers.history import Sign, name_of
@@ -100,6 +101,23 @@ def test_a_finding_that_cites_a_loss_rests_on_it_although_it_has_an_earlier_time
     early = replace(loss.finding("LatestOffsetCommitted", loss.start), time_us=0)
     found = loss.finding(LOSS, offsets=Offsets(2, 3, 0)), early, replace(early, events=())
     assert loss.relations(monkeypatch, *found) == [Relation.EXPLAINED, Relation.AFTER, None]
+
+
+@pytest.mark.parametrize(
+    ("kind", "rule", "offset", "is_covered"),
+    [
+        (DamageKind.REPLICA, "LogMatching", 3, True),
+        (DamageKind.REPLICA, "LogMatching", 1, False),
+        (DamageKind.REPLICA, LOSS, 3, False),
+        (DamageKind.CANDIDATE, "LogMatching", 3, False),
+    ],
+)
+def test_the_replicas_may_differ_once_a_wrong_log_has_led(monkeypatch, kind, rule, offset, is_covered):
+    loss = Loss()
+    monkeypatch.setitem(healing._HEALING, DamageKind.REPLICA, lambda *_: None)
+    later = replace(loss.finding(rule, loss.later, offsets=Offsets(offset, offset, 1)), node=3)
+    proof = loss.finding(LOSS, offsets=Offsets(2, 3, 0))
+    assert (loss.relations(monkeypatch, proof, later, kind=kind)[1] is not None) == is_covered
 
 
 def test_an_occasion_alone_names_no_flaw_and_makes_no_damage(monkeypatch):

@@ -1186,6 +1186,18 @@ def test_a_restarted_follower_truncates_to_the_end_of_its_own_leadership(other: 
     assert is_accepted(cluster, at(cut, "LeaderCandidateCompleteness", "t-0", node)) == (other is None)
 
 
+@pytest.mark.parametrize(("second_index", "is_known"), [(5, True), (6, False)])
+def test_the_deletions_of_adjacent_segments_are_one_loss(second_index: int, is_known: bool) -> None:
+    cluster = Cluster(**{"flush.messages": "1"})
+    for base_offset in (5, 9):
+        cluster.of_replica("log-append", 1, role="leader", base_offset=base_offset, records=["a"])
+    for base_offset in (0, second_index):
+        cluster.observe("disk-lost", 1, {"lost": bytes_from(2)}, f"data/t-0/{base_offset:020}.timeindex")
+    cluster.of_replica("log-start", 1, log_start_offset=5)
+    lost = at(cluster.of_replica("log-start", 1, log_start_offset=9), "NoAckedRecordLost", "t-0", 1)
+    assert is_accepted(cluster, replace(lost, offsets=Offsets(0, 8, 0))) == is_known
+
+
 def test_retention_in_another_log_of_share_states_explains_nothing() -> None:
     assert not is_accepted(*WRITTEN["SHARE-STATE-RETENTION"](True, log="__share_group_state-1"))
 
