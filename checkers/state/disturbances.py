@@ -1,12 +1,18 @@
-"""The one definition of a *disturbance*: a fault or an administrator's change, and the time to settle after it.
+"""Says when a correct cluster may fail requests, or answer from stale metadata.
 
-Example: broker 2 is isolated from 5 s to 8 s, and the run's timeouts let it return within 7 s. A read of a copy that
-begins by 15 s may be as old as 5 s. A fault on a client disturbs only that client's requests, and an election only its
-partition. In KRaft mode, a fault on a broker leaves the other brokers' copies alone. Any server's fault can fail a
-request whose client must look up metadata, because it may ask any broker. Disturbances that overlap count as one.
+The rules about what clients see are strict, except during a *disturbance*: a fault or an administrator's change, and
+the time that the cluster needs to settle afterwards. A *copy* is the metadata that one server has cached.
+
+Example: broker 2 is isolated from 5 s to 8 s, and with the run's timeouts it must catch up within 7 s. Until 15 s,
+broker 2 may then answer with the metadata of 5 s.
+
+A fault on a client disturbs only that client's requests, and an election only its partition. In KRaft mode, a fault on
+a broker does not affect the other brokers' copies. Any server's fault can fail a request whose client must look up
+metadata, because the client may ask any broker. Disturbances that overlap count as one.
 
 A server that is only absent, such as a killed broker, disturbs the cluster when it leaves and when it returns. In
-between, it disturbs only what has a shortage (see `shortages`). The times to settle are those of `time_limits`.
+between, it disturbs only the quorums and partitions that cannot work without it (see `shortages`). `time_limits`
+defines the times to settle.
 """
 
 from collections import Counter
@@ -26,7 +32,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import index_of, topic_of
 
-#: A deposed coordinator may be seen this late, and may take as long to resign.
+#: Metadata polls may show a coordinator's successor this late, and the deposed coordinator may take as long to resign.
 _RESIGNATION_US = 2_000_000
 #: Without a fault, a broker resigns as coordinator within this time after its first fetch from its successor.
 _PROMPT_RESIGNATION_US = 100_000
@@ -58,7 +64,7 @@ class Disturbances:
         for fault in self._faults:
             drift_us = fault.duration_us * abs(fault.rate_ppm) // 1_000_000
             errors_us.update(dict.fromkeys(fault.nodes, abs(fault.offset_us) + drift_us))
-        # One clock can be behind when it stamps a record, and another ahead when it reads that.
+        # One node's clock can be behind when it stamps a record, and another's ahead when it evaluates that timestamp.
         return sum(error_us for _, error_us in errors_us.most_common(2))
 
     # --- what can be stale --------------------------------------------------------------------------------------------
@@ -69,23 +75,26 @@ class Disturbances:
         A broker's copy depends only on itself and on the quorum. In ZooKeeper mode, any broker may be the controller.
         """
         header, asked = self._header, frozenset(brokers)
-        reach = asked | {*header.controllers} if asked and not header.zookeepers else None
-        if reach not in self._stale:
+        sources = asked | {*header.controllers} if asked and not header.zookeepers else None
+        if sources not in self._stale:
             settle_us = self._limits.catch_up_us
-            spans = [*self._of_servers(settle_us, reach, self._limits.start_us), *self._early_returns(settle_us)]
-            # A broker that is paused answers, when it resumes, what it had read before.
-            spans += (span for node, span in self._silent_brokers if reach is None or node in reach)
-            self._stale[reach] = self._slow_work or merged(spans)
-        return self._stale[reach]
+            spans = [*self._of_servers(settle_us, sources, self._limits.start_us), *self._early_returns(settle_us)]
+            # When a paused broker resumes, it sends the responses that it had prepared before the pause.
+            spans += (span for node, span in self._silent_brokers if sources is None or node in sources)
+            self._stale[sources] = self._slow_work or merged(spans)
+        return self._stale[sources]
 
     def of_coordinator(self, group: str, read: Span) -> list[Span]:
-        """Return when a deposed coordinator of the group cannot have known of its successor."""
-        home = f"{OFFSETS_TOPIC}-{group_partition(group, self._offsets_partitions, self._header.coordinator_hash)}"
+        """Return when a deposed coordinator of the group cannot have known of its successor.
+
+        read: the time of the request to check. If no disturbance overlaps it, the more exact `_handovers` applies.
+        """
+        partition = f"{OFFSETS_TOPIC}-{group_partition(group, self._offsets_partitions, self._header.coordinator_hash)}"
         if not self._header.is_real_kafka:
-            return self._elections(home)
+            return self._elections(partition)
         is_calm = all(read.until_us < span.from_us or span.until_us < read.from_us for span in self.of_copies())
-        exact = self._handovers(home) if is_calm else None
-        return merged(self._depositions(home) if exact is None else exact)
+        handovers = self._handovers(partition) if is_calm else None
+        return merged(self._depositions(partition) if handovers is None else handovers)
 
     def of_leader(self, partition: str) -> list[Span]:
         """Return when a former leader of the partition may answer."""
@@ -106,29 +115,30 @@ class Disturbances:
     def of_known_leader(self, partition: str) -> list[Span]:
         """Return when a request may fail at a partition's leader, if its client knows that leader.
 
-        In KRaft mode a broker serves its partitions without the controllers and the other brokers. So their faults
-        count only once a replica is hit, or the partition has changed: they can then delay the repair, or its news.
+        In KRaft mode a broker serves its partitions without the controllers and the other brokers. So faults on those
+        servers count only once a fault hits a replica, or the partition has changed. They can then delay the election
+        of a new leader, or the metadata update that announces that leader.
         """
         if partition not in self._of_leaders:
             self._of_leaders[partition] = self._find_for_known_leader(partition)
         return self._of_leaders[partition]
 
     def _find_for_known_leader(self, partition: str) -> list[Span]:
-        header, replicas, everything = (
+        header, replicas, of_any_server = (
             self._header,
             self._shortages.replicas_of(partition),
             self.of_servers([partition]),
         )
         if header.zookeepers or header.steps or header.has_simulated_store or self._slow_work or not replicas:
-            return everything
+            return of_any_server
         failover_us = self._limits.failover_us
-        own = [*self._of_nodes(failover_us, frozenset({*replicas, *header.clients}), failover_us)]
-        own += (Span(0, self._limits.start_us), *self._of_object(partition))
-        touches = merged([*own, *(Span(time_us, time_us) for time_us in self._shortages.changes(partition))])
-        for whole in merged([*everything, *self.silences]):
-            if (first := overlapping(whole, touches)) is not None:
-                own += within(everything, [Span(first.from_us, whole.until_us)])
-        return merged(own)
+        relevant = [*self._of_nodes(failover_us, frozenset({*replicas, *header.clients}), failover_us)]
+        relevant += (Span(0, self._limits.start_us), *self._of_object(partition))
+        direct_hits = merged([*relevant, *(Span(time_us, time_us) for time_us in self._shortages.changes(partition))])
+        for outage in merged([*of_any_server, *self.silences]):
+            if (first := overlapping(outage, direct_hits)) is not None:
+                relevant += within(of_any_server, [Span(first.from_us, outage.until_us)])
+        return merged(relevant)
 
     def of_replicas(self, partition: str) -> list[Span]:
         """Return when a partition's ISR may be too small. That depends only on its replicas and on the quorum."""
@@ -161,8 +171,8 @@ class Disturbances:
     def silences(self) -> list[Span]:
         """When a broker is absent without closing its connections.
 
-        The cluster must do without it. But any attempt of a client can try that broker first, and time out. Simulated
-        work has the same effect.
+        The cluster must keep working without that broker. But a client can try it first in any attempt, and time out.
+        With simulated processing times (`_slow_work`), any server can appear silent.
         """
         return merged([*self._slow_work, *(span for _, span in self._silent_brokers)])
 
@@ -175,7 +185,7 @@ class Disturbances:
         return [Span(call.from_us, min(call.until_us, call.from_us + _ADMIN_CALL_US + BUSY_US))] if is_hit else []
 
     def last_hit_us(self, time_us: int) -> int:
-        """Return until when the faults that began by this time can have swallowed a message to a running node."""
+        """Return until when the faults that began by `time_us` can have dropped a message to a running node."""
         faults = (fault for fault in self._faults if fault.time_us <= time_us)
         return max(
             (fault.time_us if has_trait(fault.f, _STOPS) else self._time_of(fault).until_us for fault in faults),
@@ -183,7 +193,7 @@ class Disturbances:
         )
 
     def of_migration(self) -> list[Span]:
-        """Return when no controller may make a change, because a migration is between its two sides (KIP-866)."""
+        """Return when metadata changes may fail, because a migration from ZooKeeper is in progress (KIP-866)."""
         steps = self._events.all(ev.MigrationStep)
         if not steps:
             return []
@@ -195,7 +205,10 @@ class Disturbances:
         return {step.node_ for step in steps if step.step == "finalise-controller"} >= {*self._header.controllers}
 
     def _outages(self, reach: frozenset[int] | None) -> list[Span]:
-        """Return the disturbances of these servers, or of all, and those of the whole cluster."""
+        """Return the disturbances of the servers in `reach` (None for all), and those that affect every server.
+
+        The latter include the cluster's start, a lost majority, and a change of the voters or a step of a procedure.
+        """
         if reach not in self._of_reach:
             self._of_reach[reach] = self._find_outages(reach)
         return self._of_reach[reach]
@@ -207,7 +220,7 @@ class Disturbances:
         spans += (self._settled(call.span) for call in changes if not call.has_failed)
         spans += (self._settled(Span(step.time_us, step.time_us)) for step in self._events.all(ev.MigrationStep))
         spans += self._early_returns(limits.failover_us)
-        if self._header.steps:  # The rules about procedures judge the time of the steps.
+        if self._header.steps:  # The rules about procedures check the time of the steps.
             spans += (self._settled(Span(0, heal.time_us)) for heal in self._events.all(ev.Heal))
         return merged([*spans, *map(self._settled, self._slow_work)])
 
@@ -215,12 +228,14 @@ class Disturbances:
         """Return the shortages of a partition or a topic, its elections and its reassignments."""
         if name not in self._of_objects:
             spans = list(map(self._settled, self._shortages.of(name)))
-            # If the metadata shows the moves, a request for one is no cause. It would explain its own failure.
+            # If the history has the committed metadata, only a committed move of a partition is a disturbance.
+            # Otherwise each request for an election or a reassignment would explain its own failure.
             spans += () if self._events.all(ev.MetadataApplied) else self._moves(name)
             spread_us = self._limits.spread_us
             spans += (Span(time_us, time_us + spread_us) for time_us in self._shortages.moves(name))
             if name in INTERNAL_TOPICS or topic_of(name) in INTERNAL_TOPICS:
-                # Its coordinators load their state. A broker creates the topic when the first client asks for one.
+                # After each of these, the topic's coordinators must load their state. A broker creates an internal
+                # topic only when the first client looks for a coordinator, so that client waits for the creation.
                 spans = [span.extended(BUSY_US) for span in spans]
                 created_us = min(self._shortages.moves(name), default=0)
                 spans.append(Span(max(0, created_us - self._limits.response_us), created_us))
@@ -237,7 +252,8 @@ class Disturbances:
     def _of_nodes(self, settle_us: int, reach: frozenset[int] | None, restart_us: int) -> Iterator[Span]:
         """Yield the disturbances of these servers, or of all.
 
-        settle_us: how long each outlasts its cause. restart_us: the same for the stop or the start of a mere broker.
+        settle_us: how long each disturbance outlasts its cause.
+        restart_us: replaces `settle_us` after the stop or the start of a broker that is not also a controller.
         """
         for fault in self._faults:
             if self._hits_server(fault) and _reaches(fault, reach):
@@ -256,12 +272,12 @@ class Disturbances:
 
     @cached_property
     def _faults(self) -> list[ev.Injected]:
-        """The faults on nodes. Those that only make an administrator's request count as that request."""
+        """The faults on nodes and links. A fault that only sends an admin request is covered by that request."""
         return [fault for fault in self._events.all(ev.Injected) if fault.error is None and _nodes_of(fault)]
 
     @property
     def _slow_work(self) -> list[Span]:
-        """With simulated work, even a healthy server can be late."""
+        """The whole run, if `fencepost.work.*` simulates processing times: even a healthy server can then be late."""
         return [] if self._header.is_real_kafka or has_known_timing(self._header) else [ALWAYS]
 
     def _hits_server(self, fault: ev.Injected) -> bool:
@@ -299,7 +315,7 @@ class Disturbances:
     def _settled(self, cause: Span, silence_us: int = 0, settle_us: int | None = None) -> Span:
         """Return the time of a cause, and the time to settle after it; by default that of a failover.
 
-        Nothing has to settle any more once the nemesis has seen all servers recover, unless one stays away.
+        The time to settle ends early when the nemesis has seen all servers recover, unless a permanent fault remains.
         """
         span = cause.extended(silence_us + (self._limits.failover_us if settle_us is None else settle_us))
         if any(heal.outside for heal in self._events.all(ev.Heal)):
@@ -368,7 +384,7 @@ class Disturbances:
     def _shortages(self) -> Shortages:
         absences = [*self._downtimes, *self._failed_disks]
         absences += (Absence(node, self._time_of(fault)) for fault in self._faults for node in self._removed_by(fault))
-        for call in self._calls.of(ev.UnregisterBroker):  # A process registers only once.
+        for call in self._calls.of(ev.UnregisterBroker):  # The broker registers again only when it restarts.
             if not call.has_failed and call.asked.key.isdecimal():
                 absences.append(Absence(int(call.asked.key), self._until_start(int(call.asked.key), *call.span)))
         return Shortages(self._header, self._events, absences)
@@ -388,8 +404,9 @@ class Disturbances:
     def _elections(self, home: str) -> list[Span]:
         """Return the time from each election until it has spread, or the disturbance that it is part of has ended.
 
-        The controller also elects by itself (auto.leader.rebalance.enable). So a successor's start dates the election,
-        but the former leader has no say in when it should have resigned.
+        The controller also elects by itself (auto.leader.rebalance.enable). So the start of the new leader gives the
+        time of the election. The former leader's own events are not used, because a leader that resigns late would then
+        excuse itself.
         """
         if home not in self._elected:
             starts_us = (start.time_us for start in self._events.all(ev.LeaderStart, key=home))
@@ -402,7 +419,7 @@ class Disturbances:
         return self._elected[home]
 
     def _depositions(self, home: str) -> Iterator[Span]:
-        """Yield each time in which a running broker told the polls that it leads, and another named its successor."""
+        """Yield when a running broker still named itself as leader, while another broker named its successor."""
         own, newest = self._events.all(ev.LeaderSeen, key=home), None
         for position, seen in enumerate(own):
             if newest is not None and seen.leader_epoch <= newest.leader_epoch:
@@ -416,7 +433,10 @@ class Disturbances:
             newest = seen
 
     def _handovers(self, home: str) -> list[Span] | None:
-        """Return the same from the brokers' messages, which is more exact. None if those are unknown."""
+        """Return the times from each new leader's start until its predecessor knew of it; None if they are unknown.
+
+        This is more exact than `_depositions`, because it uses the brokers' messages instead of metadata polls.
+        """
         starts, spans = self._events.all(ev.LeaderStart, key=home), []
         for start in starts:
             successor = next((later for later in starts if later.leader_epoch > start.leader_epoch), None)

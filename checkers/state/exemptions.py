@@ -1,7 +1,10 @@
-"""The exemptions from the rules about the cluster. Each function yields those of one kind.
+"""The situations in which correct Kafka may break a rule about the cluster. Each function describes one of them.
 
-A checker first finds a breach, and then passes them to `BaseChecker.is_exempt`. The docstring of each is its row in
-the reference.
+A checker first finds a breach, and then passes the function's exemptions to `BaseChecker.is_exempt`. If one covers the
+breach, the check counts as not done. Example: a broker lacks its log of orders-0, but `deleted_topic` shows that a
+client had asked to delete orders.
+
+Each function's docstring is published as an item of a list in docs/reference/rules.md, so it is one paragraph.
 """
 
 from collections.abc import Collection, Iterable, Iterator
@@ -34,7 +37,7 @@ _UNTIL_CHECKPOINT: tuple[TimingName, ...] = (
 
 
 def recent_fault(about: Subject, until_us: int, since: int = 0) -> Exemptions:
-    """A fault on a needed node explains an error, a disruption or a delay, until the nodes have had time to recover."""
+    """A fault explains an error or a delay in work that needs its nodes, until they have had time to recover."""
     yield Exemption(causes.POSTPONED, about, since, End(time_us=until_us))
 
 
@@ -94,7 +97,9 @@ def forgotten_metadata(state: SharedState) -> Exemptions:
 
 
 def forgotten_epoch(state: SharedState, event: ev.ReplicaEvent, field: str, epoch: int) -> Exemptions:
-    """A broker may use an epoch that the quorum has forgotten, if the changes that it ever committed can reach that."""
+    """After the quorum has lost metadata, a broker may use a forgotten epoch, up to the highest one that the
+    partition's committed changes can have produced.
+    """
     if event.topic_id not in state.metadata.forgotten:
         return
     records = {
@@ -110,12 +115,14 @@ def forgotten_epoch(state: SharedState, event: ev.ReplicaEvent, field: str, epoc
 
 
 def deleted_log(broker: int, deletion: Event, now: Event) -> Exemptions:
-    """A coordinator need not know that its log is gone, until it loads that partition again."""
+    """A coordinator may keep the state of a partition whose log its broker has deleted, until it loads it again."""
     yield Exemption(causes.NOT_YET_DUE, broker, deletion.index, End(now.index))
 
 
 def missing_replica(state: SharedState, name: str, broker: int, is_of_coordinator: bool) -> Exemptions:
-    """A fenced broker need not open a log, and a coordinator cannot load one that permanent faults keep unavailable."""
+    """A fenced broker need not open its logs. A coordinator need not load a partition that permanent faults keep
+    unavailable.
+    """
     survivors = Survivors(state.timeline.header, state)
     if not state.metadata.is_unfenced(broker) or (is_of_coordinator and survivors.unavailable(key_of(name)).reason):
         yield Exemption(causes.NODE_MISSING, broker, 0, END_OF_RUN)
@@ -134,7 +141,9 @@ def departed_member(state: SharedState, coordinator: int) -> Exemptions:
 
 
 def silent_group_leader(state: SharedState, generation: ev.GroupGeneration) -> Exemptions:
-    """A generation gets no assignment if its leader was closed while its JoinGroup waited, and others go on."""
+    """A generation gets no assignment if its leader has sent no request since the join, while other members have. That
+    consumer may have been closed while its JoinGroup waited.
+    """
     senders = {
         request.member for request in state.timeline.later(generation.index, ev.GroupRequest, key=generation.key)
     }
@@ -143,7 +152,9 @@ def silent_group_leader(state: SharedState, generation: ev.GroupGeneration) -> E
 
 
 def suspended_rule(state: SharedState, rule: Rule, servers: Collection[int]) -> Exemptions:
-    """A step of a procedure suspends a rule while it makes that rule's assumption false, for the nodes concerned."""
+    """A step of an operator's procedure, such as a migration, suspends a rule on the nodes for which it makes the
+    rule's assumption false.
+    """
     for suspension in state.policy.suspensions.of(rule):
         is_general = suspension.node is None or not servers or rule.name in STABILITY
         until = END_OF_RUN if suspension.end is None else End(suspension.end.index)
@@ -153,23 +164,29 @@ def suspended_rule(state: SharedState, rule: Rule, servers: Collection[int]) -> 
 
 
 def tight_timing(state: SharedState, has_slack: bool = True) -> Exemptions:
-    """With simulated work, or a timeout too close to its heartbeat interval, even a healthy node can be late."""
+    """With simulated processing times, or a timeout too close to its heartbeat interval, even a healthy node can be
+    late.
+    """
     if not (has_slack and has_known_timing(state.timeline.header)):
         yield Exemption(causes.TIGHT_TIMING, WHOLE_CLUSTER, 0, END_OF_RUN)
 
 
 def left_to_other_rule(about: Subject, request: Event) -> Exemptions:
-    """A listed error whose condition another rule checks is not checked again."""
+    """If another rule checks the condition of an error that Kafka documents, that error is not checked twice."""
     yield Exemption(causes.OTHER_RULE, about, request.index, END_OF_RUN)
 
 
 def stale_client(about: Subject, failure: Event) -> Exemptions:
-    """After a disturbance, a client may ask a former leader or controller, until a failure has told it so."""
+    """After a disturbance, a client may ask a former leader or controller, until an error shows that its metadata is
+    stale.
+    """
     yield Exemption(causes.NOT_YET_DUE, about, 0, End(failure.index))
 
 
 def deleted_topic(state: SharedState, name: str, created: int | None = None) -> Exemptions:
-    """A topic may be gone, and nothing repairs it, once a request may be deleting it. That spares its successor."""
+    """Once a request may be deleting a topic, the topic may be gone or stay unrepaired. That does not apply to a later
+    topic of the same name.
+    """
     # `name` is "orders-0/<topic id>", or "orders" for all of that name. `created` is needed if `state` lacks the topic.
     topic, requests = name, state.requests.deletions(name)
     if "/" in name:
@@ -189,7 +206,7 @@ def removed_topic(state: SharedState, name: str) -> Exemptions:
 
 
 def unrenewed_epoch(state: SharedState, name: str, start: int) -> Exemptions:
-    """ZooKeeper mode elects no leader in a topic that is being deleted, so a restarted one starts with an old ISR."""
+    """ZooKeeper mode holds no elections in a topic that is being deleted, so a leader that restarts has an old ISR."""
     if state.timeline.header.zookeepers:
         for request in state.deletions(topic_of(name), topic_id_of(name)):
             yield Exemption(causes.DELETED_TOPIC, key_of(name), request.invoked, End(start))
@@ -210,28 +227,34 @@ def refused_tombstone(group: str, refusal: int) -> Exemptions:
 
 
 def hidden_offset(state: SharedState, answer: ev.OffsetsServed, topic: str) -> Exemptions:
-    """Kafka hides an offset of an earlier topic id, and before 4.0 forgets one before it writes the tombstone."""
+    """A coordinator hides an offset that was committed for an earlier topic of the same name. Before 4.0, it also stops
+    serving a deleted offset before it writes the tombstone.
+    """
     requests = state.exchanges.waiting(ev.GroupRequest, answer.node, answer.key)
     if any(request.is_deletion for request in requests) or state.requests.deletions(topic):
         yield Exemption(causes.DELETED_TOPIC, answer.key, answer.index, End(answer.index))
 
 
 def disordered_epochs(log: PartitionLedger) -> Exemptions:
-    """After a leader has resumed an old epoch, epochs can go back in a log, and Kafka's cache drops entries."""
+    """After a leader has restarted and continued in its old epoch (ZooKeeper mode), epochs can decrease within a log,
+    and Kafka's leader epoch cache drops entries.
+    """
     for start in log.starts:
         if start.missing_in_epoch or (start.entries and start.entries[-1].epoch > start.epoch):
             yield Exemption(causes.RESUMED_EPOCH, log.key, start.event.index, END_OF_RUN)
 
 
 def untraced_loss(key: str, sent: Event) -> Exemptions:
-    """A partition's clients have seen two logs, if it has lost a record and the history does not show which leader."""
+    """If a partition has lost a record, and the history does not show which leader lacked it, the order of its reads is
+    not checked: clients may have read two different logs.
+    """
     yield Exemption(causes.LOST_WITH_LOG, key, sent.index, END_OF_RUN)
 
 
 def lost_records(
     state: SharedState, log: PartitionLedger, entries: Iterable[LogEntry], event: Event, is_by_design: bool = False
 ) -> Exemptions:
-    """A record whose loss has been reported need not be there any more."""
+    """Once a checker has reported the loss of a record, other rules do not require that record."""
     for entry in entries:
         if (
             state.ledger.is_lost_by_design(log, entry, event)
@@ -243,23 +266,25 @@ def lost_records(
 
 
 def abandoned_write(state: SharedState, key: str, records: Iterable[str]) -> Exemptions:
-    """A producer's sequence may have a gap once a leader has begun without one of its last records."""
+    """A producer's sequence may have a gap once a new leader lacks a record of its current or its previous write."""
     for log, entry in (place for record in records for place in state.ledger.written(key, record)):
         for start in (start for start in log.starts if start.follows(entry) and not start.holds(entry)):
             yield Exemption(causes.LOST_WITH_LOG, key, start.event.index, END_OF_RUN)
 
 
 def overtaken_batch(state: SharedState, write: ev.Produce, failure: Event) -> Exemptions:
-    """A write may time out if a leader without state for its producer took a later batch of it first (KAFKA-14359)."""
+    """A write may time out if a leader that had no state for the producer accepted a later batch of that write before
+    an earlier one (KAFKA-14359).
+    """
     for append in (append for record in write.records[1:] for append in state.unchecked_batches.beginning_with(record)):
         if write.index < append.index < failure.index:
             yield Exemption(causes.OVERTAKEN_BATCH, write.key, append.index, End(failure.index))
 
 
 def former_topic(state: SharedState, write: ev.Produce, refusal: Event) -> Exemptions:
-    """A broker that still leads a deleted topic lacks the writes to a later leader, and to a successor of its name.
-
-    A client goes back to it, because it cannot compare the leader epochs of two topics.
+    """A broker that still leads a deleted topic may refuse a producer's sequence, because it lacks what was written to
+    a later leader or to a new topic of that name. The producer returns to this broker because it cannot compare the
+    leader epochs of two topics.
     """
     written = [log for record in write.records for log, _ in state.ledger.written(write.key, record)]
     for name, log in state.ledger.partitions.items():
@@ -270,7 +295,9 @@ def former_topic(state: SharedState, write: ev.Produce, refusal: Event) -> Exemp
 
 
 def shortened_log(log: PartitionLedger, committed: int, offset: int) -> Exemptions:
-    """A log need not reach an end that was committed before a loss below that end, or before a restart in its epoch."""
+    """A log's end may be below an offset that was once committed, if the log has since lost records up to that offset,
+    or its leader has restarted and continued in the same epoch.
+    """
     for loss in log.losses():
         if committed < loss.start.event.index and any(entry.offset <= offset for entry in loss.entries):
             yield Exemption(causes.LOST_WITH_LOG, log.key, loss.start.event.index, END_OF_RUN)
@@ -295,7 +322,9 @@ def unexposed_commit(
 
 
 def unwritten_log_start(state: SharedState, opened: ev.LogOpened, closed: Event) -> Exemptions:
-    """What a replica deleted before its topic was tiered can come back with a crash, until its next checkpoint."""
+    """Records that a replica deleted before its topic was tiered can return after a crash, until the broker has
+    checkpointed its log start offsets.
+    """
     timeline, node, key = state.timeline, opened.node, opened.key
     deletion = timeline.last(closed.index, ev.LogStart, node=node, key=key)
     if deletion is None or (isinstance(closed, ev.NodeStopped) and closed.how == "shutdown"):
@@ -339,13 +368,15 @@ def untruncated_loss(
 
 
 def forked_log(partition: PartitionLedger, offset: int) -> Exemptions:
-    """Replicas may differ at the offsets that a leader has lost before it resumed its epoch (ZooKeeper mode)."""
+    """Replicas may differ at the offsets that a leader has lost before it continued in its epoch (ZooKeeper mode)."""
     if (fork := partition.fork_at(offset)) is not None:
         yield Exemption(causes.LOST_WITH_LOG, partition.key, fork.start.event.index, END_OF_RUN)
 
 
 def lost_or_forked(state: SharedState, partition: PartitionLedger, log: ReplicaLog, now: Event) -> Exemptions:
-    """A candidate need not have a record whose loss has been reported, or one at which replicas may differ."""
+    """A replica that may be elected can lack a record whose loss has been reported, or a record at an offset where
+    replicas may differ.
+    """
     for entry in partition.missing(log):
         if (fork := partition.fork_behind(entry, log.entries)) is not None:
             yield Exemption(causes.LOST_WITH_LOG, partition.key, fork.start.event.index, END_OF_RUN)
@@ -353,7 +384,9 @@ def lost_or_forked(state: SharedState, partition: PartitionLedger, log: ReplicaL
 
 
 def lost_tail(log: ReplicaLog, now: Event, leader: LeaderView | None = None) -> Exemptions:
-    """A member of an ISR may lack what a disk fault has taken, until it has fetched that again or has left the ISR."""
+    """A member of an ISR may lack the records that a disk fault destroyed, until it refetches them or leaves
+    the ISR.
+    """
     for fault in log.outstanding:
         if fault.exempt_in_committed_isr if leader is None else log.node in leader.exempt:
             yield Exemption(causes.NOT_YET_DUE, log.node, fault.event, End(now.index))
@@ -362,7 +395,7 @@ def lost_tail(log: ReplicaLog, now: Event, leader: LeaderView | None = None) -> 
 def reassigned_replica(
     state: SharedState, partition: PartitionLedger, leader: LeaderView, log: ReplicaLog, now: Event
 ) -> Exemptions:
-    """A replaced leader may list a replica that was reassigned since, and has begun again with an empty log."""
+    """A deposed leader's ISR may contain a replica that a reassignment has since deleted, or created again empty."""
     current = state.metadata.partitions.get(partition.name)
     # A broker that was down deletes the log when it starts, without a report.
     is_new = current and (log.deleted or (log.node in current.adding and log.node not in current.isr))
@@ -390,7 +423,7 @@ def early_commit(
     previous: ev.RaftHighWatermark | None,
     synced_end: int,
 ) -> Exemptions:
-    """In some releases the only voter commits before its fsync, but only when it has synced its earlier commits."""
+    """In some releases the only voter commits a batch before its fsync. Its earlier commits must be synced by then."""
     is_alone = state.timeline.header.only_voter_commits_early and voters == (commit.node,)
     if is_alone and (previous is None or previous.high_watermark <= synced_end):
         yield Exemption(causes.EARLY_COMMIT, commit.node, commit.index, End(commit.index))
@@ -409,7 +442,8 @@ def other_topic_id(
     ids = {gain.topic_ids.get(topic) for gain in (earlier, later)}
     may_differ = len(ids) > 1
     changes = state.timeline.all(ev.ConsumerGroupChanged, key=later.key)
-    # A classic member receives no ids. It can have any that the coordinator has had since its epoch.
+    # A classic member receives no topic ids. Its partitions can be of any id that the coordinator has had for this
+    # topic since the member's epoch.
     if None in ids and changes:
         since = (change.topics for change in changes if change.group_epoch >= min(earlier.generation, later.generation))
         ids.update(topics[topic][0] for topics in since if topic in topics)
@@ -428,7 +462,9 @@ def missing_topic(state: SharedState, topic: str, since: int, now: Event) -> Exe
 def deleted_destination(
     state: SharedState, keys: Iterable[str], invocation: Event, failure: ev.TransactionalOperation
 ) -> Exemptions:
-    """A transaction may fail if one of its topics may be deleted, or its producer's last batch went to a former one."""
+    """A transaction may fail if one of its topics may have been deleted, or if its producer's last batch went to a
+    deleted topic of the same name.
+    """
     appended = state.transaction_logs.appended_for(failure.key)
     for key in keys:
         batches = [each for each in appended if each.partition.key == key and each.verdict is None]

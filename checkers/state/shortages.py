@@ -1,8 +1,11 @@
-"""The times in which faults withhold what Kafka cannot replace.
+"""Says when so many servers are absent that even a correct cluster cannot serve a partition or elect a controller.
 
-That is a majority of the quorum, a replica that may be elected, or enough replicas for the minimum ISR. Example: broker
-2 is down from 5 s to 60 s. A partition with the replicas 1 and 2 and min.insync.replicas=2 has a *shortage* for that
-time. A partition with the replicas 1, 2 and 3 has none, so it must be served again while broker 2 stays down.
+Such a *shortage* is the lack of a quorum's majority, of a replica that may be elected, or of enough replicas for the
+minimum ISR. Without one, Kafka must fail over, so a long fault does not excuse a long outage.
+
+Example: broker 2 is down from 5 s to 60 s. A partition with the replicas 1 and 2 and min.insync.replicas=2 has a
+*shortage* for that time. A partition with the replicas 1, 2 and 3 has none, so it must be served again while broker 2
+stays down.
 """
 
 from collections import defaultdict
@@ -64,7 +67,8 @@ class Shortages:
         keys = [key for key in self._placements if name in (key, topic_of(key))]
         spans = [span for key in keys for span in self._while(self._placements[key], _lacks_replicas, key)]
         if name in INTERNAL_TOPICS or topic_of(name) in INTERNAL_TOPICS or not keys:
-            # Brokers create an internal topic only with all its replicas. Without metadata, any broker may be needed.
+            # Brokers create an internal topic only if all its replicas are available. And if the history does not show
+            # a partition's replicas, any absent broker may be one of them.
             created_us = min((self._placements[key][0][0] for key in keys), default=None)
             spans += (span for span in self.of_brokers() if created_us is None or span.from_us < created_us)
         return merged(spans)
@@ -110,13 +114,15 @@ class Shortages:
         """Return when `is_short` holds for the state of that time and the absent nodes. key: the partition, if any."""
         absences = [absence for absence in self._absences if absence.partitions is None or key in absence.partitions]
         states = dict(changes)
-        limits_us = chain.from_iterable(absence.span for absence in absences)
-        state, values = changes[0][1], list[tuple[int, bool]]()
-        for time_us in sorted({*states, *(limit_us for limit_us in limits_us if limit_us >= changes[0][0])}):
+        boundaries_us = chain.from_iterable(absence.span for absence in absences)
+        state, shortages = changes[0][1], list[tuple[int, bool]]()
+        for time_us in sorted(
+            {*states, *(boundary_us for boundary_us in boundaries_us if boundary_us >= changes[0][0])}
+        ):
             state = states.get(time_us, state)
             absent = {node for node, (from_us, until_us), _ in absences if from_us <= time_us < until_us}
-            values.append((time_us, is_short(state, absent)))
-        return while_true(values)
+            shortages.append((time_us, is_short(state, absent)))
+        return while_true(shortages)
 
     @property
     def _placements(self) -> dict[str, list[tuple[int, _Placement]]]:

@@ -1,5 +1,7 @@
 """How long a correct cluster may take to serve its clients again. Each limit follows from the run's settings.
 
+The rules about recovery take their deadlines from here, so that shorter timeouts make them stricter.
+
 Example, with the `campaign` profile: a broker is killed. The quorum may need 1.5 s to elect a leader, the controller
 2.2 s to fence the broker, and the leaders 4.65 s to shrink their ISRs. So writes must succeed again after 8.35 s.
 """
@@ -38,12 +40,12 @@ class TimeLimits:
         return round(float(given or default_ms) * 1_000)
 
     def of(self, *parts: RecoveryPart) -> int:
-        """Return the time for these parts of a recovery."""
+        """Return the total time for these phases of a recovery, such as "quorum" for the election of a controller."""
         return sum(self._parts.get(part, 0) for part in parts)
 
     @cached_property
     def _parts(self) -> Mapping[RecoveryPart, int]:
-        """The header's parts. A history in real time has none, so they are estimated from its properties."""
+        """The time for each phase of a recovery. A run in real time does not record these, so they are estimated."""
         if self._header.recovery_us:
             return self._header.recovery_us
         setting_us = self.setting_us
@@ -93,7 +95,10 @@ class TimeLimits:
 
     @cached_property
     def response_us(self) -> int:
-        """The longest wait for a healthy cluster: a change spreads, and then a client and a follower back off."""
+        """The longest time that a healthy cluster may take to serve a request.
+
+        A metadata change may have to reach the brokers and then the client, and a follower may back off once.
+        """
         return 2 * self.spread_us + self.setting_us("replica.fetch.backoff.ms", 1_000)
 
     @property

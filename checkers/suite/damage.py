@@ -1,8 +1,12 @@
 """The account of damage: what known flaws, losses by design and the user's settings have done to a run.
 
-An entry has a cause, a subject, an extent and the event that proves it. Example: GAP-AFTER-ROLL lets broker 2 lead
-orders-0 in epoch 3 without the offsets from 40 on. That entry covers the loss of offsets 40 to 44 of epoch 2, and a
-consumer that has read them. It does not cover a write that broker 2 acknowledges at offset 40, nor a stuck ISR.
+One flaw of Kafka often breaks many rules. The account separates those consequences from new bugs: a violation that an
+entry *covers* is attributed to the entry's cause, and any other violation is new. An entry has a cause, a subject (the
+damaged object), an extent, and the event that proves it.
+
+Example: GAP-AFTER-ROLL lets broker 2 lead orders-0 in epoch 3 without the offsets from 40 on. That entry covers the
+loss of offsets 40 to 44 of epoch 2, and a consumer that has read them. It does not cover a write that broker 2
+acknowledges at offset 40, nor a stuck ISR.
 
 `harness/judging/damage` makes the account from a history.
 """
@@ -25,7 +29,7 @@ QUORUM = "(quorum)"
 
 
 class DamageKind(Enum):
-    """What is wrong with the subject of an entry. That decides which findings rest on it, and when it has healed."""
+    """What is wrong with an entry's subject. The kind decides which rules the entry covers, and when it has healed."""
 
     #: A replica's log differs from its leader's, and fetching does not repair that.
     REPLICA = auto()
@@ -33,7 +37,7 @@ class DamageKind(Enum):
     CANDIDATE = auto()
     #: A partition has lost committed records.
     RECORDS = auto()
-    #: A partition does not serve its clients, or neither does a group or a transactional id that needs it.
+    #: A partition does not serve its clients. The groups and transactional ids that need it get such an entry too.
     PARTITION = auto()
     #: A broker does not return.
     BROKER = auto()
@@ -47,11 +51,11 @@ class DamageKind(Enum):
     TRANSACTION = auto()
     #: The quorum commits nothing.
     CONTROLLER = auto()
-    #: In a migration, the brokers on ZooKeeper get no metadata.
+    #: The migration driver has stopped, so the brokers in ZooKeeper mode get no metadata.
     DRIVER = auto()
     #: The quorum has lost committed metadata, or has two logs.
     METADATA = auto()
-    #: The two sides of a migration differ in a topic's settings, a quota or an ACL.
+    #: In a migration, ZooKeeper and the KRaft log differ in an entry: a topic's settings, a quota or an ACL.
     ENTRY = auto()
     #: A topic or a partition has gone back to an earlier one of its name.
     TOPIC = auto()
@@ -60,7 +64,7 @@ class DamageKind(Enum):
 _OF_COORDINATORS = (ClaimKind.COMMITTED_OFFSETS, ClaimKind.CONSUMER_GROUPS, ClaimKind.TRANSACTIONS)
 _OF_CLIENTS = (*_OF_COORDINATORS, ClaimKind.ACKNOWLEDGED_RECORDS, ClaimKind.SHARE_GROUPS)
 _OF_METADATA = (ClaimKind.SINGLE_CONTROLLER, ClaimKind.EPOCH_FENCING, ClaimKind.METADATA_CONSISTENCY)
-#: The claims whose safety rules rest on a subject of each kind. The other kinds only withhold a service.
+#: By kind of damage, the claims whose safety rules it can break. The other kinds only make a service unavailable.
 _CLAIMS: Mapping[DamageKind, Collection[ClaimKind]] = {
     DamageKind.REPLICA: [ClaimKind.REPLICATED_LOGS],
     DamageKind.CANDIDATE: [ClaimKind.REPLICATED_LOGS],
@@ -74,9 +78,10 @@ _CLAIMS: Mapping[DamageKind, Collection[ClaimKind]] = {
     DamageKind.ENTRY: [ClaimKind.METADATA_CONSISTENCY],
     DamageKind.TOPIC: [*_OF_METADATA, ClaimKind.REPLICATED_LOGS, *_OF_CLIENTS],
 }
-#: These keep serving their clients.
+#: A partition with these kinds of damage still serves its clients, so they explain no missed deadline.
 _OF_LOGS = (DamageKind.REPLICA, DamageKind.CANDIDATE, DamageKind.RECORDS)
-#: What these have taken stays lost, so a finding rests on it if it cites an event from before they healed.
+#: Lost data does not return. So even after the subject has healed, these kinds cover a finding that cites an event from
+#: before the healing.
 _OF_LOSSES = (DamageKind.RECORDS, DamageKind.STORED_STATE)
 
 
@@ -98,10 +103,12 @@ def _needs_service(rule_name: str) -> bool:
 
 
 class Checked(NamedTuple):
-    """What a violation or a client's operation is about.
+    """The objects, times and records of one check, which is a violation or a client's operation.
+
+    Entries of the account are matched against these fields.
 
     subjects: its partitions, groups, transactional ids and topics.
-    began_us: the time of the earliest of its `events`.
+    began_us: the time of the earliest of `events`, which are the indexes of the events that it cites.
     writers: the transactional ids whose transactions it is about.
     """
 
@@ -118,13 +125,13 @@ class Damage(NamedTuple):
     """One entry of the account.
 
     cause: the id of a flaw, the name of the reason of a loss by design, or a setting.
-    kind: None if nothing rests on it. Such an entry only delimits where a flaw is recognised.
+    kind: None if the flaw leaves no damage behind. The entry then only says which violation the flaw predicts.
     subject: a partition, a group, a transactional id, a topic, "broker 2", `QUORUM` or `WHOLE_CLUSTER`.
     proof: the index of the event that shows it.
     until_us: when it has healed.
     node, events: if given, it covers only what names this node, and cites an event with one of these indexes.
     offsets, epoch: of a log, it covers only the records at these offsets, of this leader epoch or an earlier one.
-    writer: if given, the transactions of other transactional ids may only be held up.
+    writer: if given, the damaged transactional id. For other ids, the entry covers only delays, not wrong results.
     """
 
     cause: str
@@ -140,7 +147,7 @@ class Damage(NamedTuple):
     writer: str | None = None
 
     def covers(self, rule: str, finding: Checked) -> bool:
-        """Return whether a violation of this rule rests on the subject, and lies within the extent."""
+        """Return whether this kind of damage can break the rule, and the finding lies within the entry."""
         if self.kind is not None:
             is_of_claim = not _claims_checked_by(rule).isdisjoint(_CLAIMS.get(self.kind, ()))
             if not (is_of_claim or (self.kind not in _OF_LOGS and _needs_service(rule))):
@@ -152,7 +159,7 @@ class Damage(NamedTuple):
         return self.reaches(finding)
 
     def reaches(self, checked: Checked) -> bool:
-        """Return whether something is about the subject, and lies within the extent."""
+        """Return whether a check is about the entry's subject, and lies within its extent."""
         # A checker that has traced a finding to a loss cites that loss, even if the finding has an earlier time.
         cites_loss = self.kind is DamageKind.RECORDS and self.proof in checked.events
         if cites_loss and checked.offsets is None:
@@ -179,9 +186,10 @@ class Damage(NamedTuple):
         return records.first in self.offsets and records.last in self.offsets and records.epoch <= self.epoch
 
     def keeps_unread(self, subject: str) -> bool:
-        """Return whether it can keep the clients from reading a subject at the end of the run.
+        """Return whether this damage can keep the clients from reading a subject at the end of the run.
 
-        `WHOLE_CLUSTER` stands for writes after the final reads. Those begin early if the cluster does not recover.
+        subject: that of a gap. It is `WHOLE_CLUSTER` if the final reads never took place, or came before the last
+            writes. Any lasting outage can cause that.
         """
         is_lasting = self.until_us == NEVER and (self.events is None or NEVER in self.events)
         withholds = is_lasting and self.node is None and self.kind not in (None, *_OF_LOGS)
@@ -195,9 +203,9 @@ class Relation(Enum):
     EXPLAINED = auto()
     #: It lies within the damage of these flaws, and so is not checked.
     AFTER = auto()
-    #: The history shows only the occasion of these flaws. `--accept` does not cover that.
+    #: The history has the preconditions of these flaws, but no proof that they acted. `--accept` does not cover it.
     MAY_BE = auto()
-    #: The user's setting permits it, or the loss that it follows.
+    #: The user's setting permits the violation, or permits the loss of records that has caused it.
     SETTING = auto()
 
 
@@ -219,7 +227,7 @@ class Account:
 
     of_flaws: the entries of the flaws that a violation has proved.
     by_design: those of the losses that Kafka's guarantees allow. The policy has already tolerated what they excuse.
-    standings: for each violation that is not new.
+    standings: how each violation relates to its causes. A violation without a standing is new.
     flaws_by_subject: by rule and key, the flaws that explain all of those violations or have damaged their subject.
     """
 

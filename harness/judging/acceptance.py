@@ -1,7 +1,10 @@
-"""Decides whether `--accept` covers a failing run as released. Accepted flaws must explain each violation, or it
-must lie within their damage.
+"""Decides whether `--accept` covers a failing run, so that known flaws of a release do not fail a campaign or a test.
 
-With a patch, `--accept known` also covers the violations that belong to its baseline.
+Each violation must be explained by an accepted flaw, or lie within that flaw's damage. Example: with `--accept
+GAP-AFTER-ROLL`, a run passes in which this flaw loses records of orders-0. A run that also loses records of another
+partition, for no known reason, still fails.
+
+With a patch, `--accept known` also covers the violations that the run without the patch (its baseline) has too.
 """
 
 from collections.abc import Collection, Sequence
@@ -26,7 +29,7 @@ from fencepost.model.bugs.released import client_flaws_of, flaws_of
 
 #: As a value of `--accept`: every flaw of the release.
 KNOWN = "known"
-#: A failure can leave these behind, as when a hanging transaction blocks the final reads.
+#: The kinds of gap that a failure can cause, as when a hanging transaction blocks the final reads.
 _AFTER_FAILURE = (GapKind.NOT_CHECKED, GapKind.UNFINISHED, GapKind.UNSETTLED, GapKind.IDLE_WORKLOAD)
 
 
@@ -44,28 +47,29 @@ def accepted_flaws(names: Sequence[str], spec: RunSpec) -> tuple[str, ...]:
     """Return the ids that the values of `--accept` stand for, and with a patch `KNOWN` itself. Raises InputError."""
     if not (ids := [name for name in _ids_in(names) if name not in map(str.upper, COMPARISON_RULES)]):
         return ()
-    is_whole = spec.abilities.has_real_servers
+    is_whole_kafka = spec.abilities.has_real_servers
     if is_own_build(spec) and not spec.has_patch:
         raise InputError("--accept: the flaws of your own build are not known; use --kafka-code with --kafka-baseline")
-    if spec.flaws is None and spec.kafka_code is None and not is_whole:
+    if spec.flaws is None and spec.kafka_code is None and not is_whole_kafka:
         raise InputError("--accept: the repaired model has no flaws to accept; add --as-released")
     release = exact_release(spec)
-    simulated = [flaw.bug.bug_id for flaw in flaws_of(release, spec.mode) if flaw.is_simulated or is_whole]
-    simulated += [flaw.bug.bug_id for flaw in client_flaws_of(release, spec.mode) if is_whole]
+    acceptable = [flaw.bug.bug_id for flaw in flaws_of(release, spec.mode) if flaw.is_simulated or is_whole_kafka]
+    acceptable += [flaw.bug.bug_id for flaw in client_flaws_of(release, spec.mode) if is_whole_kafka]
     for name in ids:
-        if name not in (*simulated, KNOWN.upper()):
-            hint = did_you_mean(name, [*simulated, KNOWN], listed_by=f"fencepost bugs --kafka-version {release}")
+        if name not in (*acceptable, KNOWN.upper()):
+            hint = did_you_mean(name, [*acceptable, KNOWN], listed_by=f"fencepost bugs --kafka-version {release}")
             raise InputError(f"--accept {name!r:.60}: Kafka {release} as released has no such flaw; {hint}")
     if KNOWN.upper() in ids:
-        return (*simulated, KNOWN) if spec.has_patch else tuple(simulated)
-    return tuple(flaw for flaw in simulated if flaw in ids)
+        return (*acceptable, KNOWN) if spec.has_patch else tuple(acceptable)
+    return tuple(flaw for flaw in acceptable if flaw in ids)
 
 
 def acceptance_of(result: RunResult, accepted: Collection[str]) -> list[Gap]:
     """Return what a campaign or a test counts in place of a failure; nothing if the run still fails.
 
-    The first gap of an accepted run names its flaws. The others lie outside the damage, and give what they would give
-    alone. With Kafka's own code, a failure whose cause is open gets a gap that makes the campaign UNKNOWN.
+    The first gap of an accepted run names its flaws. The others are the run's own gaps that the damage does not
+    explain, and they count as in any run. With Kafka's own code, a failure whose cause the extra runs could not
+    determine gets a gap that makes the campaign UNKNOWN.
     """
     has_failed = result.verdict == INVALID or result.header.doubted_rules
     if not accepted or not has_failed or result.stopped_at is not None:
@@ -79,17 +83,19 @@ def acceptance_of(result: RunResult, accepted: Collection[str]) -> list[Gap]:
     inherited = result.inherited if KNOWN in accepted else set()
     violations = every_violation(result.results)
     subjects = {(violation.rule, violation.key) for violation in violations} - inherited
-    of_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}
-    traced = [of_code.get(subject, result.flaws_by_subject.get(subject) or ()) for subject in subjects]
-    if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in traced):
+    flaws_of_kafka_code = {subject: flaws for subject, flaws in result.controller_flaws.items() if flaws != ()}
+    causes = [flaws_of_kafka_code.get(subject, result.flaws_by_subject.get(subject) or ()) for subject in subjects]
+    if not all(flaws is None or (flaws and set(flaws) <= set(accepted)) for flaws in causes):
         return []
     # On whole Kafka, no second run can show whether a flaw is the only cause.
     needs_reruns = subjects and result.spec.abilities.has_repairs
-    if None in traced or (needs_reruns and not _has_no_other_cause(result, subjects - of_code.keys(), accepted)):
+    if None in causes or (
+        needs_reruns and not _has_no_other_cause(result, subjects - flaws_of_kafka_code.keys(), accepted)
+    ):
         rules = joined(sorted({rule for rule, _ in subjects}))
         why = f"it broke {rules}, and further runs did not show whether a known flaw is the only cause; shrink it"
         return [] if result.header.kafka_code is None else [Gap(GapKind.NOT_CHECKED, why)]
-    named = sorted({flaw for flaws in traced for flaw in flaws or ()}) + (["its baseline"] if inherited else [])
+    named = sorted({flaw for flaws in causes for flaw in flaws or ()}) + (["its baseline"] if inherited else [])
     gaps = _gaps_outside_damage(result, accepted)
     if inherited and result.header.different_decisions == 0:  # the baseline's run is the same, with the same gaps
         gaps = [gap for gap in gaps if gap.kind not in _AFTER_FAILURE or list(gap) in result.header.plugin_gaps]
@@ -106,7 +112,7 @@ def _gaps_outside_damage(result: RunResult, accepted: Collection[str]) -> list[G
         for gap, subjects in checker.gap_subjects.items()
         if all(map(is_damaged, subjects))
     }
-    # The result of a failure does not tell that no fault was injected.
+    # A failing run's `gaps` omit that no fault was injected, so that gap is taken from its claims.
     without_fault = (gap for claim in result.claims for gap in claim.gaps if gap.kind == GapKind.NO_FAULT)
     return [gap for gap in (*result.gaps, *without_fault) if gap != DOUBTED and gap not in within]
 
@@ -114,8 +120,9 @@ def _gaps_outside_damage(result: RunResult, accepted: Collection[str]) -> list[G
 def _has_no_other_cause(result: RunResult, of_model: set[Subject], accepted: Collection[str]) -> bool:
     """Return whether nothing else in the run breaks the same rules: another flaw, a bug, a change or a setting.
 
-    Attribution does not tell apart two violations on one object, or a cause from a shift in timing.
-    of_model: the violations that it has traced, as opposed to those of Kafka's own code.
+    `attribution` cannot tell apart two violations on one object, nor a real cause from a flaw that only shifts the
+    timing. So the run is repeated with only the accepted flaws, and without them.
+    of_model: the violations that are attributed to flaws of the model, and not to flaws of Kafka's own classes.
     """
     spec, extra_runs = result.spec, ExtraRuns.after(result)
     released = with_flaws(replace(without_any_change(spec), bugs=()), accepted)
@@ -124,7 +131,7 @@ def _has_no_other_cause(result: RunResult, of_model: set[Subject], accepted: Col
     patch_differs = of_model and result.header.different_decisions
     if patch_differs and not of_model <= set(extra_runs.of(without_patch(released)).subjects):
         return False
-    # The repaired model has the flaws that checkers recognise, so their violations would recur.
+    # Even the repaired model has KAFKA-17754, so the violations that are attributed to it would recur in every run.
     rules = sorted({rule for rule, _ in of_model - recognised_in(result)})
     return all(
         extra_runs.answer(without_flaws(spec, accepted), rule) is Answer.HELD

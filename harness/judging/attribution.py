@@ -2,8 +2,8 @@
 
 On both engines, a flaw is recognised by the violation that it predicts (see `judging.damage`).
 
-For what is left, the model is repeated with fewer flaws switched on, to find the smallest set with which
-the rule still breaks on the same object. Only flaws whose code has made a difference in the run are considered.
+For the remaining violations, the model's run is repeated with fewer flaws switched on, to find the smallest set with
+which the rule still breaks on the same object. Only flaws whose code has made a difference in the run are considered.
 
 In a large run, an unrelated flaw can seem necessary just because it shifts the timing. So the run is shrunk first.
 Shrinking is skipped if one flaw that is known to break this rule is enough to break it in the original run.
@@ -121,7 +121,8 @@ class _Tracer:
             flaws = () if self._earlier is None else _reused(subject[0], self._named, self._earlier, self._whole.acted)
             reused += [subject] if flaws else []
             self._found[subject] = flaws or self._cause(subject)
-        # A reused flaw is only likely. If another violation has needed a run of the repaired model, that knows better.
+        # A flaw from an earlier run is only a likely cause. If another violation has already needed a run of the
+        # repaired model, and that run breaks the rule too, no flaw is named.
         if len(reused) < len(self._found):
             self._found |= {subject: () for subject in reused if subject[0] in self._whole.extra_run(()).rules}
         # Kafka's own code may still have caused what no flaw of the model explains.
@@ -131,7 +132,7 @@ class _Tracer:
 
     def _cause(self, subject: Subject) -> Flaws | None:
         rule, repaired = subject[0], self._whole.extra_run(())
-        # A flaw less shifts the timing, and can so move a violation that needs no flaw to another object.
+        # Switching off a flaw shifts the timing, so a violation that needs no flaw can move to another object.
         has_moved = any(other[0] == rule and other not in self._subjects for other in repaired.subjects)
         needs_flaw = repaired.answer(subject) is Answer.HELD and not has_moved
         if needs_flaw and (flaws := self._whole.likely_cause(subject, self._named)):
@@ -164,7 +165,7 @@ def _reused(rule: str, named: Sequence[Flaws], earlier: Sequence[Attribution], a
 
 def _flaws_behind(reruns: _Reruns, rule: str) -> Flaws | None:
     """Return the fewest flaws that make the shrunk run break the rule; none if it needs none, or too many."""
-    # Each flaw less makes the later attempts fewer, and the failure less sensitive to timing.
+    # With fewer flaws, the shrinking needs fewer attempts, and the failure is less sensitive to timing.
     needed = reruns.fewest(rule, reruns.extra_runs.answer)
     # No flaw lists the rules of procedures, and shrinking hardly shortens their runs.
     if reruns.spec.procedure is not None and len(needed) == 1 and reruns.without_flaws(rule) is Answer.HELD:

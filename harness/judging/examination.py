@@ -1,4 +1,4 @@
-"""A run while `judge` asks its questions. Their answers go into a header of its own, so the run stays as it was."""
+"""A finished run, as the questions of `judge` see it. Their answers go into a copy of the header, not into the run."""
 
 from collections.abc import Sequence
 from functools import cached_property
@@ -17,7 +17,8 @@ class Examination:
     """A run that has ended, with what extra runs have shown about it.
 
     performed: the engine's run, which no question changes.
-    header: its header and the answers so far. The stored run gets it, so that `check` agrees with the verdict.
+    header: a copy of the run's header, with the answers so far. The stored run gets this copy, so that `check` agrees
+        with the verdict.
     """
 
     def __init__(self, performed: EngineRun) -> None:

@@ -1,8 +1,11 @@
-"""One run: spec -> cluster -> history -> checkers -> verdict. The result is a pure function of the spec.
+"""Performs one run and gives its verdict: spec -> cluster -> history -> checkers -> verdict.
 
-The spec describes the cluster, its faults and its workload, and names its engine. `judge` gives the verdict on
-that engine's run, for a single run, a campaign and a test alike.
-`run` is the public function around it.
+The spec describes the cluster, its faults and its workload, and names its engine. The result is a pure function of the
+spec. Single runs, campaigns and tests all use `judge`, so they cannot disagree. `run` is its public wrapper.
+
+The checkers see only one history, but some *questions* need further runs. Example: a run with a patch loses a record.
+`judge` repeats the run to check that it is deterministic, and runs it without the patch to see whether the patch is to
+blame. Each question has a module in `questions`.
 """
 
 from collections.abc import Collection, Sequence
@@ -44,7 +47,8 @@ class Triage(NamedTuple):
 
     accepted: the flaws that `--accept` stands for.
     first_rule: the broken rule to examine first.
-    earlier: what a campaign's earlier runs have shown. None if a verdict depends on the answer.
+    earlier: the flaws that broke each rule in a campaign's earlier runs, which saves extra runs. Such reuse is only a
+        likely answer, so this is None if the verdict depends on the flaws' names.
     """
 
     accepted: Collection[str] = ()
@@ -99,10 +103,13 @@ def judge(
     """Run to the end, ask each question that applies, and return the result. Call it once.
 
     position: the run's number in its campaign, from 0. A campaign checks determinism only in a sample.
-    confirmed_rules: earlier runs of the campaign have broken these without a known flaw, so that needs no repetition.
-    has_few_seeds: its campaign is too short for the sign test, so the run is compared in several timings, as one alone.
+    confirmed_rules: earlier runs of the campaign have broken these rules without a known flaw. Another violation of one
+        of them is not confirmed again in a fresh JVM.
+    has_few_seeds: the campaign has too few runs for a statistical comparison with the baseline. This run is then
+        compared with its baseline in several timings, as a single run is.
     triage: without it, the result names no flaw, and nothing is accepted.
-    is_in_series: it is one of a campaign or of a test's examples, which limit the damage of all their runs together.
+    is_in_series: the run belongs to a campaign or to a test's examples. The limit on the share of damaged checks then
+        applies to all those runs together, and not to this one.
     """
     performed.advance()
     run, extra_runs = Examination(performed), ExtraRuns(performed.events, watch=watch)

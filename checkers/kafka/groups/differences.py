@@ -13,7 +13,7 @@ from fencepost.checkers.state.roles import ConsumerInstance
 
 
 class Difference(NamedTuple):
-    """A clause for a message, and the partition that it names."""
+    """One difference. words: its description for a violation's message. partition: the one that it concerns, if any."""
 
     words: str
     partition: str | None = None

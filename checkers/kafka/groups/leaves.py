@@ -29,7 +29,8 @@ class Leaves(ConsumerChecker):
 
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
-        #: member -> the last event in which a coordinator sent it an epoch, and the last in which one removed it
+        #: By member, the last event in which a coordinator sent it an epoch, and the last in which a coordinator
+        #: removed it.
         self._sent: dict[_Member, ev.MemberEpochSent] = {}
         self._removals: dict[_Member, Event] = {}
         #: member -> the event in which its consumer began to leave, until it has a response
@@ -69,7 +70,7 @@ class Leaves(ConsumerChecker):
 
     @handles()
     def _check_join(self, event: ev.ConsumerState) -> None:
-        """Check that a join is not fenced. In the consumer protocol it has no epoch that could be wrong."""
+        """Check that a join is not fenced. In the consumer protocol, a join has no member epoch that could be stale."""
         self.compared(SPURIOUS)
         consumer = self.state.timeline.consumers.at(event.index - 1).get(event.consumer)
         if (

@@ -1,14 +1,14 @@
-"""Compares the removal of a group's members with their requests, where a history shows no timers.
+"""Checks the session timeouts of groups on whole Kafka, by comparing each member's removal with its requests.
 
-That is so on whole Kafka. It stores each removal only in the consumer protocol (KIP-848), so classic groups are not
-checked.
+Whole Kafka does not show its timers, so removals are read from the coordinator's log. Only the consumer protocol
+(KIP-848) writes a record for each removal, so classic groups are not checked.
 
-*SilentMemberRemoved.* On whole Kafka it is checked only at the end. For the member's session and five seconds, there
-must have been no fault, and no change of the coordinator's partition.
+*SilentMemberRemoved.* On whole Kafka it is checked only at the end. During the last session timeout plus five seconds,
+there must have been no fault, and no change of the coordinator's partition.
 
-*NoEarlyTimeout.* On whole Kafka, a member's session begins no earlier than its coordinator's election, or its last
-request that this coordinator has accepted. Example: a classic member has a session of 3 s, and a new coordinator
-removes it after 1.5 s. A member whose rebalance can have timed out is not checked.
+*NoEarlyTimeout.* On whole Kafka, a member's session begins no earlier than its coordinator's election, and no earlier
+than the last request that this coordinator accepted from the member. Example: a classic member has a session of 3 s,
+and a new coordinator removes it after 1.5 s. A member whose rebalance can have timed out is not checked.
 """
 
 from collections.abc import Iterator, Sequence
@@ -184,7 +184,10 @@ class LoggedSessions(ExchangeChecker):
                     self.report(SILENT, message, end, (before.index,), node, name)
 
     def _longest_session_us(self, group: str, requests: Sequence[ev.GroupRequest]) -> int:
-        """A classic member asks for its session, and gets that of the consumer protocol at a load."""
+        """Return the longest session timeout that a member of the group can have.
+
+        A classic member chooses its own timeout, but gets that of the consumer protocol when a coordinator loads it.
+        """
         setting_us = self.state.limits.setting_us
         return max(
             setting_us("session.timeout.ms", _SESSION_MS),
@@ -195,7 +198,7 @@ class LoggedSessions(ExchangeChecker):
         )
 
     def _could_write(self, snapshot: _Snapshot, since_us: int) -> bool:
-        """Whether its coordinator has since had no fault, the same leader epoch, and all replicas in sync."""
+        """Whether the group's coordinator has had no fault, one leader epoch and a full ISR since `since_us`."""
         faults, metadata = self.state.faults, self.state.metadata
         home = metadata.home(OFFSETS_TOPIC, snapshot.key)
         name = next((known for known in metadata.partitions if key_of(known) == home), None)

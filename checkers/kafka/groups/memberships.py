@@ -1,7 +1,7 @@
 """Who is a member of each group, according to its newest coordinator.
 
 A consumer can go on reading after its coordinator has removed it, for example during a GC pause. Kafka allows that, so
-the partitions that such a zombie believes it owns do not conflict with anyone's.
+the partitions that such a zombie believes it owns do not count as a second ownership.
 """
 
 from collections import defaultdict

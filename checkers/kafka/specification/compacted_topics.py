@@ -1,4 +1,4 @@
-"""Checks what a reader of a whole partition ends up with, for each key that the workload has chosen.
+"""Checks that compaction keeps the last value of each record key, as a reader of the whole partition sees it.
 
 *LastValueOfKeyRead.* Example: `a=p0-1` and then a tombstone of `a` are acknowledged. The final read has the value and
 lacks the tombstone, so the deleted key has returned (KAFKA-21410).
@@ -54,7 +54,7 @@ _DEFAULT_RETENTION_MS = 86_400_000
 class _Version(NamedTuple):
     """A record of one key in the committed log, which is not known to be aborted.
 
-    promise: the completion that has acknowledged it with acks=all, or has committed it; None if there is none.
+    promise: the event that acknowledged the record with acks=all, or committed its transaction; None if there is none.
     """
 
     offset: int
@@ -138,7 +138,10 @@ class CompactedTopics(BaseChecker):
     def _check_missing(
         self, read: ClientCall[ev.FinalRead], last: _Version, missing: Sequence[_Version], kept: Sequence[_Version]
     ) -> None:
-        """Only an old tombstone explains that a read lacks the last acknowledged version, and all later ones."""
+        """Check a read that lacks a key's last acknowledged version and all later ones.
+
+        Only a tombstone that is older than delete.retention.ms explains that.
+        """
         tombstones = [version for version in missing if is_tombstone(version.record)]
         # At read_uncommitted, the record of an indeterminate transaction may be an aborted one.
         visible = [version for version in kept if version.promise is not None or is_read_committed(read.asked)]

@@ -7,18 +7,18 @@ ends. At the end of the history, it reports those that have lasted too long with
 *GroupEventuallyConverges.* Example: a topic gets another partition, and no member is ever assigned it (KAFKA-21458).
 Or a consumer never sends a heartbeat again after an error. It is removed, and goes on reading what another now owns.
 
-*GroupEventuallyConverges.* The deadline is a session, plus the time in which a request must succeed. In a run without
-faults, a group's only consumer gets the initial delay of a rebalance in place of the session. Kafka's own coordinator
-gets ten more seconds to resolve a regular expression.
+*GroupEventuallyConverges.* The deadline is the session timeout, plus the time in which a request must succeed. In a run
+without faults, a group's only consumer gets the initial rebalance delay in place of the session timeout. Kafka's own
+coordinator gets ten more seconds to resolve a regular expression.
 
 *GroupEventuallyConverges.* The deadline starts again after each cause: a disturbance of the coordinator or of a
 member's client, an ACL that denies the group, a consumer that comes, goes or changes its topics, and an application
 that does not poll. A classic consumer may then still wait for a lost JoinGroup response. A group has not converged
 either if a consumer's partitions are revoked three times after that deadline, without a change of a topic.
 
-*GroupEventuallyConverges.* A consumer owns what its rebalance callbacks say. One without a listener owns the partitions
-of its last SyncGroup response, while it sends heartbeats. A finding is a loss by design if the group's partition of
-__consumer_offsets has lost a membership record of a member that has heard nothing new since.
+*GroupEventuallyConverges.* A consumer owns what its rebalance callbacks say. A consumer without a listener owns the
+partitions of its last SyncGroup response, while it sends heartbeats. A finding is a loss by design if the group's
+partition of __consumer_offsets has lost a membership record of a member that has got no new state or assignment since.
 
 *GroupEventuallyConverges.* In a classic group, the leader notices a new partition only when its metadata expires.
 After a static member was replaced, or the group was downgraded, Kafka starts no rebalance (KIP-345, KIP-848). A
@@ -53,7 +53,7 @@ from fencepost.histories.header import Header
 from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.histories.text.durations import seconds
 
-#: So many revocations without a cause are no late end of one rebalance.
+#: So many revocations without a cause cannot be the late end of a single rebalance.
 _NEEDLESS = 3
 
 
@@ -96,7 +96,7 @@ class Convergence(BaseChecker):
         self._creations_us: dict[str, list[int]] = defaultdict(list)
         #: When a partition was created or deleted.
         self._topic_changes_us: list[int] = []
-        #: The consumers are gone by then, so their sessions expire while the servers are examined.
+        #: When the clients were stopped. Later differences do not count, because the consumers' sessions then expire.
         self._end_us = NEVER if header.clients_ended_us is None else header.clients_ended_us
 
     # --- the timeline -------------------------------------------------------------------------------------------------
@@ -263,7 +263,10 @@ class Convergence(BaseChecker):
         return not is_assigned or any(topic_of(partition) not in (request.topics or ()) for request in joins)
 
     def _loss(self, name: str, until: Event) -> Cause:
-        """A coordinator that has lost a change of a joined member does not send that member its state again."""
+        """Return the loss of records that explains a difference, if there is one.
+
+        A coordinator that has lost a change of a joined member does not send that member its state again.
+        """
         consumers = self.state.timeline.consumers.at(until.index - 1).values()
         return first_expected(
             loss_of_member(self.header, self.state, name, max(state, consumer.rebalanced or state), consumer.member)

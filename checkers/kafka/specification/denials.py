@@ -1,4 +1,6 @@
-"""When an ACL may keep the clients from reading. A consumer then gets no records or no partitions, and often no error.
+"""Says when an ACL may keep the clients from reading, which explains empty polls and partitions without an owner.
+
+A consumer that is denied gets no records or no partitions, and often no error.
 
 Example: a DENY of READ on orders is created at 5 s, and deleted at 9 s. That explains empty polls from 5 s until the
 deletion has spread.

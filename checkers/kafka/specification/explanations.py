@@ -1,7 +1,10 @@
-"""When a disturbance, or the state of the objects, explains why a client's request fails or waits.
+"""Says when a client's request may fail or wait, for the checkers of failures and of groups.
 
-Each explanation has an end. Example: a client deletes the topic orders at 5 s, and creates it again at 9 s. That
-explains a failed write to orders-0 from 5 s until the creation has spread, and none afterwards.
+Besides disturbances, the *state* of Kafka's objects can explain that: a topic does not exist, a transaction is open, or
+a group rebalances. Each explanation has an end, so a request that never recovers is still a violation.
+
+Example: a client deletes the topic orders at 5 s, and creates it again at 9 s. That explains a failed write to orders-0
+from 5 s until the creation has spread, and none afterwards.
 """
 
 from bisect import bisect_left
@@ -25,7 +28,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOP
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import is_partition, split_partition, topic_of
 
-#: No simulated client gives a server less time for a request.
+#: The shortest timeout that a simulated client puts into a request.
 _SHORT_US = 200_000
 
 type Call = ClientCall[ev.KafkaOperation]
@@ -34,7 +37,8 @@ type Call = ClientCall[ev.KafkaOperation]
 class Causes(NamedTuple):
     """When the requests of one kind that a client has made on one key may fail. Each list is merged.
 
-    of_any_error: the disturbances of the servers, and the state. of_client_errors: those, and the client's own faults.
+    of_any_error: the servers are disturbed, or the state of a topic, a transaction or a group explains a failure.
+    of_client_errors: those times, and the faults on the client. These explain only timeouts and stale metadata.
     silences: the client may try a silent broker first.
     """
 
@@ -88,8 +92,8 @@ class Explanations:
         if isinstance(asked, ev.CreateTopic | ev.CreatePartitions | ev.DeleteTopic):
             yield from self._of_topic_change(asked)
         elif isinstance(asked, ev.AddController | ev.RemoveController):
-            yield ALWAYS  # It may name a voter that does not run. VoterAdditionEnds limits the others.
-        elif isinstance(asked, ev.DeleteRecords):  # It waits for the replica of each live broker, in the ISR or not.
+            yield ALWAYS  # The request may name a voter that does not run. VoterAdditionEnds checks the other cases.
+        elif isinstance(asked, ev.DeleteRecords):  # The leader waits for all live replicas, in the ISR or not.
             yield from self._disturbances.of_failed_disks()
             # Each follower's waiting fetch must end first.
             wait_us = _SHORT_US + self._limits.setting_us("replica.fetch.wait.max.ms", 500)
@@ -100,7 +104,7 @@ class Explanations:
         elif isinstance(asked, ev.FinalRead) and is_read_committed(asked):
             yield from self._pending(self.open_transactions(asked.key))
         if isinstance(asked, ev.Txn) and (groups := dict.fromkeys(filter(None, map(group_of, calls)))):
-            yield from self._pending(self.open_transactions(OFFSETS_TOPIC))  # Its consumer fetches stable offsets.
+            yield from self._pending(self.open_transactions(OFFSETS_TOPIC))  # Its consumer waits for pending commits.
             yield from (span for group in groups for span in self.rebalances.of(group))
         elif service is Service.MEMBER:
             yield from self.rebalances.of(key_of(asked) or "")
@@ -108,12 +112,16 @@ class Explanations:
             yield from (span for call in calls for span in self._disturbances.of_admin_call(call.span))
 
     def of_empty_polls(self, own: Offset, poll: ClientCall[ev.Poll]) -> Iterator[Span]:
-        """Yield what may keep polls empty. own: a position at which the log has records. poll: one of that consumer."""
+        """Yield when a consumer's polls may stay empty.
+
+        own: the consumer's position in a partition, at which the log has records.
+        poll: any poll of that consumer.
+        """
         yield from self._disturbances.of_requests(poll.client, (*needed_by(self._state, poll), own.key))
         yield from self.missing(own.key)
         yield from denials(self._header, self._state, f"topic:{topic_of(own.key)}", f"group:{own.group}")
         yield from self._pending(self.open_transactions(own.key)) if is_read_committed(poll.asked) else ()
-        if poll.answer.consumer is None:  # It does not report whether it still has the partition.
+        if poll.answer.consumer is None:  # This consumer does not report its assignment, which may have changed.
             yield from (span.extended(self.rebalances.limit_us(own.group)) for span in self.rebalances.of(own.group))
 
     def awaited_by(self, group: str) -> Iterator[Span]:
@@ -151,7 +159,11 @@ class Explanations:
         yield Span(since_us, NEVER)
 
     def _of_topic_change(self, change: ev.TopicChange) -> Iterator[Span]:
-        """A new topic may need every broker. ZooKeeper mode also waits for a deletion, and that for reassignments."""
+        """Yield when the creation, growth or deletion of a topic may fail.
+
+        A new topic may need every broker. In ZooKeeper mode a deletion waits for absent brokers and for reassignments,
+        and other changes of that topic wait for the deletion.
+        """
         if isinstance(change, ev.CreateTopic) or self._header.zookeepers:
             yield from self._disturbances.of_absent_brokers()
         if isinstance(change, ev.CreateTopic) and not self._fits_cluster(change):
@@ -160,7 +172,7 @@ class Explanations:
             yield from self._disturbances.of_reassignments(change.key)
 
     def _fits_cluster(self, creation: ev.CreateTopic) -> bool:
-        """Whether the first brokers suffice for a topic. A client retries until they do."""
+        """Whether a topic fits on the brokers with which the run begins. If not, its client retries until more join."""
         default = int(self._header.properties.get("default.replication.factor", 1))
         if assignments := creation.assignments or self._header.assignments.get(creation.key):
             return all(set(replicas).issubset(self._header.brokers) for replicas in assignments)
@@ -170,9 +182,11 @@ class Explanations:
     # --- transactions -------------------------------------------------------------------------------------------------
 
     def open_transactions(self, name: str, read_us: int = 0) -> Iterator[Span]:
-        """A transaction may be open there. One that its producer has not ended stays so until its timeout.
+        """Yield when a transaction may be open in a partition, or in __consumer_offsets.
 
-        read_us: a read ends then. If a marker was lost before, it sees that transaction as open since its first batch.
+        A transaction that its producer has not ended stays open until its timeout.
+        read_us: the end of the read to check. If a log lost a marker before then, the read sees that transaction as
+            open since its first batch.
         """
         yield from self._hanging(name, read_us) if self._header.has_transactions else ()
         if name not in self._open:
@@ -196,7 +210,7 @@ class Explanations:
             return NEVER
         wait_us = timeout_us + self._limits.abort_us + self._disturbances.clock_error_us
         end_us, disturbed = call.answer.time_us + wait_us, self._of_markers
-        # A held request can begin the transaction late, and a disturbance can delay its abort.
+        # A request that a fault has delayed can begin the transaction late, and a disturbance can delay the abort.
         while (span := overlapping(Span(end_us - wait_us, end_us), disturbed)) and span.until_us > end_us - wait_us:
             end_us = span.until_us + 1 + wait_us
         return min(end_us, NEVER)
@@ -268,7 +282,7 @@ def _named_by(call: Call) -> Sequence[str]:
 
 
 def _is_of_admin(operation: ev.KafkaOperation) -> bool:
-    """Whether whole Kafka's clients may send it with an Admin."""
+    """Whether the operation may use Java's Admin client when it runs on whole Kafka."""
     service = SERVICE_OF[type(operation)]
     return not (isinstance(operation, ev.Produce) or service in (Service.MEMBER, Service.TRANSACTION))
 

@@ -1,4 +1,7 @@
-"""Checks the requests that fail or wait. Each needs a cause that can reach its object, and each cause ends.
+"""Checks that valid requests fail or wait only for a reason, and only for a limited time.
+
+A cluster that refuses everything breaks no safety rule. So each failure needs a cause, such as a fault, that affects
+the partitions or coordinators which the request needs.
 
 Examples of violations:
 
@@ -16,12 +19,12 @@ counts from its request to commit.
 *NoLastingFailure.* A producer whose last write was acknowledged knows its leader. In KRaft mode, its next write may
 fail or wait only after a fault on a replica of one of its partitions, or after a change of such a partition.
 
-*NoLastingFailure.* The state explains a failure while a topic may not exist, and while a transaction may be open. A
-member's requests may fail until the deadline of a rebalance (see GroupEventuallyConverges). While a broker is absent
-without having closed its connections, a client's requests may fail for as long as it needs to give up one connection.
-The failures of a transactional id are a loss by design if a log had lost that id's committed state, records or markers
-before they began, and the id has not committed in a new epoch since. So are those of a share consumer, if
-`__share_group_state` had lost all records of one of its share-partitions.
+*NoLastingFailure.* A request may also fail while its topic may not exist, or while a transaction that it waits for may
+be open. A member's requests may fail until the deadline of a rebalance (see GroupEventuallyConverges). While a broker
+is absent without having closed its connections, a client's requests may fail for as long as it needs to give up one
+connection. The failures of a transactional id are a loss by design if a log had lost that id's committed state, records
+or markers before they began, and the id has not committed in a new epoch since. The failures of a share consumer are a
+loss by design if `__share_group_state` had lost all records of one of its share-partitions.
 """
 
 from collections import defaultdict
@@ -66,7 +69,8 @@ LASTING = timed_rule(
 _OF_DISKS = ("KAFKA_STORAGE_ERROR", "CORRUPT_MESSAGE")
 #: A leader gives these because of its own ISR.
 _OF_REPLICAS = ("NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND")
-#: The errors that a valid request gets only for a cause. Any other states a fact about the request or its client.
+#: The errors that a valid request may get only during a disturbance. Any other error says that the request or its
+#: client is at fault, and the rules about refusals check that.
 _FAILURES = frozenset(
     {*RETRIABLE, *_OF_DISKS, "UNKNOWN_SERVER_ERROR", "NOT_CONTROLLER", "UNKNOWN_TOPIC_OR_PARTITION"}
     | {"UNSTABLE_OFFSET_COMMIT", "CONCURRENT_TRANSACTIONS", "INVALID_GROUP_ID"}
@@ -75,7 +79,8 @@ _FAILURES = frozenset(
 _OF_STALE_CLIENTS = frozenset({*MOVED, "DISCONNECTED", "NOT_CONTROLLER", "UNKNOWN_TOPIC_OR_PARTITION"})
 #: The exceptions without an error code that the documentation of KafkaConsumer.poll gives a cause.
 _DOCUMENTED = ("NoOffsetForPartitionException", "OffsetOutOfRangeException", "LogTruncationException")
-#: Only the longest stalls and the largest storms get a note. Many would bury the other notes.
+#: Only the longest stalls and the largest storms (requests repeated without a backoff) get a note. Many would bury the
+#: other notes.
 _SHOWN_NOTES = 3
 
 
@@ -136,7 +141,7 @@ class Failures(BaseChecker):
             )
             if (cause := self._loss_before(first, last)) is NO_CAUSE:
                 message += ". No fault and no change of an administrator explains that"
-            # A stall that a loss explains must not hide another one of the same id.
+            # A stall that a loss by design explains must not hide an unexplained stall of the same transactional id.
             if self.is_new(last.ended.f, key, cause.reason):
                 needed = self.state.needed_by(last.ended) if isinstance(last.ended, ev.Txn) else ()
                 details = Details(keys=tuple(needed))
@@ -144,7 +149,11 @@ class Failures(BaseChecker):
         return super().finish()
 
     def _loss_before(self, first: _Attempt, last: _Attempt) -> Cause:
-        """A coordinator that has gone back to an old epoch writes markers that are fenced, so its id stays stuck."""
+        """Return the loss of a coordinator's records that explains a stall, or `NO_CAUSE`.
+
+        For example, a transaction coordinator that has lost its last producer epoch writes markers with an older one.
+        The leaders fence those, so the transactional id stays stuck.
+        """
         if isinstance(failure := last.ended, ev.SharePoll):
             return loss_of_whole_state(self.state, failure)
         if not isinstance(failure, ev.TransactionalOperation):
@@ -163,13 +172,13 @@ class Failures(BaseChecker):
             self.notes.append(Note.of(NoteKind.STALL, "", f"{count(shorter, 'shorter stall')} without a fault"))
 
     def _check_exceptions(self) -> None:
-        """Java's clients name an exception by its class if it has no error code."""
+        """Report each undocumented exception of Java's consumer. Without an error code, its class is the error."""
         if not self.header.virtual_time:
             return
         for call in self.state.calls.of(ev.Poll, ev.Subscribe, ev.Txn):
             error, group = call.answer.error or "", key_of(call.asked)
             if isinstance(call.answer, ev.Txn) and isinstance(call.asked, ev.Txn):
-                # Its own error may be the producer's.
+                # A transaction's `error` may come from its producer. Only `poll_error` is certainly the consumer's.
                 error, group = call.answer.poll_error or "", call.asked.group
                 if group is None:
                     continue
@@ -216,7 +225,7 @@ class Failures(BaseChecker):
             yield from self._too_long(refused, tolerated, silences, rebalances.limit_us(group))
 
     def _attempt_of(self, call: Call) -> _Attempt:
-        """A transaction may pause, but a healthy cluster commits it at once."""
+        """Return a call as an attempt. Of a transaction only the commit is timed, because its application may pause."""
         if call.is_ok and isinstance(call.answer, ev.Txn) and call.answer.end_us is not None:
             return _Attempt(call.asked._replace(time_us=call.answer.end_us), call.answer, False, is_prompt=True)
         return _Attempt(call.asked, call.answer, self._has_failed(call), is_prompt(call))
@@ -233,11 +242,11 @@ class Failures(BaseChecker):
     def _unexplained(self, attempts: Sequence[_Attempt], causes: Causes) -> Iterator[tuple[Span, Sequence[_Attempt]]]:
         """Yield each failed attempt whose error has no cause."""
         explained, disturbed, silences = causes
-        informed_us, lessons = -1, 0
+        last_success_us, stale_errors = -1, 0
         for attempt in attempts:
             error = attempt.ended.error
             if not attempt.has_failed:
-                informed_us, lessons = attempt.began.time_us, 0
+                last_success_us, stale_errors = attempt.began.time_us, 0
                 continue
             is_of_client = error in SILENCE or error in _OF_STALE_CLIENTS
             is_silent = overlapping(attempt.span, silences) is not None
@@ -249,17 +258,18 @@ class Failures(BaseChecker):
                 if overlapping(attempt.span, self._of_replicas(attempt.began.key)) is None:
                     yield attempt.span, [attempt]
             elif overlapping(attempt.span, disturbed if is_of_client else explained) is None:
-                # A client may be asking a silent broker for the news. `_too_long` limits that.
-                lessons += 0 if is_silent else 1
-                may_be_stale = error in _OF_STALE_CLIENTS and lessons <= len(self.header.brokers)
-                is_changed = may_be_stale and overlapping(Span(informed_us, attempt.began.time_us), disturbed)
+                # A client may get one error from each broker because its metadata is stale. It may get more while it
+                # asks a silent broker for new metadata, and `_too_long` limits that time.
+                stale_errors += 0 if is_silent else 1
+                may_be_stale = error in _OF_STALE_CLIENTS and stale_errors <= len(self.header.brokers)
+                is_changed = may_be_stale and overlapping(Span(last_success_us, attempt.began.time_us), disturbed)
                 self.compared(LASTING)
                 stale = exemptions.stale_client(attempt.ended.f, attempt.ended) if is_changed else ()
                 if not self.is_exempt(LASTING, stale, attempt.ended, attempt.ended.f, began=attempt.began):
                     yield attempt.span, [attempt]
 
     def _was_cut_off(self, attempt: _Attempt) -> bool:
-        """Whether whole Kafka's client was stopped during the attempt, because the recovery period had ended."""
+        """Whether the harness stopped a Java client during the attempt, because the recovery period had ended."""
         heal = self.state.faults.heal
         return self.header.is_tapped and heal is not None and attempt.ended.time_us > heal.time_us + heal.quiet_us
 
@@ -285,7 +295,10 @@ class Failures(BaseChecker):
         return self.is_exempt(LASTING, exemptions.overtaken_batch(self.state, write, end), end, began=write)
 
     def _has_failed(self, call: Call) -> bool:
-        """A group that never has a member has no reason to refuse a commit, except for its ACLs."""
+        """Whether a call got an error that needs a cause.
+
+        In a group that never has a member, that is any refusal of a commit without a generation, except by an ACL.
+        """
         asked, error = call.asked, call.answer.error
         if isinstance(asked, ev.CommitOffsets) and not asked.member and asked.key not in self._groups_with_members:
             return error is not None and not is_denied(error) and (asked.generation or 0) <= 0
@@ -337,7 +350,11 @@ class Failures(BaseChecker):
 
 
 def _waits_for_rebalance(call: Call) -> bool:
-    """Whether a refusal must end with a rebalance. A group refuses commits from outside as long as it has members."""
+    """Whether a call got an error that must stop once the group's rebalance has ended.
+
+    UNKNOWN_MEMBER_ID does not count for a client that is not a member, because a group refuses its commits as long as
+    it has members.
+    """
     is_of_member = isinstance(call.asked, ev.Poll | ev.Subscribe) or (
         isinstance(call.asked, ev.CommitOffsets) and bool(call.asked.member)
     )
@@ -356,7 +373,8 @@ def _waiting(attempts: Iterable[_Attempt]) -> Iterator[list[_Attempt]]:
 def _stall_in(calm: Span, waiting: Sequence[_Attempt], limit_us: int) -> tuple[Span, list[_Attempt]] | None:
     """Return the time and the attempts within a span, if they exceed the limit.
 
-    A client may be idle between two attempts, so the gaps count only from the third on.
+    With one or two attempts, only their own durations count, because the client may have been idle between them. With
+    three or more, the client is retrying, so the time between them counts too.
     """
     within = [attempt for attempt in waiting if attempt.span.overlaps(calm)]
     times = merged(

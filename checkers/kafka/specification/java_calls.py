@@ -1,7 +1,7 @@
-"""Checks the ways in which Java's consumer closes, and that a workload's other calls of that consumer took place.
+"""Checks how Java's consumer closes, and that the wakeups and asynchronous commits of a workload took place.
 
-The rules of polls and commits check those calls: a poll after `wakeup` continues at the consumer's position, and an
-asynchronous commit counts like any other once its callback has run.
+The rules about polls and commits check the results of the last two: a poll after `wakeup` continues at the consumer's
+position, and an asynchronous commit counts like any other once its callback has run.
 
 *ConsumerClosesAsAsked.* Example: a consumer closes with REMAIN_IN_GROUP, and its coordinator gets a request to leave. A
 close is not checked during a disturbance. A classic member may wait behind its own JoinGroup until the close times out.
@@ -27,7 +27,7 @@ CLOSES = Rule(
     layer=Layer.CLIENTS,
 )
 
-#: The timeout of such a close, as in `Member.java`.
+#: The timeout of a close with a membership option, as in `Member.java`.
 _CLOSE_US = 5_000_000
 #: The member epoch with which a KIP-848 member leaves for good.
 _LEAVE_EPOCH = -1

@@ -1,8 +1,8 @@
 """Checks which groups a broker lists.
 
-*GroupResponseIsTrue.* A listing has only groups that a client has named. Outside of a disturbance, it also has all
-groups with an acknowledged commit that one broker coordinates, and none that another broker coordinates. Example:
-broker 1 is the only coordinator, and the group billing has committed an offset. A listing without billing is wrong.
+*GroupResponseIsTrue.* A listing has only groups that a client has named. Outside of a disturbance, all its groups have
+the same coordinator, and it lacks no group of that coordinator that has an acknowledged commit. Example: broker 1 is
+the only coordinator, and the group billing has committed an offset. A listing without billing is wrong.
 """
 
 from collections.abc import Iterator

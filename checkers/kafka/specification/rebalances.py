@@ -1,7 +1,11 @@
-"""What can keep a consumer group from giving each partition to one polling member.
+"""Says when a consumer group may be rebalancing, so that a partition may have no owner and a member may be refused.
 
-A group must have settled within `Rebalances.limit_us` after each of these causes. Example: a consumer's application
-is busy from 5 s to 9 s, and the limit is 7.6 s. The other members may wait for its partitions until 16.6 s.
+The causes are a disturbance of the coordinator or of a member's client, an ACL that denies the group, a consumer that
+joins, leaves or changes its topics, and an application that does not poll. A group must have settled within
+`Rebalances.limit_us` after each cause.
+
+Example: a consumer's application is busy from 5 s to 9 s, and the limit is 7.6 s. The other members may wait for its
+partitions until 16.6 s.
 """
 
 from collections import defaultdict
@@ -36,12 +40,12 @@ class Rebalances:
         """Return the deadline of a rebalance that nothing holds up."""
         header, timeline = self._header, self._state.timeline
         values = (change.value_ for change in timeline.all(ev.AlterGroupConfig, key=group) if change.name in _TIMES)
-        own_ms = max((int(value) for value in values if value and value.isdecimal()), default=0)
-        is_kafkas = header.is_real_kafka or "coordinator" in (header.kafka_code or {}).get("parts", ())
-        has_regex = is_kafkas and any(request.regex for request in timeline.all(ev.GroupRequest, key=group))
+        group_setting_ms = max((int(value) for value in values if value and value.isdecimal()), default=0)
+        has_kafka_coordinator = header.is_real_kafka or "coordinator" in (header.kafka_code or {}).get("parts", ())
+        has_regex = has_kafka_coordinator and any(request.regex for request in timeline.all(ev.GroupRequest, key=group))
         limits = self._state.limits
         usual_us = limits.first_join_us if self._is_alone(group) else limits.rebalance_us
-        return usual_us + own_ms * 1_000 + (_REGEX_INTERVAL_US if has_regex else 0)
+        return usual_us + group_setting_ms * 1_000 + (_REGEX_INTERVAL_US if has_regex else 0)
 
     def _is_alone(self, group: str) -> bool:
         """Whether a group has no dead member to wait for: it has had one consumer, in a run without faults."""
@@ -78,7 +82,7 @@ class Rebalances:
             for state in timeline.all(ev.ConsumerState, key=group)
             if state.state in ("subscribed", "leaving", "closed") and state.error is None
         )
-        # These stand in for the states of a consumer that reports none.
+        # A consumer that reports no states shows its close by an Unsubscribe, and its start by its first callback.
         times_us += (event.time_us for event in timeline.all(ev.Unsubscribe, key=group))
         names = {event.consumer: event.time_us for event in reversed(timeline.all(ev.ConsumerRebalanced, key=group))}
         yield from (Span(time_us, time_us) for time_us in (*times_us, *names.values()))
@@ -88,7 +92,8 @@ class Rebalances:
                 continue
             if busy_us := call.answer.busy_us if isinstance(call.answer, ev.Poll) else 0:
                 yield Span(call.answer.time_us, call.answer.time_us + busy_us)
-            # An operation of the group itself runs its consumer, but not a second one of that application.
+            # A long operation keeps the client from polling, unless it is itself a poll or a subscription in this
+            # group. Even then, a second consumer of the same client does not poll meanwhile.
             is_polling = isinstance(call.asked, ev.Poll | ev.Subscribe) and group_of(call) == group
             if call.span.length_us > BUSY_US // 2 and (not is_polling or call.client in shared):
                 yield call.span
@@ -105,8 +110,8 @@ class Rebalances:
     def _lost_joins(self, group: str, disturbed: list[Span]) -> Iterator[Span]:
         """Yield when a classic consumer may wait for a JoinGroup whose response a disturbance has lost.
 
-        It is silent meanwhile, so its next report or request ends that. So does a request that has reached a
-        coordinator after the faults.
+        A waiting consumer sends nothing. So the wait has ended when the consumer next reports its state, or when one of
+        its requests reaches a coordinator after the faults.
         """
         timeline, join_us = self._state.timeline, self._state.limits.join_us
         reports = timeline.all(ev.ConsumerState, ev.ConsumerRebalanced, key=group)
@@ -115,11 +120,18 @@ class Rebalances:
             safe_us = min(span.until_us, self._state.disturbances.last_hit_us(span.until_us))
             before = [report for report in reports if report.time_us <= span.until_us]
             consumers = timeline.consumers.at(before[-1].index).values() if before else ()
-            # A first join has no member id. It tells its sender only if no other consumer has lacked one.
-            unnamed = {report.consumer for report in reports if not report.member and report.time_us >= span.from_us}
-            unnamed.update(consumer.name for consumer in consumers if consumer.group == group and not consumer.member)
+            # A consumer's first JoinGroup has no member id. It can be attributed to a consumer only if all other
+            # consumers had an id at that time.
+            without_member_id = {
+                report.consumer for report in reports if not report.member and report.time_us >= span.from_us
+            }
+            without_member_id.update(
+                consumer.name for consumer in consumers if consumer.group == group and not consumer.member
+            )
             arrived = [
-                request for request in requests if request.time_us > safe_us and (request.member or len(unnamed) == 1)
+                request
+                for request in requests
+                if request.time_us > safe_us and (request.member or len(without_member_id) == 1)
             ]
             for consumer in consumers:
                 is_classic = consumer.state is None or consumer.state.protocol == "classic"
@@ -127,7 +139,7 @@ class Rebalances:
                 has_joined = consumer.status == "joined" and self._header.offers(ev.GroupHeartbeats.F)
                 if consumer.group != group or not is_classic or has_joined:
                     continue
-                signs = (
+                signs_of_life = (
                     *(
                         report
                         for report in reports
@@ -139,5 +151,5 @@ class Rebalances:
                         if request.member == consumer.member and (request.member or request.api == "join")
                     ),
                 )
-                if (next_us := min((sign.time_us for sign in signs), default=NEVER)) > span.until_us:
+                if (next_us := min((sign.time_us for sign in signs_of_life), default=NEVER)) > span.until_us:
                     yield Span(span.until_us, min(next_us, span.until_us + join_us))

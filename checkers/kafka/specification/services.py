@@ -21,7 +21,7 @@ class Service(Enum):
     PARTITION = auto()
     #: The coordinator of its group.
     GROUP = auto()
-    #: The same, but the operation may also wait for a rebalance.
+    #: The coordinator of its group, and the operation may also wait for a rebalance.
     MEMBER = auto()
     #: The coordinator of its transactional id, and the partitions and the group that it uses.
     TRANSACTION = auto()
@@ -75,7 +75,7 @@ def needed_by(state: SharedState, call: ClientCall[ev.KafkaOperation]) -> Iterat
         case Service.GROUP | Service.MEMBER:
             yield OFFSETS_TOPIC if isinstance(asked, ev.ListGroups) else home(OFFSETS_TOPIC, key)
         case Service.TRANSACTION if isinstance(answer, ev.TransactionalOperation):
-            # A producer waits for the markers of the id's last transaction, whoever has begun that.
+            # A producer waits for the markers of the id's last transaction, even if another producer began it.
             first_uses = state.transaction_logs.first_uses.get(key, {})
             yield from (home(TRANSACTIONS_TOPIC, key), *state.needed_by(answer))
             yield from (partition for partition, index in first_uses.items() if index < answer.index)
@@ -88,7 +88,7 @@ def needed_by(state: SharedState, call: ClientCall[ev.KafkaOperation]) -> Iterat
 
 
 def is_prompt(call: ClientCall[ev.KafkaOperation]) -> bool:
-    """Whether a healthy cluster answers at once. The others wait for their application, or take many round trips."""
+    """Whether a healthy cluster answers a call at once. Other calls wait for their application, or take many steps."""
     if isinstance(call.answer, ev.Produce):
         return call.answer.offsets is None  # Several batches wait for each other.
     return not isinstance(call.answer, ev.Poll | ev.SharePoll | ev.Txn | ev.FinalRead | ev.AddController)

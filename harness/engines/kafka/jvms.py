@@ -1,4 +1,8 @@
-"""Compiles the Java programs for a release, and keeps a JVM from one run to the next."""
+"""Provides the JVM in which whole Kafka runs, and keeps it for the next run, because a warm JVM is much faster.
+
+`with_programs` compiles Fencepost's own Java code (the clients, the servers' launchers and the collection of evidence)
+against a release. `borrowed_jvm` then lends a JVM with that class path to one run.
+"""
 
 import atexit
 import math
@@ -25,8 +29,10 @@ from fencepost.harness.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, Inspecti
 _SOURCES = Path(__file__).with_name("java")
 #: The release's own bindings of SLF4J, which `java/logging` replaces.
 _LOGGING = re.compile(r"slf4j-(reload4j|log4j12|simple)-|log4j-slf4j")
-#: The metrics library has a static pool and static histograms, which nothing reads. Producers learn how well each topic
-#: compresses. The gauges in the library's registry would keep dead servers in memory.
+#: Static state that would carry over from one run into the next, and is therefore disabled or emptied:
+#: - the thread pool and the histograms of the metrics library, which nothing reads;
+#: - the producers' estimates of how well each topic compresses;
+#: - the metrics registry, whose gauges would keep dead servers in memory.
 _STATIC_PARTS = StaticParts(
     ["meter-tick"],
     ["com.yammer.metrics.core.Histogram.update"],
@@ -36,19 +42,20 @@ _STATIC_PARTS = StaticParts(
 _MOST_LEFT_MB = 450
 #: The heap's limit is a multiple of the step, so that one JVM fits all generated clusters.
 _BASE_HEAP_MB, _SERVER_HEAP_MB, _HEAP_STEP_MB = 1_024, 40, 2_048
-#: After so many runs in a row, a JVM with C2 takes over. Its start costs several runs, so a shorter test would lose.
+#: After so many consecutive runs, the JVM is replaced by one with the C2 compiler. Warming that up costs as much as
+#: several runs, so it would slow down a shorter campaign.
 _RUNS_WITHOUT_C2 = 25
 #: With the value `off`, no AOT cache is made or used.
 AOT_VARIABLE = "FENCEPOST_AOT_CACHE"
-#: A training that has failed, or was killed, is tried again after this time.
+#: If the process that makes an AOT cache has failed or was killed, another is started after this time.
 _TRAINING_AGAIN_S = 3_600
 
 
 class Agent(NamedTuple):
-    """What measures a build's classes in its JVM.
+    """The Java agent that measures a build's coverage, and other options of a JVM. Only equal agents share a JVM.
 
-    edition: tells apart the contents of a class path with the user's own files.
-    is_of_baseline: the JVM is kept beside that of the patch.
+    edition: changes whenever the user's own files on the class path change, so that no JVM keeps old classes.
+    is_of_baseline: the JVM runs the unpatched build. It is kept in addition to the JVM of the patched build.
     """
 
     options: tuple[str, ...] = ()
@@ -95,7 +102,7 @@ def aot_cache_of(class_path: str) -> AotCache:
 
 
 def _begin_training(class_path: str) -> None:
-    """Let a process make a release's AOT cache, unless one does so already. It may outlive this one."""
+    """Start a detached process that makes a release's AOT cache, unless one is running already."""
     log = folder_of(".training", aot_cache_of(class_path).key).with_suffix(".log")
     command = ["nice", "-n", "19", sys.executable, "-P", "-m", f"{__package__}.training", release_of(class_path)]
     with suppress(OSError):  # runs work without the cache
@@ -108,7 +115,7 @@ def _begin_training(class_path: str) -> None:
 
 
 def options_for(inspection: Inspection) -> tuple[str, ...]:
-    """Return the JVM's options for a closer look. A thread may stay at a breakpoint for any time."""
+    """Return the JVM's options for extra logging and for a debugger, which may hold a thread for any time."""
     levels, port = inspection.log_levels, inspection.debug_port
     options = [f"-Dfencepost.log={','.join(levels)}"] if levels else []
     return *options, *(() if port is None else (debugger_option(port), "-Dfencepost.debugged=true"))

@@ -1,4 +1,9 @@
-"""Makes the account of damage for one history, and says where each violation stands in it."""
+"""Makes the account of damage for one history, and classifies each violation as known, suspected or new.
+
+Each *sign* of a flaw predicts a violation. Only if that violation occurs does the sign's damage enter the account, so a
+flaw that merely could have acted hides nothing. Example: a sign predicts that orders-0 loses the offsets from 40 on. A
+violation reports that loss, and so is explained. A later read that lacks offset 41 lies within the damage.
+"""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
@@ -49,7 +54,10 @@ def _checked_by(violation: Violation, events: Sequence[Event]) -> Checked:
 
 
 def _shows_writer(event: Event) -> bool:
-    """A transaction's completion does not count, because a violation may cite it for what that has read."""
+    """Whether a violation that cites this event is about the writes of the event's transactional id.
+
+    A transaction's completion does not count, because a violation may cite it for the records that it has read.
+    """
     return isinstance(event, ev.TxnStateWritten) or (isinstance(event, ev.Txn) and event.type == INVOKE)
 
 
@@ -61,7 +69,7 @@ def _entries_of_loss(history: History, loss: Violation | LossByDesign, cause: st
 
 
 def _of_settings(history: History, findings: Sequence[tuple[Violation, Checked]]) -> dict[ViolationId, Standing]:
-    """Return the standings of the violations that a setting permits, and of those that a checker has traced to them."""
+    """Return the standings of the violations that a setting permits, and of those that cite such a loss of records."""
     losses = [violation for violation, _ in findings if violation.setting and violation.rule == _LOSS_RULE]
     entries = [entry for loss in losses for entry in _entries_of_loss(history, loss, loss.setting or "")]
     standings = {}
@@ -81,7 +89,7 @@ def _recognise(
     """Add the standings of the violations that the signs predict or damage. Return the entries of confirmed signs."""
     predictions = [(sign, list(entries_of(history, sign))) for sign in signs]
     suspected: dict[ViolationId, Standing] = {}
-    # The signs that one event gives of one flaw stand and fall together.
+    # (flaw, index of the event). One confirmed sign confirms all signs that the same event gives of that flaw.
     confirmed: set[tuple[str, int]] = set()
     for violation, checked in findings:
         matching = [sign for sign, entries in predictions if _predicts(sign, entries, violation.rule, checked)]

@@ -128,7 +128,7 @@ _HEALING: dict[DamageKind | None, Callable[[History, Sign], Event | None]] = {
 
 
 def healed_us(history: History, sign: Sign) -> int:
-    """Return when a sign's subject has healed, or `NEVER`. The time that the flaw itself predicts comes first."""
+    """Return when a sign's subject has healed, or `NEVER`. If the sign states its own end, that end applies."""
     if sign.until_us is not None:
         return sign.until_us
     return time_of(_HEALING[sign.kind](history, sign) if sign.kind in _HEALING else None)

@@ -1,4 +1,8 @@
-"""Measures which share of a run's checks fell within damage. Each completed operation of a client is one check."""
+"""Measures which share of a run's checks fell within damage. Each completed operation of a client is one check.
+
+Violations within damage are set aside, so a run that is mostly damaged has verified little. Example: a flaw leaves the
+only partition without a leader for most of the run. Most writes then lie within that damage.
+"""
 
 from collections.abc import Iterator, Sequence
 
@@ -46,7 +50,7 @@ def _operations(events: Sequence[Event]) -> Iterator[Checked]:
 
 
 def _is_within(damage: Damage, operation: Checked) -> bool:
-    """A write is within a loss that has taken its record. One that reuses the offset later is not."""
+    """A write lies within a loss if its own record was lost, but not if it reuses a lost offset later."""
     if operation.offsets is None:
         return damage.reaches(operation)
     if damage.subject in operation.subjects and damage.has_taken(operation.offsets):

@@ -1,7 +1,11 @@
-"""The one graph along which damage spreads, whatever its cause.
+"""Follows damage from its subject to the objects that depend on it. The paths are the same for every cause.
 
-A replica damages its partition when it leads, and so does a missing broker that alone can lead. A partition damages
-the groups and transactional ids that it stores, and withholds its service from those that read or write it.
+A damaged replica makes its partition lose records when it becomes the leader. A missing broker makes a partition
+unavailable if no other replica can lead. A damaged partition of an internal topic damages the groups and transactional
+ids that it stores. An unavailable partition also blocks those that read or write it.
+
+Example: a replica of __consumer_offsets-3 lacks the end of its log, and is then elected. The partition loses those
+records, and the groups that it stores may lose their committed offsets.
 """
 
 from collections.abc import Iterator
@@ -18,7 +22,7 @@ _OF_PARTITIONS = (DamageKind.REPLICA, DamageKind.CANDIDATE, DamageKind.RECORDS, 
 
 
 def entries_of(history: History, sign: Sign) -> Iterator[Damage]:
-    """Yield the damage to a sign's subject, and to all that this reaches."""
+    """Yield the damage to a sign's subject, and to each object that depends on that subject."""
     event, until_us = sign.event, healed_us(history, sign)
     subject = key_of(sign.subject) if sign.kind in _OF_PARTITIONS else sign.subject
     entry = Damage(
@@ -56,7 +60,7 @@ def _through_leadership(history: History, sign: Sign, until_us: int) -> Iterator
     if start is None or start.time_us > until_us:
         return
     offsets = range(start.end_offset, NEVER) if sign.offsets is None else sign.offsets
-    if sign.kind is DamageKind.REPLICA:  # All records behind a wrong one belong to another log.
+    if sign.kind is DamageKind.REPLICA:  # After one wrong record, no later record of this log can be trusted.
         offsets = range(offsets.start, NEVER)
         # Its followers keep their own records there, so the replicas disagree whoever leads next.
         yield Damage(sign.cause, sign.kind, start.key, start.index, start.time_us, until_us, offsets=offsets)
@@ -71,7 +75,7 @@ def _of_lost_records(history: History, sign: Sign, entry: Damage) -> Iterator[Da
             (name_of(previous), previous.leader_epoch) == (sign.subject, start.leader_epoch) for previous in earlier
         )
         entry = entry._replace(epoch=start.leader_epoch if is_resumed else start.leader_epoch - 1)
-        if is_resumed:  # It overwrites offsets within its epoch, so its followers may never fetch again.
+        if is_resumed:  # The leader reuses offsets within its epoch, so its followers may never fetch again.
             end = history.until(sign.subject, start.index, lambda state: len(state.isr) >= len(state.replicas))
             yield from entries_of(history, Sign(start, sign.cause, sign.subject, DamageKind.PARTITION, time_of(end)))
     yield entry

@@ -1,4 +1,8 @@
-"""How much of a run fell within damage, and does that hide a new violation among the unlisted ones?"""
+"""Records how much of a run fell within damage, and makes sure that known violations hide no new one.
+
+A result lists only the first violations of each rule. If a known flaw explains all of those, a new violation among the
+`unlisted` ones would not be shown.
+"""
 
 from fencepost.harness.judging.damage.share import damaged_checks
 from fencepost.harness.judging.examination import Examination

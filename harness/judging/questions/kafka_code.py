@@ -22,8 +22,8 @@ def ask_about_kafka_code(run: Examination, extra_runs: ExtraRuns, acts: Sequence
     """Return the known flaws of Kafka's code behind each violation. Note the rules that a patch breaks and fixes."""
     if (findings := run.performed.findings) is None:
         return {}
-    own = subjects_of(run.results)
-    flaws: FlawsBySubject = dict.fromkeys(own)
+    violated = subjects_of(run.results)
+    flaws: FlawsBySubject = dict.fromkeys(violated)
     if run.crash is None:
         # A bridge compares each decision, so without a difference the run is its own baseline.
         may_differ = run.header.different_decisions or not run.spec.abilities.sees_memory
@@ -32,16 +32,20 @@ def ask_about_kafka_code(run: Examination, extra_runs: ExtraRuns, acts: Sequence
         answers = _without_patch(run, extra_runs, findings, unpatched, flaws)
         if (
             not run.spec.abilities.has_repairs
-        ):  # After the first difference, only a baseline that passes shows the cause.
-            flaws = {subject: flaws[subject] or (() if answers[subject] is Answer.HELD else None) for subject in own}
-        both = {subject for subject in own if answers[subject] is Answer.BROKE}
-        unclear = {subject for subject in own if answers[subject] is Answer.OPEN}
-        unclear |= {subject for subject in own if flaws[subject] is None and run.spec.abilities.has_repairs}
+        ):  # The two runs diverge, so only a baseline that passes shows that the patch is the cause.
+            flaws = {
+                subject: flaws[subject] or (() if answers[subject] is Answer.HELD else None) for subject in violated
+            }
+        in_both = {subject for subject in violated if answers[subject] is Answer.BROKE}
+        unclear = {subject for subject in violated if answers[subject] is Answer.OPEN}
+        unclear |= {subject for subject in violated if flaws[subject] is None and run.spec.abilities.has_repairs}
         findings = findings._replace(unclear=_rules(unclear))
         if run.spec.has_patch:
-            usual = own if unpatched is None else unpatched.subjects
-            fixed = [rule for rule in _rules(usual) if rule not in _rules(own)] if run.is_finished else []
-            findings = findings._replace(broke=_rules({*own} - both - unclear), fixed=fixed, both=_rules(both))
+            in_baseline = violated if unpatched is None else unpatched.subjects
+            fixed = [rule for rule in _rules(in_baseline) if rule not in _rules(violated)] if run.is_finished else []
+            findings = findings._replace(
+                broke=_rules({*violated} - in_both - unclear), fixed=fixed, both=_rules(in_both)
+            )
     if new := next((exception for exception in findings.exceptions if exception.is_new), None):
         run.leave_open(GapKind.COMMAND_FAILED, f"the patch throws where its baseline does not: {new.message}")
     elif missed := run.performed.missed_stop:
@@ -54,17 +58,17 @@ def _known_causes(
     run: Examination, extra_runs: ExtraRuns, acts: Sequence[Act], unpatched: ExtraRun | None
 ) -> FlawsBySubject:
     """Return the flaws that the account of damage names, and those that a repair of Kafka's controller shows."""
-    own = subjects_of(run.results)
-    flaws: FlawsBySubject = dict.fromkeys(own)
-    if own and run.spec.abilities.has_repairs:
+    violated = subjects_of(run.results)
+    flaws: FlawsBySubject = dict.fromkeys(violated)
+    if violated and run.spec.abilities.has_repairs:
         if run.header.plugin_gaps:
             return flaws
-        flaws = FlawSearch(run, extra_runs, acts, own if unpatched is None else unpatched.subjects).flaws()
+        flaws = FlawSearch(run, extra_runs, acts, violated if unpatched is None else unpatched.subjects).flaws()
         if unpatched is not None:
             harms = {violation.rule for violation in violations_of(run.results) if is_guarantee(violation)}
             flaws = unless_only_patch_harms(run.spec, extra_runs, flaws, harms)
     known = run.account.flaws_by_subject
-    return {subject: flaws[subject] or known.get(subject, flaws[subject]) for subject in own}
+    return {subject: flaws[subject] or known.get(subject, flaws[subject]) for subject in violated}
 
 
 def _without_patch(
@@ -81,7 +85,7 @@ def _without_patch(
             return Answer.BROKE
         if run.spec.abilities.sees_memory:
             usual = unpatched.answer(subject)
-        else:  # Any difference shifts the timing of all that follows.
+        else:  # On whole Kafka a patch shifts the timing of all later events, so one baseline run proves little.
             usual = extra_runs.in_any_timing(without_patch(run.spec), subject[0])
         # A known flaw is so rare in one schedule that the baseline's timings often miss it.
         return Answer.OPEN if usual is Answer.HELD and subject in suspected else usual

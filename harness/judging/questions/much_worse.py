@@ -1,4 +1,8 @@
-"""Does a change serve the clients much worse than its baseline, whatever the timing?"""
+"""Finds out whether a plugin or a patch serves the clients much worse than its baseline, whatever the timing.
+
+Such a change may break no other rule. One pair of runs can differ by chance, so both sides are repeated with other
+timings, and the change's best figure is compared with the baseline's worst.
+"""
 
 from collections.abc import Mapping
 
@@ -24,20 +28,20 @@ def ask_whether_much_worse(run: Examination, baseline: ExtraRun | None, extra_ru
     """
     if baseline is None or not baseline.differs or not (run.is_finished and baseline.is_whole):
         return
-    own: list[_Figures] = [measured(run.header, run.events, ())]
-    usual = [baseline.measures]
+    with_change: list[_Figures] = [measured(run.header, run.events, ())]
+    without_change = [baseline.measures]
     for changed, unchanged in list(zip(timings_of(run.spec), timings_of(baseline.spec), strict=True))[1:]:
-        if not _suspects(usual, own):
+        if not _suspects(without_change, with_change):
             return
         pair = [extra_runs.of(spec, is_measured=True) for spec in (changed, unchanged)]
         if not all(side.measures for side in pair):
             run.leave_open(GapKind.NOT_CHECKED, _NOT_MEASURED)
             return
-        own.append(pair[0].measures)
-        usual.append(pair[1].measures)
-    for measure, (worst, best) in _suspects(usual, own).items():
+        with_change.append(pair[0].measures)
+        without_change.append(pair[1].measures)
+    for measure, (worst, best) in _suspects(without_change, with_change).items():
         words = much_worse_words(
-            measure, worst, best, f"in each of {len(own)} timings (these are its best and Kafka's worst)"
+            measure, worst, best, f"in each of {len(with_change)} timings (these are its best and Kafka's worst)"
         )
         run.header.much_worse = {HARMS[measure].rule: words, **run.header.much_worse}
 

@@ -1,7 +1,8 @@
 """Recognises known flaws by their triggers, in the history of either engine.
 
 The catalogue states each flaw's trigger, and the rules that it can break. A finder in this package looks for that
-trigger, and yields a `Sign`: the violation that the flaw predicts. What follows from that is left to `damage`.
+trigger, and yields a `Sign`: the violation that the flaw predicts. The package `damage` derives the further
+consequences.
 """
 
 from collections.abc import Collection
@@ -45,7 +46,8 @@ _MODULES = (
     upgrades,
     zookeeper,
 )
-#: The flaws of Kafka's controller are traced with its Python twin instead.
+#: The finders for each bridged part of Kafka. The bridged controller has none, because `questions.controller_flaws`
+#: finds its flaws with the model's controller.
 _OF_PARTS = {Part.COORDINATOR: groups, Part.RAFT: raft}
 
 
@@ -72,7 +74,8 @@ def flaws_in_parts(code: KafkaCode | None) -> list[str]:
 def flaws_to_recognise(spec: RunSpec) -> list[str]:
     """Return the flaws that a run's account of damage may name.
 
-    In the model, the user's own change can break the same rule beside a trigger. Only a second run tells those apart.
+    In the model, the user's own change can break a rule at the place where a flaw's trigger appears. Only a second run
+    can tell which of the two is the cause, so the model's flaws are then left to `attribution`.
     """
     needs_reruns = spec.abilities.has_repairs and is_changed(spec)
     return [*(() if needs_reruns else flaws_in_run(spec)), *flaws_in_parts(spec.kafka_code)]

@@ -1,4 +1,9 @@
-"""What the finders of triggers can ask of a history, and what they yield."""
+"""The queries and the result type that the finders of triggers share.
+
+A flaw's *trigger* is what a history shows when that flaw acts. A *finder* searches a `History` for the trigger, and
+yields a `Sign` with the violation that must follow. Example: a replica becomes leader with a log that ends at offset
+40, although its predecessor wrote up to 44. `shortened_leader` returns the sign that predicts the loss of 40 to 44.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -21,7 +26,9 @@ HANDLING_US = 1_000_000
 
 
 class Sign(NamedTuple):
-    """What a flaw predicts, because of an event. Only a violation of one of the flaw's own rules can confirm that.
+    """A prediction: `event` shows that a flaw has acted, so a violation about `subject` may follow.
+
+    Only a violation of a rule that the catalogue lists for the flaw confirms the sign.
 
     cause: the flaw's id.
     subject: as in `Damage`. That of a replica or a partition is its name, such as "orders-0/<topic id>".
@@ -29,7 +36,7 @@ class Sign(NamedTuple):
     until_us: the end of the flaw's effect. By default that is when the subject has healed.
     node, rules, events, offsets: if given, the violation must name this node, have one of these rules, cite an event
         with one of these indexes, and be about records at these offsets.
-    is_proof: False if the history shows only the occasion of the flaw.
+    is_proof: False if the history has the flaw's preconditions, but does not show that the flaw acted.
     writer: the transactional id of a damaged transaction.
     """
 
@@ -47,7 +54,10 @@ class Sign(NamedTuple):
 
 
 class SeenMetadataRecord(NamedTuple):
-    """A committed metadata record, with the event that first showed it. A removal has its `topic_name`."""
+    """A committed metadata record, with the event that first showed it.
+
+    fields: those of the record. A RemoveTopicRecord has only a topic id, so `topic_name` is added.
+    """
 
     event: Event
     offset: int
@@ -131,7 +141,7 @@ class History(EventIndex):
         )
 
     def until(self, name: str, index: int, has_ended: Callable[[PartitionMetadata], bool]) -> Event | None:
-        """Return the first event after an index in which a partition reaches such a state, or is deleted."""
+        """Return the first event after `index` in which a partition is deleted, or its state satisfies `has_ended`."""
         later = (update for update in self.metadata.updates[name] if update.event.index > index)
         return next((update.event for update in later if update.after is None or has_ended(update.after)), None)
 
@@ -155,7 +165,10 @@ class History(EventIndex):
         return next((fault for fault in recent if key in (fault.partitions or ())), None)
 
     def home(self, group: str) -> str:
-        """Return a group's partition of __consumer_offsets. Each partition is loaded when the topic is created."""
+        """Return a group's partition of __consumer_offsets.
+
+        Coordinators load every partition when the topic is created, so the loads give the number of partitions.
+        """
         if count := len({load.key for load in self.all(ev.CoordinatorLoading)}):
             return f"{OFFSETS_TOPIC}-{group_partition(group, count, ABSOLUTE)}"
         return self.metadata.view.home(OFFSETS_TOPIC, group)

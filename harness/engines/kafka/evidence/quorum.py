@@ -1,7 +1,11 @@
-"""The metadata quorum: each node's election state and log, from its files, and what it sends of them.
+"""Turns the files and the Raft messages of whole Kafka's metadata quorum into events, so that the Raft rules apply.
+
+A node's election state comes from its quorum-state file, and its log from its segment files. Its votes, fetch offsets
+and high watermarks come from its messages.
 
 A batch is committed when a majority of the voters has synced it in its own epoch (Raft, 5.4.2), or when a leader sends
-a high watermark beyond it. The first shows a commit before any broker can learn of it, also within one process.
+a high watermark beyond it. Counting the syncs records each commit before any broker can learn of it, even a broker that
+shares its process with a controller.
 """
 
 import json
@@ -97,10 +101,10 @@ class RaftReplica:
         self._renames = [rename._replace(is_awaited=False) for rename in self._renames]
 
     def take_election(self, content: bytes, is_synced: bool, is_awaited: bool) -> bool:
-        """Take a quorum-state file that has got its name. Return whether its process is in a new state.
+        """Take a new quorum-state file when it is renamed into place. Return whether the node is in a new state.
 
-        is_synced: its content is durable.
-        is_awaited: the process syncs the folder, and so enters that state only when the rename is durable.
+        is_synced: the file's content is durable.
+        is_awaited: the process will sync the folder, and so enters the new state only when the rename is durable.
         """
         stored = json.loads(content)
         leader, voted = (None if stored[name] < 0 else stored[name] for name in ("leaderId", "votedId"))
@@ -194,7 +198,8 @@ class RaftReplica:
         self._quorum.commit_majority(self)
 
     def start_raised(self, deleted: Sequence[SegmentBatch]) -> None:
-        # Kafka deletes the segments before the older snapshots, so only those count that the log still follows.
+        # Kafka deletes old segments first, and old snapshots afterwards. So a snapshot that ends before the new log
+        # start is about to be deleted, and does not count.
         start, ends = self.files.start_offset, self.snapshots.values()
         earliest = min((end for end in ends if end >= start), default=max(ends, default=None))
         value = {"log_start_offset": start, "earliest_snapshot_end_offset": earliest}
@@ -219,7 +224,7 @@ class RaftReplica:
         raise AssertionError("Kafka never compacts its metadata log")
 
     def synced_in(self, epoch: int) -> int:
-        """Return the end of its durable log if it is in this epoch, and that log ends with a batch of it; else 0."""
+        """Return the node's synced end offset, if both the node and its last synced batch are in this epoch; else 0."""
         end_offset = self.files.synced_end_offset
         last = next((batch for batch in self.files.backwards() if batch.end_offset <= end_offset), None)
         return end_offset if last is not None and last.header.leader_epoch == epoch == self.epoch else 0
@@ -231,7 +236,7 @@ class Quorum:
     voters: those with which the quorum begins.
     identity_of: returns a node's present directory id and address, as a voter set would have them.
     on_write: gets each batch of records that a leader appends.
-    last_committed_offset: that of the last committed record which a rule reads.
+    last_committed_offset: the offset of the last committed record of a type that the history includes.
     """
 
     def __init__(
@@ -252,9 +257,9 @@ class Quorum:
         self._digests: list[tuple[int, str]] = []
         self.last_committed_offset = -1
         self._of_migration = MigrationRecords(schemas) if is_migration else None
-        #: (voter, epoch, candidate) of each vote that is an event
+        #: (voter, epoch, candidate) of each vote that has been recorded
         self._votes: set[tuple[int, int, int]] = set()
-        #: (voter, epoch) of each sample of a durable fetch offset
+        #: (voter, epoch) for which a fetch offset has been recorded. Of the correct ones, the first is enough.
         self._sampled: set[tuple[int, int]] = set()
 
     def subscriptions(self) -> Iterator[Subscription]:
@@ -327,7 +332,10 @@ class Quorum:
                 self._commit(leader, ends[len(voters) // 2])
 
     def commit_alone(self, node: int) -> None:
-        """Take note of a leader's grant. The only voter commits each batch as it appends it, before the sync."""
+        """Commit the whole log of a leader that is the only voter. Call this when that node acts on its own records.
+
+        The only voter commits each batch as it appends it, before the sync, and sends nobody a high watermark.
+        """
         replica = self.replica(node)
         if replica.leads and list(self.voters_of(replica)) == [node]:
             self._commit(replica, replica.files.end_offset)
@@ -368,7 +376,7 @@ class Quorum:
     # --- messages -----------------------------------------------------------------------------------------------------
 
     def _check_fetch_offset(self, exchange: Exchange) -> None:
-        """A voter's fetch acknowledges all that is below its offset."""
+        """Record a voter's fetch offset with its synced end, because a fetch acknowledges all records below it."""
         if (asked := raft_part(exchange)) is None:
             return
         replica, offset = self.replica(exchange.client), asked["fetchOffset"]
