@@ -2,7 +2,8 @@
 
     python -m benchmarks.whole_kafka [--seeds N] [--seed FIRST] [--release VERSION] [--other FENCEPOST] [--store DIR]
 
-The first verdict and the replay are those of the schedule of KAFKA-20734. One default campaign with one job follows.
+The first verdict and the replay are those of the schedule of KAFKA-20734. One default campaign with one job follows,
+as a gate with `--accept known`.
 The CPU time covers all processes: their start, the checkers, the reports, and the runs that are repeated in a fresh
 JVM. The two installations run at the same time, so that both meet the same load of the machine.
 
@@ -77,7 +78,8 @@ def _costs(fencepost: Sequence[str], store: Path, options: argparse.Namespace) -
         run = _measured(*fencepost, "run", *engine, "--schedule", _FLAW, "--store", str(store / name))
     (stored,) = {file.parent.resolve() for file in store.glob("schedule/*/spec.json")}
     replay = _measured(*fencepost, "replay", str(stored))
-    limits = ("--seed", str(options.seed), "--runs", str(options.seeds), "--jobs", "1", "--no-shrink")
+    limits: tuple[str, ...] = ("--seed", str(options.seed), "--runs", str(options.seeds), "--jobs", "1", "--no-shrink")
+    limits += ("--accept", "known")
     campaign = _measured(*fencepost, "campaign", *engine, *limits, "--store", str(store / "campaign"), "--json")
     store.joinpath("campaign.json").write_text(campaign.output, encoding="utf-8")
     result = json.loads(campaign.output)
