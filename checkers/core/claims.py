@@ -177,7 +177,7 @@ class Count(StrEnum):
     #: The clients' reads that the specification has checked, and those among them that it has not let be stale.
     READS = "reads"
     STRICT_READS = "strict_reads"
-    #: The clients' requests, those among them that no disturbance excused, and the same for those with an error.
+    #: The clients' requests, and those of them outside a disturbance (strict). The same two for the failed requests.
     ATTEMPTS = "attempts"
     STRICT_ATTEMPTS = "strict_attempts"
     FAILED_ATTEMPTS = "failed_attempts"

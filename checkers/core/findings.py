@@ -66,7 +66,7 @@ class Violation:
 
     @property
     def identity(self) -> ViolationId:
-        """What tells it from the other violations of its run."""
+        """The fields that distinguish this violation from the others of its run."""
         return self.rule, self.key, self.node, self.time_us, self.events
 
 

@@ -63,7 +63,7 @@ def plugin_claims(header: Header, injected: Collection[int]) -> list[Claim]:
 
 
 def _compared(rule: str, is_waived: bool) -> Claim:
-    """Return the claim that a change refutes by serving clients much worse than its baseline."""
+    """Return the claim for a rule of the comparison with the baseline that a change has broken, or has waived."""
     if is_waived:
         return Claim(ClaimKind.RECOVERY, rules={rule: Checks(compared=1, tolerated=Counter([WAIVED]))})
     return Claim(ClaimKind.RECOVERY, refuted_by=Counter([rule]))
@@ -102,7 +102,7 @@ def _claims_to_have_run(kind: ClaimKind, code: Mapping[str, bool]) -> list[Claim
 
 
 def _line_claims(header: Header, lines: Mapping[str, bool]) -> list[Claim]:
-    """A line does not count if it may have run only after damage, where nothing was checked."""
+    """Return a claim for each changed line. A line that may have run only after damage does not count as tested."""
     damage_us = header.first_damage_us
     return [
         Claim(*claim.id, waivers=Counter([AFTER_FLAW]))

@@ -1,9 +1,10 @@
 """The one way to combine runs: those of a campaign, of several scenarios, of a row of `advise`, or of a property test.
 
 A series is INVALID if a run is. It is UNKNOWN if a run is, unless that run is set aside. A run is set aside only if
-chance explains each of its gaps, and only up to a share of all runs. Its comparisons do not count.
-A run that failed only because of accepted flaws of Kafka counts for what held in it, unless it has another gap. The
-series is UNKNOWN if, on average, more than half of a run's checks fell within damage that the user has not asked for.
+chance explains each of its gaps, and only up to a share of all runs. Its comparisons do not count. A run that failed
+only because of accepted flaws of Kafka counts for the checks that held in it, unless it has a gap that the flaws do not
+explain. The series is UNKNOWN if, on average, more than half of a run's checks fell within damage that the user has not
+asked for.
 
 Example: no generated fault is injected in 2 of 24 runs. They are set aside, and the other 22 make the campaign VALID.
 If a checker had crashed in one of the two, the campaign would be UNKNOWN.
@@ -63,7 +64,7 @@ def _without_violations(claims: Iterable[Claim]) -> Iterator[Claim]:
 
 
 def _outside_damage(claims: Sequence[Claim]) -> Iterator[Claim]:
-    """Yield the claims of an accepted run, in which each violation is a check that is set aside."""
+    """Yield the claims of an accepted run, with each violation counted as a check that was not made."""
     for claim in claims:
         if claim.kind == ClaimKind.CHANGED_CODE and claim.subject:  # It stays open unless some run confirms it.
             yield replace(claim, gaps=[])
@@ -129,7 +130,7 @@ class Series:
         if verdict != UNKNOWN or (has_flaw and not gaps):
             self._damaged += damaged_share(claims)
             self._unasked += damaged_share(claims, Count.WITHIN_UNASKED_DAMAGE)
-        elif any(claim.violations for claim in claims):  # its failure is accepted, or its cause is open
+        elif any(claim.violations for claim in claims):  # the failure is accepted, or its cause is unknown
             claims = list(_without_violations(claims))
         if has_flaw and not gaps:
             self.set_aside[GapKind.ACCEPTED_FLAW] += 1

@@ -99,7 +99,7 @@ class BaseChecker(EventRouter):
     targets: ClassVar[tuple[HistorySource, ...]] = (HistorySource.SIMULATION,)
     #: Its rules on whole Kafka, if those differ from what their `evidence` says. They need all of `needs`.
     tapped_rules: ClassVar[tuple[Rule, ...]] = ()
-    #: Those of them of which whole Kafka lacks the evidence for some clause.
+    #: The rules that are checked only in part on whole Kafka, because it lacks the evidence for some clause.
     partial_rules: ClassVar[tuple[Rule, ...]] = ()
     #: In a migration it runs once for each of these.
     views: ClassVar[tuple[View, ...]] = (View.MERGED,)
@@ -352,7 +352,8 @@ class BaseChecker(EventRouter):
     def gap(self, reason: str, kind: GapKind | None = None, about: Iterable[str] = ()) -> None:
         """Record why something could not be checked. The claim then stays open, and the verdict cannot be VALID.
 
-        about: what was out of the clients' reach. `--accept` covers the gap if accepted flaws have damaged all of that.
+        about: the partitions, groups or topics that the clients could not reach. `--accept` covers the gap if accepted
+            flaws have damaged all of them.
         """
         gap = Gap(kind or self.gap_kind, reason)
         self.claims[self._current_claim].leave_open(gap)
@@ -408,7 +409,8 @@ def _shown_events(
         events = (*sorted((*events[:-1], against.index)), event.index)
     if decisive is None:
         return events
-    # The final state is evidence. Any other event that only marks the time is about something else.
+    # The end of the run is shown, because the final state is evidence. Any other event that only marks the time is
+    # about something else.
     unrelated = () if isinstance(event, QuietEnd) else (event.index,)
     return (*(index for index in events if index not in (*unrelated, decisive.index)), decisive.index)
 

@@ -140,7 +140,8 @@ class ReplicaLog:
     cuts: the log's end offset after each truncation or loss of entries.
     removals: how many times an offset was added to `absent`.
     durable: what a power loss must not take (see `syncs`).
-    other_copy: what the broker had when it began the log again without deleting it, as in a second log directory.
+    other_copy: the former content, if the broker has created the log again without deleting it, as in a second log
+        directory.
     """
 
     node: int

@@ -400,7 +400,10 @@ class ReplicaState(EventRouter):
 
 
 def _resume_other_copy(log: ReplicaLog, end_offset: int) -> bool:
-    """Switch to a replica's other copy if only that ends at this offset. Return whether it does."""
+    """Switch to a replica's other copy if that copy ends at `end_offset`, and the current one does not.
+
+    Returns whether it has switched.
+    """
     copy = log.other_copy
     if copy is None or not len(copy.entries) == end_offset != log.end:
         return False

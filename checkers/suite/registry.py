@@ -299,7 +299,7 @@ REAL_KAFKA_RULES: frozenset[str] = frozenset(
 WHOLE_KAFKA_RULES: frozenset[str] = frozenset(
     rule.name for checker in CHECKERS for rule in checker.rules_on_whole_kafka()
 )
-#: Those of them that have a clause, in any checker of the model, for which whole Kafka lacks the evidence.
+#: The rules that are checked only in part on whole Kafka, because it lacks the evidence for some clause.
 PARTIAL_RULES = WHOLE_KAFKA_RULES & {
     rule.name
     for checker in CHECKERS

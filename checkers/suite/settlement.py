@@ -98,7 +98,7 @@ def _with_name(checker: str, claim: Claim) -> Claim:
 
 
 def named_gap(checker: str, gap: Gap) -> Gap:
-    """Return a checker's gap as a result has it."""
+    """Return a gap as a run's result lists it, which is with its checker's name for most checkers."""
     is_plain = checker in (*OWN_CHECKERS, USER_CHECKER) or gap.kind == GapKind.NO_FAULT
     return gap if is_plain else Gap(gap.kind, f"{checker}: {gap.message}")
 

@@ -1,4 +1,9 @@
-"""What an engine offers: it makes a spec of a request, and performs that. `spec.abilities` says what it can do."""
+"""The interface of the two engines, the model and whole Kafka, so that campaigns and verdicts exist only once.
+
+An engine first *plans*: it turns the user's `Request` into a spec, or refuses what it cannot follow. It then performs
+that spec as an `EngineRun`. Example: `run --real-kafka --brokers 4` is planned as a spec of whole Kafka with four
+brokers and the default release. Other code reads `spec.abilities` to learn what the engine can do.
+"""
 
 from abc import ABC, abstractmethod
 from collections import Counter
@@ -64,10 +69,10 @@ class EngineRun(ABC):
 
     @abstractmethod
     def recording(self, until_us: int | None = None) -> Recording:
-        """Advance, and hand the history over. With the model, call it once."""
+        """Run, and return the history with the checkers' results. With the model, call it once."""
 
     def concluded(self, until_us: int | None = None, header: Header | None = None) -> RunResult:
-        """Return the verdict on `recording`. header: in place of its own, with the answers of extra runs."""
+        """Return the verdict on `recording`. header: replaces the run's own, with the answers of extra runs."""
         return self.recording(until_us).concluded(header)
 
     @property
@@ -141,7 +146,7 @@ class Engine(Protocol):
     """The model, or whole Kafka. With either, a run is a pure function of its spec."""
 
     def adopt(self, stored: RunSpec, schedule: GivenSchedule) -> Plan:
-        """Return a stored run of either engine as the spec that the options then change. Raises InputError."""
+        """Convert a stored run of either engine into this engine's spec, before any option. Raises InputError."""
 
     def plan(self, request: Request) -> Plan:
         """Return the spec of a request, with this engine's defaults. Raises InputError if it cannot follow that."""

@@ -37,7 +37,7 @@ class Recording:
     fingerprint: str | None = None
 
     def concluded(self, header: Header | None = None) -> RunResult:
-        """Return the verdict. header: in place of its own, with the answers of extra runs."""
+        """Return the verdict. header: replaces the recorded header, and has the answers of extra runs."""
         make = partial(
             RunResult,
             self.spec,

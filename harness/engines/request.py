@@ -20,7 +20,9 @@ if TYPE_CHECKING:
 
 
 class Plan(NamedTuple):
-    """A spec that an engine can perform. The seed generates what it leaves open. notes: what the user must know."""
+    """A spec that an engine can perform. The seed generates what it leaves open. notes: sentences for the user, such as
+    which parts were left out.
+    """
 
     spec: RunSpec
     notes: Sequence[str] = ()
@@ -103,7 +105,7 @@ class Request:
 
     @cached_property
     def failure(self) -> Failure | None:
-        """The failure of the stored run or the known bug that the schedule is. Raises InputError."""
+        """The failure that the schedule reproduces, if it is a stored run or a known bug. Raises InputError."""
         return None if self.schedule is None else failure_in(self.schedule)
 
     def checked(self, spec: RunSpec) -> Plan:
@@ -122,7 +124,7 @@ class Request:
 
 
 def failure_in(schedule: GivenSchedule) -> Failure | None:
-    """Return the failure of the stored run or the known bug that a schedule is. Raises InputError."""
+    """Return the failure that a schedule reproduces, if it is a stored run or a known bug. Raises InputError."""
     if not is_spec(schedule.data):
         return None
     from fencepost.harness.results.runs.on_real_brokers import failure_of

@@ -25,8 +25,9 @@ SEEDS = 6
 def with_best_seed(spec: RunSpec, watch: ProgressListener) -> tuple[RunSpec, EngineRun | None, list[str]]:
     """Try `SEEDS` seeds from the spec's on. Return the spec to report, its run, and a note if it is not the first.
 
-    It is the first with the simulation's harm, or else the first with any, or else the one that agrees longest.
-    Each seed is tried with both forms of the faults. Raises FencepostError if the servers do not start.
+    That is the first seed with the simulation's harm, or else the first with any harm, or else the seed whose history
+    agrees longest with the simulation. Each seed is tried with both forms of the faults. Raises FencepostError if the
+    servers do not start.
     """
     followed = spec.followed
     if followed is None or (not followed.pinned and spec.schedule):  # a stored run has had its search

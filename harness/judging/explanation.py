@@ -45,7 +45,7 @@ MAX_FAULTS_OF_WHOLE_KAFKA = 3
 def explain(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
     """Add the explanation of one violation to a run's result: the first of `rule`, or else the leading one.
 
-    If the run was judged with a `Triage`, a violation leads which no flaw explains.
+    If the run was judged with a `Triage`, the leading violation is one that no flaw explains.
     """
     violations = violations_of(result.results)
     add_known_causes(violations, result)

@@ -50,8 +50,9 @@ class ExtraRuns:
     def of(self, spec: RunSpec, baseline_of: Examination | None = None, is_measured: bool = False) -> ExtraRun:
         """Run and check a spec to its end, unless that was done.
 
-        baseline_of: the run that is compared with it. That applies only to its first use.
-        is_measured: it needs the measures of a baseline too. The same applies.
+        baseline_of: the run whose baseline this is.
+        is_measured: also take the measures for a comparison with a baseline.
+        Both apply only when a spec is run for the first time.
         """
 
         def perform(run: EngineRun) -> RunResult:

@@ -285,7 +285,10 @@ class Delivery(ConsumerChecker):
                 self._check_first_records(group, key, partition, event)
 
     def _check_subscription(self, key: str, invocation: Event, poll: ev.Poll, consumer: ConsumerInstance) -> None:
-        """Only the coordinator knows which topics a regular expression matches, so its consumer need not."""
+        """Report a poll that returns a topic outside the consumer's subscription.
+
+        A subscription by regular expression is not checked, because only the coordinator knows which topics match.
+        """
         subscription = consumer.state
         if subscription is not None and subscription.by_regex is False and topic_of(key) not in subscription.topics:
             message = (

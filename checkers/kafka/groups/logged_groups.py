@@ -10,7 +10,8 @@ sent. In the consumer protocol, a member gives up a partition only in a request 
 newer one before it read the request.
 
 *GroupResponseIsTrue.* On whole Kafka, a heartbeat or a commit in the consumer protocol may get UNKNOWN_MEMBER_ID only
-if the log lacks its member then, or soon afterwards. In a disturbance, a removal may never reach the log.
+if the coordinator's log lacks that member then, or soon afterwards. This is not checked in a disturbance, because the
+removal may never reach the log.
 """
 
 from collections.abc import Mapping, Sequence

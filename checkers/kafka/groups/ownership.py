@@ -9,10 +9,11 @@ missed the rebalance (KIP-345). Two owners are counted as not checked if they ma
 loss is tolerated only if it took a record of either owner's membership.
 
 *LostIsNotRevoked.* Example: a consumer exceeds max.poll.interval.ms and leaves its group, and another gets orders-0.
-The first is then closed, and is told that orders-0 is revoked. Its application commits an old offset (KAFKA-21834).
+The first consumer is then closed, and its callback reports orders-0 as revoked instead of lost. Its application commits
+an old offset (KAFKA-21834).
 
-*LostIsNotRevoked.* A client knows that it was removed if it has sent the leave itself. It also knows if a heartbeat
-was refused, and no disturbance can have kept the response from it.
+*LostIsNotRevoked.* A consumer knows that it was removed if it has sent the request to leave itself. It also knows if a
+heartbeat was refused, and no disturbance can have dropped that response.
 """
 
 from types import MappingProxyType
@@ -49,9 +50,10 @@ class Ownership(ConsumerChecker):
     def __init__(self, header: Header, state: SharedState) -> None:
         super().__init__(header, state)
         self._memberships = Memberships()
-        #: (group, member id) -> the leave that it has sent, or the refusal that it was sent, since it last joined
+        #: (group, member id) -> the member's request to leave, or a refusal that it got, since it last joined
         self._removals: dict[tuple[str, str], ev.GroupRequest | ev.GroupResponse] = {}
-        #: Each revocation of what another consumer had got: that event, the other's gain, and the member's removal.
+        #: For each revocation of a partition that another consumer already owned: the revocation, the other consumer's
+        #: gain, and the removal of the revoking member.
         self._late: list[tuple[ev.ConsumerRebalanced, ev.ConsumerRebalanced, Event]] = []
         #: (group, partition) -> its last gain
         self._gains: dict[tuple[str, str], ev.ConsumerRebalanced] = {}
@@ -106,7 +108,7 @@ class Ownership(ConsumerChecker):
             f"At {seconds(gain.time_us)} consumer {gain.consumer} of group {gain.key} got {partition}. But {owner} had "
             f"owned it since {seconds(earlier.time_us)}, had not given it up, and was still a member"
         )
-        # A busy consumer acts on its coordinator's decision much later.
+        # A busy consumer can run its callback long after the coordinator's decision, so the decision's time counts.
         since, member = min(
             (min(decisions.get(report.member, report), report), report.member)
             for report in (gain, owner.rebalanced or gain)

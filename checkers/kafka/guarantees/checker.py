@@ -204,7 +204,10 @@ class ClientGuarantees(Guarantees):
         return super().finish()
 
     def _note_unexplained(self, key: str, records: Sequence[str]) -> None:
-        """The gap can lie within damage only if a leader has begun without each record, which another rule checks."""
+        """Record a gap for acknowledged records that a final read lacks without a reason.
+
+        Damage can explain the gap only if a new leader has lacked each of the records, which another rule reports.
+        """
         places = (self.state.ledger.written(key, record) for record in records)
         is_traced = all(any(log.loss_of(entry) for log, entry in written) for written in places)
         lacks = f"the final read of {key} lacks {count(len(records), 'acknowledged record')}, and nothing explains that"
@@ -229,7 +232,8 @@ class ClientGuarantees(Guarantees):
             if not (lost and contradiction and contradiction.cause.reason):  # NoAckedRecordLost has counted that loss
                 self.found(rules.LINEARIZABLE, contradiction)
         if not is_untraced:
-            # A read of a lacked record has seen another log, so it says nothing about what the other polls skip.
+            # A poll that returned a lost record has read a log that no longer exists, so it is left out of the
+            # comparison.
             self._check_polls(partition.key, [read for read in partition.reads if left_out.isdisjoint(read.records)])
 
     def _check_polls(self, key: str, polls: Sequence[PolledRecords]) -> None:
@@ -249,7 +253,7 @@ class ClientGuarantees(Guarantees):
         return lacked if is_traced else None
 
     def _may_be_lacked(self, key: str, record: str) -> bool:
-        """Whether a leader has begun without a copy of the record, or the history does not show its write."""
+        """Whether a new leader's log has lacked the record, or the history does not show where it was written."""
         places = self.state.ledger.written(key, record)
         starts = ((start, entry) for log, entry in places for start in log.starts)
         return not places or any(start.follows(entry) and not start.holds(entry) for start, entry in starts)

@@ -168,12 +168,14 @@ def explain_losses(partition: Partition, lost: Sequence[Missing], reader: Reader
         removal = last_removal(reader.state.timeline, partition.key, send.records[place], group[0].offset)
         if removal is not None and removal.index < damage.event.index:
             damage = damage._replace(details=replace(damage.details, harm=removal.index))
-        # No flaw is named for a program's run, and its history need not have what the ledger reads.
+        # Offsets serve only to recognise flaws. An application's run names none, and may lack the events for them.
         yield damage if reader.header.application else damage._replace(offsets=_offsets_of(partition, group, reader))
 
 
 def _offsets_of(partition: Partition, lost: Sequence[Missing], reader: Reader) -> Offsets | None:
-    """Return where the records were acknowledged or, if their sends do not tell, where leaders have written them."""
+    """Return where the records were acknowledged or, if the acknowledgements have no offsets, where leaders have
+    written them.
+    """
     places = []
     for missing in lost:
         copies = reader.state.ledger.written(partition.key, missing.send.records[missing.place])

@@ -5,8 +5,9 @@ before. It may lack its leader if that broker has been fenced or gone. A ZooKeep
 apart from the leader and the ISR, so there the two parts may be of different states.
 
 *EventuallyMetadataConverges.* On whole Kafka, each broker is asked after the recovery for its partitions, its dynamic
-settings, those of the topics, and in KRaft mode the ACLs. It is asked again until they are the newest, for a minute.
-The polls of its metadata must show each partition's last leader too, unless a disturbance keeps that from it.
+settings, those of the topics, and in KRaft mode the ACLs. The broker is asked again for up to a minute, until its
+answers are up to date. Its polled metadata must also show each partition's last leader, unless a disturbance keeps that
+update from the broker.
 """
 
 import re

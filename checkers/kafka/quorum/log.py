@@ -345,7 +345,9 @@ class RaftLogRules(BaseChecker):
         self._truncate(event, end)
 
     def _check_kept(self, event: ev.RaftTruncate) -> None:
-        """A node that has restarted knows no high watermark, but must still keep what the quorum has committed."""
+        """Report a truncation of committed records. A restarted node knows no high watermark, but must keep
+        them too.
+        """
         log = self._ledger.log(event.node)
         for batch in log.after(max(event.end_offset, log.snapshot_end)):
             if (committed := self._committed.get(batch.base)) is not None and committed.batch.epoch == batch.epoch:

@@ -14,8 +14,8 @@ an active controller that reaches a healthy majority of the quorum or the ensemb
 once it has committed, and a partition's committed leader works while its process runs and has its log directory.
 
 *IsrBoundedTime.* A follower that is behind its leader's local log also needs the remote store and the metadata of
-tiered storage. Its limit restarts when it is rebuilt from there. An ISR member is needed too if the leader has only a
-former broker epoch of it.
+tiered storage. Its limit restarts when it is rebuilt from there. If the leader knows only a former broker epoch of an
+ISR member, that member must be healthy too.
 
 Examples of violations:
 
@@ -331,7 +331,7 @@ class DuringFaults(DeadlineChecker):
 
     @handles()
     def _on_quorum_leader(self, event: ev.RaftState | ev.RaftHighWatermark) -> None:
-        """Messages and files show an idle controller only as a leader that commits, or that needs no follower."""
+        """Infer the active controller on whole Kafka: a quorum leader that has committed, or that is the only voter."""
         if not self._infers_roles or self._is_zookeeper_mode:
             return
         if isinstance(event, ev.RaftState) and (event.state != "leader" or len(self.state.voters.of(event.node)) > 1):

@@ -15,7 +15,10 @@ from fencepost.histories import vocabulary as ev
 
 
 class Refusal(NamedTuple):
-    """These operations may fail with these errors if `applies` says so. Without it, another rule checks them."""
+    """Errors that healthy nodes may give to some operations.
+
+    applies: whether a request meets the errors' condition. None if another rule checks that condition.
+    """
 
     errors: tuple[str, ...]
     applies: Callable[[FailedRequest], bool] | None
@@ -41,7 +44,7 @@ _OF_PRODUCERS = (
     *("OUT_OF_ORDER_SEQUENCE_NUMBER", "TRANSACTION_ABORTABLE", "RECORD_TOO_LARGE"),
 )
 _OF_LOCKS = ("INVALID_RECORD_STATE", "SHARE_SESSION_NOT_FOUND", "INVALID_SHARE_SESSION_EPOCH", "FENCED_STATE_EPOCH")
-#: A Java client ends with these where a simulated one retries, or reports no error.
+#: The errors that a Java client reports in cases where a simulated client retries, or reports none.
 _OF_JAVA = (
     *("CRASHED", "NOT_AWAITED", "RECORD_TOO_LARGE", "INVALID_TIMESTAMP"),
     *("UNSTABLE_OFFSET_COMMIT", "CONCURRENT_TRANSACTIONS", "NOT_CONTROLLER"),
@@ -64,7 +67,7 @@ _OF_WRITES: dict[str, tuple[str, ...]] = {
 }
 #: Kafka's default limits are at least 1 MiB. The rest is left for the key, the headers and a codec's overhead.
 _SMALL_BYTES = 1_000_000
-#: No client of Kafka throws these on purpose.
+#: Exceptions that show a bug in the client, because no client of Kafka throws them on purpose.
 _OF_BUGS = (
     *("NullPointerException", "ClassCastException", "ArithmeticException", "NoSuchElementException"),
     *("IndexOutOfBoundsException", "ArrayIndexOutOfBoundsException", "BufferUnderflowException"),
@@ -121,7 +124,8 @@ def is_retriable(request: FailedRequest) -> bool:
 def is_of_java(request: FailedRequest) -> bool:
     """Whether only whole Kafka gives the error, for a cause that its history does not show.
 
-    That is a setting or a release which the model lacks, or the client itself. An exception has no error code.
+    Such a cause is a setting or a release that the model lacks, or the Java client itself. That includes each exception
+    without an error code.
     """
     error = request.error
     if not request.header.is_tapped or error in _OF_BUGS:
@@ -154,7 +158,7 @@ def _setting_names(request: FailedRequest) -> Iterator[str]:
 
 
 def refusal_for(request: FailedRequest) -> Refusal | None:
-    """Return the row by which healthy nodes may answer a request with its error."""
+    """Return the entry of `WITHOUT_FAULT` that allows a request's error, or None."""
     rows = (
         row for row in WITHOUT_FAULT if request.error in row.errors and isinstance(request.invocation, row.operations)
     )

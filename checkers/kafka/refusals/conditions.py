@@ -47,7 +47,10 @@ def may_be_full(request: FailedRequest) -> bool:
 
 
 def _may_be_full_unseen(request: FailedRequest) -> bool:
-    """Whole Kafka does not show each member of a classic or a share group, so everyone who has asked counts."""
+    """Whether a classic or a share group on whole Kafka may be full.
+
+    The history does not show all members of such a group, so each consumer that has sent a request counts.
+    """
     timeline, group = request.state.timeline, request.group
     if not request.header.is_tapped:
         return False
@@ -78,7 +81,7 @@ def may_have_rival(request: FailedRequest) -> bool:
     is_share_group = isinstance(
         timeline.last(request.completion.index, *kinds, key=request.group), ev.ShareGroupChanged
     )
-    # Such a group of the consumer protocol admits no classic member.
+    # With this policy, a group of the consumer protocol admits no classic member.
     is_closed = request.header.properties.get("group.consumer.migration.policy", "").lower() == "disabled"
     if is_closed and request.header.is_tapped and request.error == "INCONSISTENT_GROUP_PROTOCOL":
         return True

@@ -25,7 +25,7 @@ _OF_BROKERS = (
     *("INVALID_REPLICATION_FACTOR", "INVALID_REPLICA_ASSIGNMENT", "BROKER_ID_NOT_REGISTERED"),
     *("OFFSET_OUT_OF_RANGE", "POLICY_VIOLATION"),
 )
-#: A topic's setting, and those whose values it limits.
+#: By topic setting, the other settings whose values it limits.
 _CONSTRAINTS = {
     "local.retention.ms": ("retention.ms",),
     "local.retention.bytes": ("retention.bytes",),

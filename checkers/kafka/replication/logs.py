@@ -395,7 +395,7 @@ class Replication(BaseChecker):
     def _report_candidate(self, partition: PartitionLedger, node: int, missing: list[LogEntry], event: Event) -> None:
         log, entry = partition.replica(node), missing[0]
         committed = partition.committed_by(entry)
-        # As in StrongIsr, a replica that has kept a lost record at this offset rests on that loss.
+        # If the replica still has a lost record at this offset, that loss is the cause of the finding, as in StrongIsr.
         held = log.entries[entry.offset] if entry.offset < log.end else entry
         self.report(
             CANDIDATES,

@@ -60,7 +60,7 @@ class RunGaps(BaseChecker):
 
 
 class ImpossibleRecovery(BaseChecker):
-    """Leaves the recovery unchecked if a written fault has taken the quorum's majority, although it was to end."""
+    """Makes a run UNKNOWN if a written fault was meant to end, but has destroyed the quorum's majority for good."""
 
     name = "impossible-recovery"
     claim = ClaimKind.RECOVERY

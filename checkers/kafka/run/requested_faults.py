@@ -4,10 +4,11 @@ There is a claim for each fault that the user wrote, and for each kind that `--f
 schedule as a whole: any generated fault may be skipped, but not all of them.
 
 Examples: node 1 is to be killed at 5 s, but is already down; a fault waits for a failpoint that is never hit; a pause
-begins at the moment when all faults end, or reaches its `until` at the moment when it begins. A fault on
-several nodes has an event with an `error` for each node that it missed, and one such event leaves its claim open.
-So does a leader that a written fault has deposed, and that no generated write has reached (`deposed_leaders`), and a
-full or broken disk on which no write has failed. So does a fault of a stopped machine that no process has met.
+begins at the moment when all faults end, or reaches its `until` at the moment when it begins. A fault on several nodes
+has an event with an `error` for each node that it missed, and one such event leaves its claim open. So does a leader
+that a written fault has deposed, and that no generated write has reached (`deposed_leaders`), and a full or broken disk
+on which no write has failed. So does a fault on the machine of a stopped server, if no process ran there before the
+fault ended.
 
 In the header, `asked` lists the kinds of these faults, and `requested_faults` their indexes in the schedule.
 `refused_faults` has those that a running cluster has refused with an error to its user. They do not count.

@@ -10,10 +10,10 @@ it was still the leader.
 must then have been accepted, rejected, or delivered as often as the limit allows. With `latest`, that holds from the
 first delivered offset. A lost response uses an attempt unseen, so a record is a loss by design if there were as many
 faults and ended consumers in its time as it had attempts left. In virtual time the history has each response that a
-broker has written, so that explains only the last attempt. A loss of committed records explains a finding
-about one of their offsets. One in the log of the group's state explains a further delivery, if it reaches back to the
-acknowledgement. It explains a share-partition that is never served again only if it reaches back to the first
-delivery, or to the log's start. The lost record is then the initial state, which Kafka writes only once.
+broker has written, so that explains only the last attempt. A loss of committed records explains a finding about one of
+their offsets. A loss in `__share_group_state` explains a further delivery, if the lost records go back to the
+acknowledgement. It explains a share-partition that is never served again only if they go back to the first delivery, or
+to the log's start. The loss then includes the initial state, which Kafka writes only once.
 """
 
 from collections.abc import Iterable

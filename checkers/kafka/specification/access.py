@@ -86,9 +86,10 @@ class Access(ObjectChecker):
             }
 
     def _is_unchecked_denial(self, read: Sighting) -> bool:
-        """NoFalseRefusal checks each denial by itself only if the history has the brokers' decisions.
+        """Whether a denial must be compared with the ACLs here, because the history lacks the brokers' decisions.
 
-        Java's consumer can fail a commit because another topic of its subscription is denied.
+        With those decisions, the checker of refusals does that. Commits are left out, because Java's consumer can fail
+        a commit if another topic of its subscription is denied.
         """
         return read.f == "deny" and not self.header.offers(ev.Authorised.F) and read.began.f != ev.CommitOffsets.F
 

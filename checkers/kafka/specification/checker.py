@@ -254,7 +254,7 @@ class ObjectChecker(SearchingChecker):
 
 
 def _repetitions(write: Write, writes: Sequence[Write]) -> int:
-    """Return how many more effects of a write a read could tell apart: one after each other write during it."""
+    """Return how often a write may visibly take effect again: once after each other write that overlaps it."""
     if not write.may_repeat:
         return 0
     rivals = (other for other in writes if other.began is not write.began and other.began < write.ended)

@@ -6,9 +6,9 @@ acknowledged. Or the earliest offset is 3, although no client has deleted a reco
 *LatestOffsetCommitted.* The end offset is not above that of a record which is sent afterwards. At `read_committed` it
 may be as old as the beginning of a transaction that may still be open.
 
-*LatestOffsetCommitted.* A search by time passes no acknowledged record that was sent after that time, unless the record
-may have been deleted. Nor does it return a record that was acknowledged before that time. A producer's
-`skew` moves these times.
+*LatestOffsetCommitted.* A search by time skips no acknowledged record that was sent after that time, unless the record
+may have been deleted. Nor does it return a record that was acknowledged before that time. A producer's `skew` moves
+these times.
 
 *LatestOffsetCommitted.* A topic that is created again is checked from when its creation has reached every broker.
 """
@@ -114,7 +114,7 @@ class KeptLogs(ObjectChecker):
         return Sighting("latest", end, asked, call.answer, LISTED, words, stale)
 
     def _take_search(self, log: Log, call: ClientCall[ev.ListOffsets], ago_us: int) -> None:
-        """Check that a search by time has returned no older record. Add a read for the last one that it has passed."""
+        """Check that a search by time has returned no record from before that time, and has skipped no later one."""
         asked, found, error_us = call.asked, call.answer.offset, self.state.disturbances.clock_error_us
         searched = (
             f"a search for the first record of {log.key} since {seconds(max(0, asked.time_us - ago_us))} returned "
@@ -133,7 +133,7 @@ class KeptLogs(ObjectChecker):
         self._take_passed(log, call, call.answer.time_us - ago_us + error_us, searched, is_below=True)
 
     def _take_newest(self, log: Log, call: ClientCall[ev.ListOffsets]) -> None:
-        """No record can be newer than the one with the highest timestamp."""
+        """Check that a search for the highest timestamp has missed no newer record."""
         found, error_us = call.answer.offset, self.state.disturbances.clock_error_us + 1_000
         if stamps_us := [append.stamped.until_us for append in self._appends[log] if found in append.offsets]:
             self.compared(LISTED)
@@ -143,7 +143,7 @@ class KeptLogs(ObjectChecker):
     def _take_passed(
         self, log: Log, call: ClientCall[ev.ListOffsets], since_us: int, searched: str, is_below: bool
     ) -> None:
-        """Add a read for the last record that a search has missed, of those with a timestamp after `since_us`.
+        """Record that a search has skipped a record stamped after `since_us`. Only a deletion can explain that.
 
         is_below: only records below the result count.
         """
@@ -234,7 +234,7 @@ class KeptLogs(ObjectChecker):
 
 
 def _is_of_limit(request: ev.ListOffsets) -> bool:
-    """Whether it asks for the start or the end of a log."""
+    """Whether a request asks for the start or the end of a log, and not for a time."""
     return request.timestamp == "earliest" or (request.timestamp == "latest" and request.ago_us is None)
 
 

@@ -3,8 +3,9 @@
 *GroupResponseIsTrue.* Example: a consumer has had orders-0 since 2 s, and still has it at 20 s. At 8 s a description of
 its group lists no member with that partition.
 
-*GroupResponseIsTrue.* A consumer learns of a change with its next heartbeat. So a description must show it only if it
-has not changed since before the request, and polls again after a heartbeat, with no disturbance in that time.
+*GroupResponseIsTrue.* A consumer learns of a change with its next heartbeat. So a description must show a consumer only
+if its partitions have not changed from before the request until a poll after its next heartbeat, with no disturbance in
+that time.
 
 *GroupResponseIsTrue.* If a group has not changed since its last assignment, and there has been no disturbance, its
 description has exactly the members of that assignment.

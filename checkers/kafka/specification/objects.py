@@ -130,7 +130,7 @@ class ListedEnd(NamedTuple):
 class Log(KafkaObject):
     """The start and the end of a partition. `PartitionLogLinearizable` checks the records in between.
 
-    life: tells apart the topics that have had its name.
+    life: which topic it belongs to, if a topic of that name was deleted and created again.
     """
 
     key: str

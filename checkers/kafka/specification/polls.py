@@ -208,7 +208,8 @@ class Polls:
             logs = [log for log in self._state.ledger.partitions.values() if log.key == partition]
             is_whole = self._shows_removals(topic_of(partition)) and not any(any(log.losses()) for log in logs)
             is_whole = is_whole and (life.is_first or not life.is_deleted)
-            # A deposed leader can acknowledge a write to the former topic, so only the ledger tells a later life.
+            # A deposed leader can still acknowledge a write to the deleted topic. So the time of a write does not show
+            # which topic got it, and the replicas' logs must.
             own = logs[:1] if life.is_first else logs[-1:]
             writes = (call.answer for call in self._state.calls.of(ev.Produce) if call.is_ok and is_whole)
             offsets = (
@@ -228,7 +229,7 @@ class Polls:
             own: at.offset for own, at in self._positions.items() if (own.consumer, own.group) == (consumer, group)
         }
         named = call.answer.partitions or call.answer.assigned
-        # A simulated consumer without a listener shows only here that it has given up a partition.
+        # For a simulated consumer without a listener, only a poll shows that it has given up a partition.
         names_all = self._header.shows_server_state and call.answer.consumer is None
         for own in (Offset(group, partition, consumer) for partition in named):
             if own not in offsets and (furthest := self._furthest_start(own, call.answer)) is not None:

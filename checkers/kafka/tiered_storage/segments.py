@@ -4,13 +4,13 @@
 starts at 8 (KAFKA-16890).
 
 *CommittedOffsetInSomeTier.* The highest log start offset of any replica counts, because a new leader may not know it
-yet. If `__remote_log_metadata` has a loss by design, so do the segments whose records it took. Whole Kafka
+yet. If `__remote_log_metadata` has lost a segment's records by design, that segment is lost by design too. Whole Kafka
 shows a new log start offset only later, so there a partition is checked whenever a client asks for that offset.
 
 *TiersAgree.* LsoIsRight checks the aborted transactions of the same responses.
 
 *CopiedBeforeLocalDeletion.* Example: after an unclean election, the remote store has other records at the offsets 4 to
-7. The new leader takes its own for copied (KAFKA-15241).
+7. The new leader assumes that its own records at those offsets were copied (KAFKA-15241).
 
 *LogStartSurvivesRestart.* Records that it deleted before the topic was tiered may come back, unless the replica has
 closed its log in a clean shutdown, or has had the time for a checkpoint.

@@ -35,7 +35,7 @@ _TAKES_ID = ("init", "fence", "timeout", "expired")
 #: The errors that a producer can get once its id has a newer epoch (KIP-98, KIP-890). A partition gives
 #: INVALID_TXN_STATE, and so does a coordinator while it still writes the markers of its abort.
 _OF_NEWER_EPOCH = ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "TRANSACTION_ABORTABLE", "INVALID_TXN_STATE")
-#: These are fatal only if the abort that follows them finds the id taken.
+#: These errors are fatal only if the producer's next abort finds that it has lost the transactional id.
 _OF_SEQUENCES = ("OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID")
 
 
@@ -101,7 +101,7 @@ def _held_since(shared: SharedState, granted: ev.InitTransactions) -> int:
         if state.why == "init" and state.event.index < granted.index
         if state.producer == (granted.producer_id, granted.producer_epoch)
     )
-    # Java's producer does not tell its epoch, but that cannot be older than the first one after its request.
+    # Java's producer does not report its epoch. That epoch is at least the first one granted after its request.
     asked = shared.timeline.earlier(granted.index, ev.InitTransactions, key=granted.key)
     began = next((event.index for event in asked if event.process == granted.process), granted.index)
     written = shared.timeline.later(began, ev.TxnStateWritten, key=granted.key)

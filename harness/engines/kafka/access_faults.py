@@ -8,7 +8,7 @@ from fencepost.histories import vocabulary as ev
 from fencepost.model.kernel.disk import BROKEN
 from fencepost.nemesis.core.cluster import AccessFault
 
-#: A log's folder has the name of the log, except for these.
+#: By log, the name of its folder. Any other log's folder has the log's own name.
 _FOLDERS = {"zookeeper-log": "version-2"}
 
 

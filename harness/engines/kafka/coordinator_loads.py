@@ -1,4 +1,7 @@
-"""Turns the reports of `java/logging/CoordinatorLoads.java` into the points of coordinators' loads."""
+"""Lets faults wait for the beginning or the end of a coordinator's load, which messages and files do not show.
+
+`java/logging/CoordinatorLoads.java` reports the loads from Kafka's log lines, and this module turns them into points.
+"""
 
 from collections.abc import Callable
 from typing import Literal
@@ -7,7 +10,7 @@ from fencepost.harness.spec.virtual_points import LOAD_POINTS
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.histories.partition_names import topic_of
 
-#: The reports come in the name of this host.
+#: The host id under which the JVM sends these reports.
 LOADS_HOST = 65_022
 
 
@@ -19,7 +22,7 @@ class CoordinatorLoads:
         self._partitions: dict[int, set[str]] = {}
 
     def take(self, report: tuple[int, Literal["begun", "ended", "unloaded"], str]) -> None:
-        """Take a report. At a further epoch of the same leader, only a transaction coordinator loads again."""
+        """Take a report. If a leader only gets a new epoch, a transaction coordinator loads again, but no other."""
         broker, step, partition = report
         topic, held = topic_of(partition), self._partitions.setdefault(broker, set())
         if step == "unloaded":

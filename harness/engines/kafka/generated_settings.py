@@ -23,7 +23,8 @@ from fencepost.nemesis.generators.themes import Theme
 
 #: With Kafka's own timeouts, a much shorter fault period would end before a slow follower leaves the ISR.
 LONG_DURATION_US = 60_000_000
-#: Other seeds have so many of the model's fault periods, which share one start and one recovery.
+#: A seed with short timeouts lasts this many of the model's fault periods, so that one start and one recovery serve
+#: more faults.
 _ROUNDS = 2
 #: One of this many seeds has Kafka's own timeouts, unless it has a theme. More would leave a campaign fewer faults.
 _LONG_ONE_IN = 16
@@ -60,7 +61,7 @@ def with_cluster_of_seed(spec: RunSpec) -> RunSpec:
         chosen = _with_kafkas_timeouts(chosen, generated)
     else:
         chosen = _with_short_waits(chosen, is_users=bool(spec.consumer_properties))
-        if spec.profile == "campaign" and spec.mode != "migration":  # whose operator restarts servers throughout
+        if spec.profile == "campaign" and spec.mode != "migration":  # a migration restarts servers throughout
             chosen = with_slow_polls(chosen, spec)
             chosen = replace(chosen, duration_us=_ROUNDS * spec.duration_us) if _has_open_duration(spec) else chosen
     fitted = {name: within_range(name, text, spec) for name, text in chosen.properties.items() if name in generated}

@@ -56,7 +56,7 @@ class MeasuredBuild:
         self.findings = CodeFindings()
         self._hits, self._trace, self._exceptions = Hits(), list[str](), list[Logged]()
         self._errors: list[ErrorLine] = []
-        #: What had run by each of some times of the JVM.
+        #: (the JVM's time, the code that had run by then) of each sample
         self._samples: list[tuple[int, Hits]] = []
         #: The JVM's time at the beginning of the history.
         self._origin_us = 0
@@ -117,7 +117,9 @@ class MeasuredBuild:
 
 
 def _hits_in(jvm: VirtualJvm) -> list[tuple[int, Hits]]:
-    """Return what had run since the last call by each time at which that grew, with all initialisers so far.
+    """Return (time, coverage so far) for each time since the last call at which more code had run.
+
+    Each coverage includes all static initialisers so far, because they run only once in a JVM.
 
     After an escape, nothing counts.
     """

@@ -1,7 +1,8 @@
-"""Makes whole Kafka's spec of a request: chooses its classes, and carries a run of the model over.
+"""Turns a request into a spec for whole Kafka: chooses the release or build, and converts a run of the model.
 
-What the user wrote, or what a failure needs, is never dropped: whole Kafka runs it, or refuses it by name.
-Generated parts that it cannot follow are left out with a note. A failure that passes here is UNKNOWN.
+What the user wrote, or what a failure needs, is never dropped: whole Kafka runs it, or refuses it by name. Generated
+parts that it cannot follow are left out with a note. If a failure of the model does not recur on whole Kafka, the
+verdict is UNKNOWN.
 """
 
 from dataclasses import replace
@@ -58,7 +59,7 @@ def _refuse_options_of_model(request: Request) -> None:
 
 
 def _source(request: Request) -> str:
-    """Only a stored run has all parts that an error may be about."""
+    """Return the origin that an error names. Only a stored run contains every part that an error may be about."""
     return request.source if request.has_stored_run else "--real-kafka"
 
 
@@ -85,7 +86,7 @@ def _code(request: Request) -> KafkaCode | None:
 
 
 def _servers(request: Request, code: KafkaCode | None) -> WholeKafka:
-    """Return the release or the build that runs. A stored run of whole Kafka keeps all else."""
+    """Return the release or the build that runs. A stored run of whole Kafka keeps its other choices."""
     earlier, home = request.spec.whole_kafka, request.home
     if home is not None and request.version is not None:
         raise InputError("--kafka-version: cannot be used with --kafka-home, which fixes the version")
@@ -124,7 +125,7 @@ def _with_load(kafka: WholeKafka, request: Request) -> WholeKafka:
 
 
 def _on_other_release(spec: RunSpec, kafka: WholeKafka, earlier: WholeKafka) -> Plan:
-    """A release ignores the settings that it lacks."""
+    """Return a stored spec for another release, without the settings that this release lacks and would ignore."""
     spec = spec.on_whole_kafka(kafka)
     if kafka.release == earlier.release or not (lacked := settings_of_model(spec)):
         return Plan(spec)

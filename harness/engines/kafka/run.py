@@ -52,14 +52,15 @@ _OF_POLLS_AND_CLIENTS = (
 
 
 class KafkaRun(EngineRun):
-    """Raises InputError without JDK 25, and `advance` raises FencepostError if a server does not start.
+    """One run of whole Kafka. `advance` borrows a JVM, starts the servers, and performs the workload and the faults.
 
     given: the spec before it was completed.
-    is_fresh: it gets a new JVM.
-    has_evidence: False leaves the servers' messages and files unobserved, to measure what that costs.
+    is_fresh: the run gets a new JVM.
+    has_evidence: False leaves the servers' messages and files unobserved, to measure what observing them costs.
     build: measures the classes of `--kafka-code`.
-    logs: after the run, as in `RunResult`.
-    messages: likewise, if it has a patch or its inspection asks for them.
+    logs: after the run, each server's log by its file name.
+    messages: after the run, the decoded messages, if a patch is compared or the debugger has asked for them.
+    Raises InputError without JDK 25. `advance` raises FencepostError if a server does not start.
     """
 
     def __init__(

@@ -38,7 +38,7 @@ _NETWORK_MS = {
 SHORT_CONNECTS = {"socket.connection.setup.timeout.ms": "1000", "socket.connection.setup.timeout.max.ms": "3000"}
 _REBALANCE_PROTOCOLS = "group.coordinator.rebalance.protocols"
 _IDLE_INTERVAL, _IDLE_FETCH_MS = "metadata.max.idle.interval.ms", 500
-#: They decide how soon a client gives up a request, repeats it, and learns of a change.
+#: The settings that decide how soon a client gives up a request, repeats it, and learns of a change.
 _CLIENT_TIMES = (
     *("request.timeout.ms", "delivery.timeout.ms", "default.api.timeout.ms", "max.block.ms"),
     *("retry.backoff.ms", "retry.backoff.max.ms", "metadata.max.age.ms"),
@@ -199,7 +199,7 @@ class VirtualSetup:
                 servers_us += steps_us(self.spec.shape, config)
             if any(fault.new_address for fault in self.spec.schedule):
                 servers_us += _OLD_ADDRESS_US
-            # The rules give the servers the first half of the period.
+            # The rules require the servers to recover within the first half of the recovery period.
             margin_us = min(margin_us, max(servers_us, 2 * servers_us - clients_us))
         if self._has_share_groups:  # for both drains
             margin_us += PERSISTER_US + config.kafka.group_share_session_timeout_us + config.kafka.group_share_lock_us

@@ -1,4 +1,4 @@
-"""Gives a generated cluster with short timeouts nearly Kafka's own pace wherever nothing has failed.
+"""Makes whole Kafka's runs cheaper, by letting idle nodes poll nearly as seldom as with Kafka's defaults.
 
 Only failure detection needs short times. With a tenth of Kafka's waits and backoffs, idle nodes poll ten times as
 often, and that is most of the cost of a run. Some seeds keep the fast polls, because they make other races likely.
@@ -29,7 +29,7 @@ class Polls(Flag):
 
 #: One of this many seeds keeps all its fast polls.
 _FAST_ONE_IN = 12
-#: The script of a theme needs these to act within its short steps.
+#: By theme, the polls that must stay fast, because its scripted steps are short.
 _FAST_IN_THEME = {
     Theme.CONTROLLER: Polls.QUORUM | Polls.REPLICAS,
     Theme.LEADER: Polls.REPLICAS,

@@ -1,6 +1,7 @@
 """Makes the AOT cache of a release: `python -m fencepost.harness.engines.kafka.training RELEASE`.
 
-`jvms` starts this in the background. The cache holds the classes that its runs use, and others load as usual.
+`jvms` starts this in the background. The cache holds the classes that two training runs use. Other classes load as
+usual.
 """
 
 import sys
@@ -19,7 +20,7 @@ from fencepost.nemesis.core.faults import schedule_data
 from fencepost.nemesis.schedule.reading import parse_fault
 
 _DURATION_US = 6_000_000
-#: They reach the code for a shutdown, a recovery of logs, and the failovers.
+#: These faults reach the code for a shutdown, a recovery of logs, and the failovers.
 _FAULTS = (
     {"kind": "shutdown", "at": "2s", "duration": "1s", "target": "broker 1"},
     {"kind": "kill", "at": "3s", "duration": "1s", "target": "active-controller"},
@@ -28,7 +29,7 @@ _FAULTS = (
 
 
 def _specs(release: str) -> Iterator[RunSpec]:
-    """Yield a run with transactions and classic groups, and one with what else the release has."""
+    """Yield a run with transactions and classic groups, and one with the release's other features."""
     faults = schedule_data([parse_fault(fault, "training") for fault in _FAULTS])
     spec = RunSpec(1, duration_us=_DURATION_US, faults=faults)
     yield replace(spec, workload_kind=TRANSACTIONS).on_whole_kafka(WholeKafka(release))

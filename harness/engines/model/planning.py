@@ -1,4 +1,4 @@
-"""Makes the model's spec of a request: with Kafka's own classes behind bridges, and as released or repaired."""
+"""Turns a request into a spec for the model: chooses the bridges to Kafka's classes, and the flaws to switch on."""
 
 from dataclasses import replace
 
@@ -68,7 +68,7 @@ def _with_flaws(spec: RunSpec, request: Request) -> RunSpec:
     if (stored := request.stored) is not None:
         has_moved = spec.flaws is not None and (exact_release(spec), spec.mode) != (exact_release(stored), stored.mode)
         return as_released(spec, doubts_model=bool(stored.doubted_flaws)) if has_moved else spec
-    # Who writes faults for a named release wants to know what that release does.
+    # A user who writes faults for a named release wants to know what that release does, with its flaws.
     is_written = request.schedule is not None and request.schedule.is_written
     is_changed = bool(spec.bugs) or spec.kafka_code is not None
     is_implied = request.is_single_run and request.names_release and is_written and not is_changed
@@ -85,7 +85,7 @@ def adopt(stored: RunSpec, schedule: GivenSchedule) -> Plan:
             run_directory_of,
         )
 
-        # Only if this model shows the failure can a change that repairs it pass.
+        # A run with a fix proves something only if today's model still shows the stored failure without that fix.
         if has_failed and (directory := run_directory_of(schedule)) is not None:
             stored = replace(stored, expects_failure=is_failure_lost(directory))
         elif has_failed and is_copied_failure_lost(stored, schedule):
@@ -113,7 +113,10 @@ def adopt(stored: RunSpec, schedule: GivenSchedule) -> Plan:
 
 
 def _without_load_of_java(spec: RunSpec) -> RunSpec:
-    """Java's clients repeat their last operations until Kafka has recovered. The model would blame it for those."""
+    """Return the spec without the fields that only Java's clients follow, and without operations after the faults.
+
+    Java's clients repeat their last operations until whole Kafka has recovered. The model would be blamed for those.
+    """
     operations = [
         operation.without(*_OF_JAVA, "queue") | (Op(count=len(operation.sizes)) if operation.sizes else Op())
         for operation in spec.operations

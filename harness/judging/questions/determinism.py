@@ -15,7 +15,7 @@ from fencepost.histories.text.durations import seconds
 
 #: A campaign repeats its first run, and then one in so many. It also repeats each failure.
 _RUNS_PER_REPETITION = 8
-#: Of the runs of a warm JVM, those of the seeds that are multiples of this are repeated, whatever their verdict.
+#: A run in a warm JVM is repeated in a fresh one if its seed is a multiple of this, whatever its verdict.
 _SEEDS_PER_FRESH_JVM = 20
 _JAVA_ADVICE = "use Kafka's Time, and no thread, unseeded Random or static state"
 
@@ -32,7 +32,7 @@ def check_shared_state(run: Examination) -> None:
 def ask_about_determinism(
     run: Examination, extra_runs: ExtraRuns, position: int, confirmed_rules: Container[str]
 ) -> Repetition:
-    """Repeat a run that depends on foreign code, and leave it open if the histories differ.
+    """Repeat a run that depends on foreign code, and make it UNKNOWN if the histories differ.
 
     position: the run's number in its campaign, from 0.
     confirmed_rules: earlier runs of its campaign have broken these, and no known flaw has explained that.

@@ -474,8 +474,8 @@ def _rounded(time_us: int) -> int:
     return time_us // step * step
 
 
-#: The time after the violation and the load go first, because that makes each later run cheaper.
-#: Beside each pass: whether it is only for costly runs, only for cheap ones, or (None) for both.
+#: The first passes remove the load and the time after the violation, which makes each later run cheaper. Beside each
+#: pass: whether it is only for costly runs, only for cheap ones, or (None) for both.
 _PASSES = (
     (drop_after_violation, None),
     (drop_sized_writes, True),

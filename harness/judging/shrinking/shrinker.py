@@ -156,7 +156,7 @@ class CandidateRunner(Workers[CandidateSpec, FailedRun | None]):
 class Size:
     """The size of a failure: faults, client operations, nodes (without clients), duration and steps.
 
-    release: a smaller run may lack the one that its seed had chosen.
+    release: the run's release, which shrinking can change from the one that the seed chose.
     """
 
     faults: int

@@ -32,7 +32,10 @@ def _losses_inside_polls(history: History) -> Iterator[Sign]:
 
 @finds("KAFKA-21834")
 def _revocations_at_close(history: History) -> Iterator[Sign]:
-    """A close reports the whole assignment at once, and is the last thing that its consumer does."""
+    """Find a revocation that a KIP-848 consumer reports as it is closed.
+
+    That is proved only if the callback has the whole assignment, and the consumer does nothing else before it ends.
+    """
     owned: dict[str, set[str]] = defaultdict(set)
     for change in history.all(ev.ConsumerRebalanced):
         index, group, own = change.index, change.key, owned[change.consumer]
@@ -57,7 +60,10 @@ def _is_used_between(history: History, callback: ev.ConsumerRebalanced, end: ev.
 
 @finds("REVOKED-AFTER-LEAVING")
 def _revocations_after_leaving(history: History) -> Iterator[Sign]:
-    """The coordinator had asked for these very partitions, and the consumer reports their loss next."""
+    """Find partitions that a consumer reports as revoked after it has left its group, and then reports as lost.
+
+    The coordinator must have asked the member to revoke those partitions before it left.
+    """
     for revocation in (change for change in history.all(ev.ConsumerRebalanced) if change.how == "revoked"):
         index, group, member = revocation.index, revocation.key, revocation.member or ""
         requests = history.earlier(index, ev.GroupRequest, key=group)
@@ -112,7 +118,10 @@ def _has_consumer_protocol(history: History, event: ev.ConsumerEvent) -> bool:
 
 @finds("COMPACTED-TAIL")
 def _reads_before_compacted_tails(history: History) -> Iterator[Sign]:
-    """An empty response does not move a consumer's position, so that never reaches the partition's end offset."""
+    """Find a final read that times out because compaction has removed the last offsets of the leader's log.
+
+    An empty fetch response does not move a consumer's position, so the consumer never reaches the end offset.
+    """
     for read in (read for read in history.all(ev.FinalRead) if (read.type, read.error) == (FAIL, "TIMED_OUT")):
         if (start := history.last(read.index, ev.LeaderStart, key=read.key)) is None:
             continue

@@ -38,7 +38,7 @@ _OF_READS = ("MetadataWritesLinearizable", "AcknowledgedMetadataWrite")
 
 
 def _late_request(history: History, api: str, commit: Event, key: str | None, sender: int | None = None) -> bool:
-    """Return whether a controller has read such a late request just before a commit."""
+    """Return whether a controller has read a late request of this API and key just before a commit."""
     recent = takewhile(
         lambda late: commit.time_us <= late.time_us + HANDLING_US, history.earlier(commit.index, ev.LateRequest)
     )
@@ -57,7 +57,7 @@ def _late_deletions(history: History) -> Iterator[Sign]:
 
 @finds("LATE-FORWARDED-REQUEST")
 def _late_settings(history: History) -> Iterator[Sign]:
-    """The late copy writes a value again that its retry had written, and that a later request had replaced."""
+    """Find a late copy of a request that sets a topic's setting back, after a later request has changed it."""
     flaw = "LATE-FORWARDED-REQUEST"
     written = defaultdict[tuple[str, str], list[SeenMetadataRecord]](list)
     for record in history.records("ConfigRecord"):
@@ -164,7 +164,10 @@ def _leader_in_place_of_unregistered(history: History, joined: Update, node: int
 
 @finds("ISR-EQUAL-EPOCH")
 def _proposals_before_metadata(history: History) -> Iterator[Sign]:
-    """The metadata of that epoch follows the response, and can find the next proposal pending."""
+    """Find an ISR proposal that a leader makes just after the response to its previous AlterPartition.
+
+    The metadata with that response's partition epoch arrives later, and makes the leader forget the new proposal.
+    """
     for proposal in history.all(ev.IsrProposed):
         leader, key, name = proposal.node, proposal.key, name_of(proposal)
         answer = history.last(proposal.index, ev.IsrChanged, node=leader, key=key)
@@ -187,14 +190,14 @@ def _proposals_before_metadata(history: History) -> Iterator[Sign]:
 
 @finds("KAFKA-18106")
 def _new_incarnations_in_isr(history: History) -> Iterator[Sign]:
-    # At a migration's copy, the quorum's registrations replace ZooKeeper's without a restart.
+    # When a migration copies the metadata, the quorum's registrations replace ZooKeeper's without a restart.
     copies = {
         record.event.index
         for record in history.records("ZkMigrationStateRecord")
         if takes_over(record.kind, record.fields)
     }
     previous: dict[int, int] = {}
-    # The brokers that only their new registration has fenced. Any other fencing should have shrunk the ISRs itself.
+    # The brokers that were fenced by their new registration alone. Any other fencing removes a broker from the ISRs.
     replaced: set[int] = set()
     for event, change in history.metadata.registrations:
         if change.after is None or not change.after.fenced:
@@ -206,7 +209,7 @@ def _new_incarnations_in_isr(history: History) -> Iterator[Sign]:
         if since is None or event.node in history.header.zookeepers:
             continue
         if (forgotten := history.metadata.view.contradicted) is not None and forgotten <= event.index:
-            return  # The quorum has two logs, so the change may be one of the other log.
+            return  # The metadata log has forked, so the change may belong to the other branch.
         if change.before is not None and not change.before.fenced:
             replaced.add(node)
         for name in list(history.metadata.updates):
@@ -308,7 +311,10 @@ def _removed_candidates(history: History) -> Iterator[Sign]:
 
 @finds("ELR-RAISED-MINIMUM")
 def _raised_minimums(history: History) -> Iterator[Sign]:
-    """The flaw is a race: only the records that the leader takes before it applies the new minimum can be missing."""
+    """Find a follower that becomes eligible after min.insync.replicas was raised, before its leader has applied that.
+
+    The follower can lack only the records that the leader accepted until then.
+    """
     writes = [record for record in history.records("ConfigRecord") if record.fields["name"] == "min.insync.replicas"]
     for update, before, after in history.changes():
         earlier = [
@@ -409,7 +415,10 @@ def _has_other_leader(broker: int, state: PartitionMetadata) -> bool:
 
 @finds("VOTER-CHANGE-MISDIRECTED")
 def _voter_changes_at_former_leaders(history: History) -> Iterator[Sign]:
-    """Describing the quorum makes a broker look for the new leader, so only a change without that is refused."""
+    """Find a voter change that a broker has forwarded to a former leader of the quorum.
+
+    Describing the quorum makes the broker look for the new leader, so the flaw needs a change without that step.
+    """
     changes: list[ev.AddController | ev.RemoveController] = [*history.all(ev.AddController)]
     changes += history.all(ev.RemoveController)
     for change in changes:
@@ -447,7 +456,7 @@ def _is_contradictory(state: PartitionMetadata) -> bool:
 
 
 def _requests_in(history: History, flaw: str, update: Update, end: Event | None) -> Iterator[Sign]:
-    """Yield a sign on each reassignment that was acknowledged in this time. It is judged at the end of the run."""
+    """Yield a sign for each reassignment that was acknowledged between `update` and `end`."""
     for answer in history.later(update.event.index, ev.Reassign, key=update.key):
         if answer.type == OK and answer.index < index_of(end):
             yield Sign(update.event, flaw, update.key, rules=("ReassignmentTakesEffect",), events=only(answer))
@@ -482,7 +491,7 @@ def _kept_removals(history: History) -> Iterator[Sign]:
     for update, before, after in history.changes():
         listed = set(before.replicas) | set(after.replicas)
         requests = history.earlier(update.event.index, ev.Reassign, key=update.key)
-        # Several requests can be under way. The controller stores the replicas in the order of this one.
+        # Several requests can be in flight. The last one counts, and so does one with the replicas in the stored order.
         is_asked = any(
             {*replicas} >= listed and (place == 0 or tuple(replicas) == after.replicas)
             for place, replicas in enumerate(request.replicas or () for request in requests)
@@ -509,7 +518,7 @@ def _kept_removals(history: History) -> Iterator[Sign]:
 
 
 def _meets_removal(history: History, name: str, targets: set[int], start: int, end: int) -> bool:
-    """Return whether one of the targets was being removed between these events, and its removal has stayed."""
+    """Return whether a target replica was being removed between two events, and that removal was not undone."""
     during = (update.after for update in history.metadata.updates[name] if start < update.event.index < end)
     states = [state for state in (history.state_at(name, start), *during) if state is not None]
     removed = {node for state in states for node in state.removing} & targets
@@ -545,7 +554,7 @@ def _departing_members(history: History) -> Iterator[Sign]:
 
 
 def _answers_without(history: History, update: Update, end: Event | None) -> Iterator[Sign]:
-    """Yield a trigger on each response with which a transaction coordinator acknowledges a write in this time."""
+    """Yield a sign for each write that a transaction coordinator acknowledges between `update` and `end`."""
     for promise in history.later(update.event.index, ev.ProduceAnswered, key=update.key):
         response = history.following(promise, ev.TxnResponse)
         if response and response.index == promise.index + 1 < index_of(end):

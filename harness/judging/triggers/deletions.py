@@ -18,7 +18,7 @@ _COMMIT_TIMEOUT_MS = 5_000
 def _waits_for_tombstones(history: History) -> Iterator[Sign]:
     for removal in history.records("RemoveTopicRecord"):
         for broker, end_us in _blocked_brokers(history, removal.event).items():
-            # What the broker has missed takes effect a little after its wait.
+            # The broker applies the delayed metadata a little after its wait has ended.
             until_us = end_us + HANDLING_US
             for update, before, after in history.changes():
                 if not removal.event.time_us <= update.event.time_us <= end_us:

@@ -13,7 +13,11 @@ _EMPTIED, _TWICE = "KAFKA-21629", "REPLICA-CREATED-TWICE"
 
 @finds(_EMPTIED)
 def _truncations_after_failed_writes(history: History) -> Iterator[Sign]:
-    """Only the log loader truncates a log that has no role yet. A process shows only its first failed write."""
+    """Find a log that a starting broker truncates after a failed write, before the log has a role.
+
+    Only the log loader truncates at that time. The failed write may be to another log, because the history has only the
+    first failed write of each process.
+    """
     for cut in history.all(ev.LogTruncate):
         node, key, name = cut.node, cut.key, name_of(cut)
         start = history.last(cut.index, ev.NodeStarted, node=node)
@@ -31,7 +35,10 @@ def _truncations_after_failed_writes(history: History) -> Iterator[Sign]:
 
 @finds(_TWICE)
 def _second_copies(history: History) -> Iterator[Sign]:
-    """Only Kafka's exceptions tell that the first delta has failed, and why a later process exits."""
+    """Find a log that a broker creates a second time, after its first metadata delta has failed.
+
+    Only Kafka's logged exceptions show that failure, and why the broker's later processes exit.
+    """
     for fault in history.all(ev.ServerFault):
         if "topics delta in initial MetadataDelta" not in fault.lines[0]:
             continue
@@ -62,5 +69,6 @@ def _exits_at_two_copies(history: History, opened: ev.LogOpened) -> Iterator[Sig
     faults = [fault for fault in history.all(ev.ServerFault, node=node) if any(refusal in line for line in fault.lines)]
     if exits:
         yield from (Sign(exits[0], _TWICE, WHOLE_CLUSTER, events=only(event)) for event in (*exits, *faults))
-        # Each process registers before it loads its logs, so only one that stays shows that the broker is back.
+        # Each process registers before it loads its logs. So the broker is back only with the start after the last
+        # exit.
         yield missing_broker(exits[0], _TWICE, node, time_of(history.following(exits[-1], ev.NodeStarted)))

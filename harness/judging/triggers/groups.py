@@ -1,6 +1,6 @@
-"""Finds in a history what sets off the known flaws of Kafka's group coordinator.
+"""Finds the triggers of the known flaws of Kafka's group coordinator.
 
-A trigger is about one group, or one partition of __consumer_offsets. It lasts only as long as the flaw's harm can.
+Each sign is about one group, or one partition of __consumer_offsets. It ends when the flaw's harm must have ended.
 """
 
 from collections.abc import Iterator
@@ -47,7 +47,7 @@ def _member(history: History, event: Event, member_id: str | None) -> ev.GroupMe
 
 
 def _until_known(history: History, refusal: ev.MemberRefused, flaw: str) -> Sign:
-    """Return a trigger that ends when the consumer next changes its state. The refusal may never reach it."""
+    """Return a sign that ends at the consumer's next change of state, because the refusal may never reach it."""
     states = history.later(refusal.index, ev.ConsumerState, node=refusal.from_, key=refusal.key)
     return Sign(refusal, flaw, refusal.key, DamageKind.GROUP, next(states, refusal).time_us)
 
@@ -57,7 +57,7 @@ def _at_once(event: ev.KeyedObservation, flaw: str, kind: DamageKind = DamageKin
 
 
 class _SilentMember(NamedTuple):
-    """A member that a coordinator has loaded, and then removed without having heard of it."""
+    """A member that a new coordinator has loaded, and has then removed before any request of that member."""
 
     member: ev.GroupMember
     election: Event
@@ -70,7 +70,10 @@ class _SilentMember(NamedTuple):
 
 
 def _removals_after_loads(history: History) -> Iterator[_SilentMember]:
-    """The log of whole Kafka does not say which timer has removed a member. Only the time tells that."""
+    """Yield each member that whole Kafka has removed after a load, without having had a request from it.
+
+    The coordinator's log does not say which timer has expired, so callers infer that from the time of the removal.
+    """
     for load in history.all(ev.ConsumerGroupChanged):
         if load.why != "load" or load.held is not None:
             continue
@@ -93,7 +96,7 @@ def _removals_after_loads(history: History) -> Iterator[_SilentMember]:
 
 @finds("GROUP-ELECTED-TWICE")
 def _second_elections(history: History) -> Iterator[Sign]:
-    """A load ends before it has read its log, and the load before it was cut off by a resignation."""
+    """Find a load that ends before the end of its log, after a resignation has interrupted the previous load."""
     yield from _second_elections_of_whole_kafka(history) if not history.all(ev.CoordinatorLoading) else ()
     kinds = ev.CoordinatorLoading, ev.CoordinatorLoaded
     for end in history.all(ev.CoordinatorLoaded):
@@ -104,9 +107,9 @@ def _second_elections(history: History) -> Iterator[Sign]:
 
 
 def _second_elections_of_whole_kafka(history: History) -> Iterator[Sign]:
-    """Messages do not show a load, but they show that a coordinator has not served between two quick elections.
+    """Find a coordinator that is elected twice in quick succession, and serves nothing in between.
 
-    That is only the occasion of the flaw.
+    Whole Kafka's messages do not show the loads, so this is only the flaw's precondition, and no proof.
     """
     for first in history.all(ev.CoordinatorLoaded):
         node, key = first.node, first.key
@@ -131,7 +134,7 @@ def _compactions_during_loads(history: History) -> Iterator[Sign]:
 
 @finds("KAFKA-20601", "KAFKA-19233", "STATIC-SELF-FENCE")
 def _refusals(history: History) -> Iterator[Sign]:
-    """A member that the group knows joins again."""
+    """Find a refused join of a member or an instance id that the group already has."""
     for refusal in history.all(ev.MemberRefused):
         group, member = _consumer_group(history, refusal), _member(history, refusal, refusal.member)
         if group is None or refusal.member_epoch != ev.JOIN_EPOCH:
@@ -159,7 +162,7 @@ def _timeouts_after_leaving(history: History) -> Iterator[Sign]:
 
 @finds("UPGRADE-BEFORE-PROTOCOL")
 def _early_upgrades(history: History) -> Iterator[Sign]:
-    """A member of the consumer protocol joins while a classic group rebalances. That lasts until the rebalance ends."""
+    """Find a KIP-848 member whose join fails while a classic group rebalances. The sign ends with that rebalance."""
     exchanges, rebalancing = Exchanges(), set[tuple[int, str]]()
     for event in history.all(ev.GroupRequest, ev.GroupResponse, ev.GroupGeneration, ev.NodeStopped):
         exchanges.feed(event)
@@ -184,7 +187,7 @@ def _early_upgrades(history: History) -> Iterator[Sign]:
 
 
 def _end_of_failed_upgrade(history: History, response: ev.GroupResponse) -> int:
-    """The rule blames the consumer's operation, which can fail a little after the rebalance has ended."""
+    """Return when the rebalance has ended, or when the consumer's operation has failed, if that is later."""
     failures = (
         operation for operation in history.later(response.index, ev.KafkaOperation) if _fails_with(operation, response)
     )
@@ -215,7 +218,7 @@ def _conversions(history: History) -> Iterator[Sign]:
 
 
 def _is_by_successor(history: History, upgrade: ev.ConsumerGroupChanged) -> bool:
-    """Whether the member that upgrades a group has the instance id of a classic one. No message shows that removal."""
+    """Whether the member that upgrades a group replaces a classic static member. No message shows that directly."""
     joiner = upgrade.members.get(upgrade.member or "")
     classic = history.last(upgrade.index, ev.GroupGeneration, key=upgrade.key)
     return bool(joiner and classic and joiner["instance"] and joiner["instance"] in classic.members.values())
@@ -271,7 +274,10 @@ def _loads_after_downgrade(history: History, downgrade: ev.ConsumerGroupChanged)
 
 
 def _heartbeats_after_downgrade(history: History, downgrade: ev.ConsumerGroupChanged) -> Iterator[Sign]:
-    """Whole Kafka does not show a loaded state. But a later coordinator accepts a heartbeat only in a stable group."""
+    """Find a later coordinator that accepts a heartbeat in the generation of the downgrade.
+
+    Whole Kafka does not show the state that a coordinator has loaded, but only a stable group accepts a heartbeat.
+    """
     group = downgrade.key
     end = next(history.later(downgrade.index, ev.GroupGeneration, ev.ConsumerGroupChanged, key=group), None)
     for load in history.later(downgrade.index, ev.CoordinatorLoaded, key=downgrade.partition):
@@ -287,7 +293,10 @@ def _heartbeats_after_downgrade(history: History, downgrade: ev.ConsumerGroupCha
 
 @finds("JOIN-WITHOUT-SESSION")
 def _failed_joins(history: History) -> Iterator[Sign]:
-    """A classic member is added to a consumer group, and its join fails. That lasts until its removal or a load."""
+    """A classic member is added to a consumer group, and its join fails.
+
+    The sign lasts until the member is removed, or a coordinator loads the group.
+    """
     for change in history.all(ev.ConsumerGroupChanged):
         joiner = change.members.get(change.member or "")
         is_join = change.why == "join" or (change.why == "write" and joiner and joiner["protocol"] == "classic")
@@ -357,9 +366,9 @@ def _awaits(group: ev.ConsumerGroupChanged, member_id: str) -> bool:
 
 @finds("KAFKA-19720", "STATIC-KEEPS-REGEX")
 def _inherited_regexes(history: History) -> Iterator[Sign]:
-    """A static member joins without a regular expression, which its predecessor had.
+    """A static member joins without a regular expression, although its predecessor had one.
 
-    That lasts until it sends one, or is removed.
+    The sign lasts until the member sends a regular expression, or is removed.
     """
     last_sent: dict[tuple[str, str | None], ev.GroupRequest] = {}
     for request in (request for request in history.all(ev.GroupRequest) if request.instance is not None):
@@ -384,7 +393,10 @@ def _inherited_regexes(history: History) -> Iterator[Sign]:
 
 @finds("LATE-GROUP-HEARTBEAT")
 def _late_heartbeats(history: History) -> Iterator[Sign]:
-    """A request that a newer one of its member has overtaken changes the group, until that member revokes."""
+    """Find a late request that changes the group, although a newer request of its member has arrived before it.
+
+    The sign lasts until that member next gives up partitions.
+    """
     newest: dict[tuple[str, str], int] = {}
     for request in history.all(ev.GroupRequest):
         if request.sequence is None or not request.member:
@@ -417,7 +429,10 @@ def _late_commits(history: History) -> Iterator[Sign]:
 
 @finds("TXN-DEPOSED-OFFSET-FETCH")
 def _deposed_coordinators(history: History) -> Iterator[Sign]:
-    """A coordinator still serves a group for which its successor takes offsets. A pipeline's fetch is not recorded."""
+    """Find a deposed coordinator that still serves a group while its successor accepts a transaction's offsets.
+
+    The stale offset fetch itself cannot be required, because the history does not record a pipeline's fetches.
+    """
     serving: dict[tuple[int, str | None], int] = {}
     for event in history.all(ev.CoordinatorLoaded, ev.CoordinatorUnloaded, ev.NodeStopped, ev.TxnOffsetsAccepted):
         if isinstance(event, ev.CoordinatorLoaded):
@@ -433,7 +448,7 @@ def _deposed_coordinators(history: History) -> Iterator[Sign]:
 
 
 def _end_of_service(history: History, accepted: ev.TxnOffsetsAccepted) -> int:
-    """Return the index at which the deposed coordinator stops. The repeated input was first processed before that."""
+    """Return the index at which the deposed coordinator stops. Only input from before then can be repeated."""
     loads = history.earlier(accepted.index, ev.CoordinatorLoaded, key=accepted.partition)
     deposed = next(load for load in loads if load.coordinator_epoch < accepted.coordinator_epoch)
     ends = history.later(accepted.index, ev.CoordinatorUnloaded, ev.NodeStopped, node=deposed.node)
@@ -489,7 +504,10 @@ def _late_assignments(history: History) -> Iterator[Sign]:
 
 @finds("SYNC-AFTER-DOWNGRADE")
 def _syncs_after_downgrades(history: History) -> Iterator[Sign]:
-    """A consumer group has given the member its first assignor. The classic group has let all members vote."""
+    """Find a SyncGroup that is refused because a downgrade has changed the group's assignor since the JoinGroup.
+
+    The consumer group had answered with the member's own first assignor, and the classic group lets all members vote.
+    """
     for refusal in history.all(ev.GroupResponse):
         if refusal.error != errors.INCONSISTENT_GROUP_PROTOCOL:
             continue

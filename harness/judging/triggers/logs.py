@@ -141,7 +141,10 @@ def _leaderships_from_metadata_log(history: History) -> Iterator[Sign]:
 
 @finds("UNREGISTERED-LEADER")
 def _truncations_to_own_epoch(history: History) -> Iterator[Sign]:
-    """Such a leadership sends no message. It shows when the follower reports that epoch as the last one of its log."""
+    """Find a follower that truncates to the end of an epoch in which it led before its restart.
+
+    An unregistered broker sends no message when it resumes that epoch, so only this truncation shows that it did.
+    """
     for cut in history.all(ev.LogTruncate):
         node, key, name = cut.node, cut.key, name_of(cut)
         opened = history.last(cut.index, ev.LogOpened, ev.LogAppend, ev.LogTruncate, node=node, key=key)
@@ -161,7 +164,7 @@ def _truncations_to_own_epoch(history: History) -> Iterator[Sign]:
 
 @finds("MIG-EARLY-OBEDIENCE")
 def _leaderships_from_late_requests(history: History) -> Iterator[Sign]:
-    """Such a broker serves clients and followers, unlike one in KRaft mode."""
+    """Find a ZooKeeper-mode broker that leads before its registration in a migration. It even serves clients."""
     for start, loss, led in _leaders_before_registration(history):
         is_hybrid = history.last(led.index, ev.MigrationClaimed) and not _is_in_kraft_mode(history, start)
         if is_hybrid and led.end_offset < loss.end_offset and _has_kept_loss(history, loss, led):
@@ -199,7 +202,8 @@ def _compacted_epoch_starts(history: History) -> Iterator[Sign]:
         first = next((start for start in starts if start.leader_epoch == append.leader_epoch), None)
         is_new_epoch = before is None or name_of(before) != name or before.leader_epoch < append.leader_epoch
         if is_new_epoch and first is not None and first.epoch_start_offset < append.base_offset:
-            # It puts the start of the epoch after these offsets. Only there can it miss that another log diverges.
+            # The follower's epoch cache puts the epoch's start after these offsets. Only there can it miss a
+            # divergence.
             skipped = range(first.epoch_start_offset, append.base_offset)
             yield Sign(append, "COMPACTED-EPOCH-START", name, DamageKind.REPLICA, node=node, offsets=skipped)
 
@@ -230,7 +234,10 @@ def _inherited_log_starts(history: History) -> Iterator[Sign]:
 
 @finds("KAFKA-9199", "KAFKA-14397")
 def _resent_batches(history: History) -> Iterator[Sign]:
-    """One violation stands for all duplicates of a topic, so each of them must be such a batch."""
+    """Find records that a producer has written again in a later producer epoch.
+
+    One violation reports all duplicates of a topic. So a topic gets signs only if each of its duplicates is explained.
+    """
     resent, first = dict[str, Sign](), dict[str, ev.LogAppend]()
     expired = {
         record: set(write.records)

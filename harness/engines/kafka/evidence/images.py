@@ -1,4 +1,4 @@
-"""The metadata that some records give. A snapshot must have the same metadata as the log up to its end offset."""
+"""Replays metadata records into an image. A snapshot must have the same metadata as the log up to its end offset."""
 
 import zlib
 from collections.abc import Iterable, Sequence

@@ -55,7 +55,7 @@ class RemoteStore:
             self._journal.add(ev.SegmentStored if is_stored else ev.SegmentDeleted, STORE_ID, partition.key, value)
 
     def _begin_copy(self, report: StoreReport) -> None:
-        """A broker that has just deleted its replica can no longer read the segment's files, so that copy fails."""
+        """Record that a broker begins to copy a segment, unless it has just deleted that replica. Such a copy fails."""
         replica = self._replicas.get((report["broker"], report["key"]))
         if replica is None or replica.partition.topic_id != report["topic_id"]:
             return
@@ -66,7 +66,7 @@ class RemoteStore:
         replica.record(ev.SegmentCopying, value, leader_epoch=replica.epoch)
 
     def note_unmet_faults(self) -> None:
-        """After the run, let each fault of the store count as skipped that no request has met."""
+        """After the run, mark each fault of the store as skipped if it has hit no request."""
         for fault in self._recorder.events:
             if isinstance(fault, ev.Injected) and fault.f in STORE_KINDS and fault.error is None:
                 times_us = self._met_us[fault.f]

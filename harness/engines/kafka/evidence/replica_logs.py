@@ -294,7 +294,7 @@ class Replica:
         """Do nothing: a power loss shows what was not synced."""
 
     def start_raised(self, deleted: Sequence[SegmentBatch]) -> None:
-        """If the remote store has the deleted records, only the local log begins later."""
+        """Record a deletion of segments. If the remote store has their records, only the local log start rises."""
         offset = self.files.start_offset
         if offset > self.partition.log_start[0] and self.partition.remote.has(offset - 1):
             self.record(ev.LocalLogStart, {"local_start_offset": offset}, leader_epoch=self.epoch)
@@ -302,7 +302,7 @@ class Replica:
             self.raise_start(offset, deleted)
 
     def show_local_log(self) -> None:
-        """Record where the local log begins, if records before it are left. Call it when the log's start is known."""
+        """Record the local log start, if it is above the log start offset. Call this once the latter is known."""
         if self.files.start_offset > self._start_offset:
             value = {"local_start_offset": self.files.start_offset, "segments": [], "wall_us": self._journal.wall_us}
             self.record(ev.LocalSegments, value, leader_epoch=self.epoch)

@@ -20,7 +20,7 @@ from fencepost.harness.java.programs import JVM_OPTIONS, run_build_tool
 _JDK, _CLASSES, _CACHE = "virtual-jdk", "virtual-classes", "virtual-aot"
 #: Together, the three folders take about 300 MB. Of each kind, only so many of the last used are kept.
 _KEPT = 6
-#: A JVM without a compiler does not need these, or gets them anew.
+#: The JDK's files that its copy does not need, or that linking writes again.
 _NOT_COPIED = shutil.ignore_patterns("modules", "*.jsa", "src.zip", "ct.sym", "*.debuginfo")
 _FAILURE = "the AOT cache cannot be made"
 
@@ -66,7 +66,7 @@ class AotCache:
             evict(name, _KEPT)
 
     def _key_with(self, jdk: Path, classes: Path) -> bytes:
-        """The JVM ignores a cache once one of its jars was written again, or if its options do not fit."""
+        """Return the cache's key. The JVM ignores a cache if one of its jars was rewritten, or its options differ."""
         command = java_command(self.runtime, self.class_path, _prepared(jdk, classes))
         return repr((command, _stamps([self.runtime.classes, jdk / "lib/modules", classes / "classes.jar"]))).encode()
 
@@ -93,6 +93,6 @@ def _prepared(jdk: Path, classes: Path, *options: str) -> Prepared:
 
 
 def _stamps(files: Sequence[Path]) -> list[tuple[str, int, int]]:
-    """A folder is one of the cache, whose name says what it holds."""
+    """Return each file's path, size and time. A folder needs only its path, which identifies its content."""
     statuses = ((file, file.stat()) for file in files)
     return [(str(file), 0, 0) if file.is_dir() else (str(file), s.st_size, s.st_mtime_ns) for file, s in statuses]

@@ -263,7 +263,7 @@ class VirtualJvm:
         return self._process.pid
 
     def exit(self) -> None:
-        """Let the JVM end by itself, and wait for that. One that records its training then writes it."""
+        """Let the JVM end by itself, and wait for that. A JVM that records data for an AOT cache writes it then."""
         self._process.communicate()
 
     def close(self) -> None:
