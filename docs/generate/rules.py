@@ -72,7 +72,7 @@ def render() -> str:
         "## Exemptions",
         "A breach that one of these covers is counted as not checked. Each concerns one object, and has an end:",
         "\n".join(
-            f"- {function.__doc__}"
+            "- " + " ".join((function.__doc__ or "").split())
             for name, function in vars(exemptions).items()
             if isfunction(function) and function.__module__ == exemptions.__name__ and not name.startswith("_")
         ),

@@ -20,8 +20,9 @@ if TYPE_CHECKING:
 
 
 class Plan(NamedTuple):
-    """A spec that an engine can perform. The seed generates what it leaves open. notes: sentences for the user, such as
-    which parts were left out.
+    """A spec that an engine can perform. The seed generates what it leaves open.
+
+    notes: sentences for the user, such as which parts were left out.
     """
 
     spec: RunSpec

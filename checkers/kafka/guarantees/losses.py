@@ -173,9 +173,7 @@ def explain_losses(partition: Partition, lost: Sequence[Missing], reader: Reader
 
 
 def _offsets_of(partition: Partition, lost: Sequence[Missing], reader: Reader) -> Offsets | None:
-    """Return where the records were acknowledged or, if the acknowledgements have no offsets, where leaders have
-    written them.
-    """
+    """Return the offsets of the lost records, from their acknowledgements or else from the leaders' logs."""
     places = []
     for missing in lost:
         copies = reader.state.ledger.written(partition.key, missing.send.records[missing.place])

@@ -345,9 +345,7 @@ class RaftLogRules(BaseChecker):
         self._truncate(event, end)
 
     def _check_kept(self, event: ev.RaftTruncate) -> None:
-        """Report a truncation of committed records. A restarted node knows no high watermark, but must keep
-        them too.
-        """
+        """Report a truncation of committed records, even by a restarted node that knows no high watermark."""
         log = self._ledger.log(event.node)
         for batch in log.after(max(event.end_offset, log.snapshot_end)):
             if (committed := self._committed.get(batch.base)) is not None and committed.batch.epoch == batch.epoch:

@@ -161,9 +161,7 @@ def _late_writes(history: History) -> Iterator[Sign]:
 
 
 def _is_of_quorum(history: History, write: Event, kind: str, fields: Mapping[str, object]) -> bool:
-    """Return whether the quorum has committed this record since the copy. Only a controller then writes it to
-    ZooKeeper.
-    """
+    """Return whether the quorum has committed this record since the copy, so that its write is a dual write."""
     commits = history.later(index_of(_copy_in(history)), ev.MetadataApplied)
     earlier = (commit for commit in commits if commit.index < write.index and commit.node in history.header.controllers)
     return any((kind, fields) == (other, its) for commit in earlier for _, other, its in commit.records)

@@ -28,7 +28,10 @@ def _states_beyond_retention(history: History) -> Iterator[Sign]:
 
 
 def _with_state_in(history: History, state_log: str) -> Iterator[tuple[str, str]]:
-    """Yield each group and partition by the subscriptions. A group that loses its state early fetches nothing."""
+    """Yield each share group and partition whose state is in this log.
+
+    They are taken from the subscriptions, because a group that loses its state early never fetches the partition.
+    """
     subscriptions = {(poll.key, topic) for poll in history.all(ev.SharePoll) for topic in poll.topics}
     for group, topic in sorted(subscriptions):
         for name in (update for update in history.metadata.updates if topic_of(update) == topic):

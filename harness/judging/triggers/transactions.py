@@ -28,7 +28,7 @@ def _markers(history: History, decision: ev.TxnStateWritten, key: str) -> Iterat
 
 
 def _lasting_marker(history: History, decision: ev.TxnStateWritten, key: str) -> ev.LogAppend | None:
-    """Return the first of those markers with which the next leader begins. One that it lacks has ended nothing."""
+    """Return the first of `_markers` that the next leader has. A marker that was lost has ended no transaction."""
     for marker in _markers(history, decision, key):
         successor = next(history.later(marker.index, ev.LeaderStart, key=key), None)
         if successor is None or name_of(successor) != name_of(marker) or successor.end_offset > marker.base_offset:
@@ -76,7 +76,10 @@ def _leaderless_markers(history: History) -> Iterator[Sign]:
 
 @finds("KAFKA-20785")
 def _commits_after_aborts(history: History) -> Iterator[Sign]:
-    """The coordinator takes the commit for a retry, because the abort has raised the producer's epoch by one."""
+    """Find a commit that gets INVALID_TXN_STATE after the coordinator's own abort.
+
+    The coordinator takes that commit for a retry, because the abort has raised the producer's epoch by one.
+    """
     for response in (refusal for refusal in history.all(ev.TxnResponse) if refusal.error == errors.INVALID_TXN_STATE):
         request = history.request_of(response, ev.TxnRequest)
         state = history.last(response.index, ev.TxnStateWritten, key=response.key)

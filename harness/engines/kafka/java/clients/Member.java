@@ -316,7 +316,10 @@ final class Member implements ConsumerRebalanceListener {
         return completion;
     }
 
-    /** Polls while another thread calls `wakeup`. A call that comes too late would end the next poll, so this spends it. */
+    /**
+     * Polls while another thread calls `wakeup`. A wakeup that comes after the poll would end the next one, so an extra poll
+     * consumes that wakeup.
+     */
     private ConsumerRecords<byte[], byte[]> fetchUntilWoken(long wakeupUs) throws Failure {
         KafkaConsumer<byte[], byte[]> polling = consumer;
         AtomicBoolean isOver = new AtomicBoolean();
@@ -375,7 +378,7 @@ final class Member implements ConsumerRebalanceListener {
         return commit(client, consumer, positions);
     }
 
-    /** The consumer does not retry such a commit. It runs the callback in a later poll. */
+    /** Commits with `commitAsync`, which the consumer does not retry, and waits until the callback has run. */
     Map<String, Object> commitAsynchronously() throws Failure {
         List<Exception> outcomes = new ArrayList<>();
         consumer.commitAsync(withOffsets(positions), (offsets, failure) -> outcomes.add(failure));

@@ -26,7 +26,10 @@ final class Values {
         return key == null ? record : key + "=" + (deletes ? DELETES : "") + record;
     }
 
-    /** An id without a key is the key too. A compacted topic refuses or drops a record without one, and keeps each with its own. */
+    /**
+     * Returns the record with this id. If the id names no key, the whole id is the key: a compacted topic refuses or drops a
+     * record without a key, and keeps each record whose key is unique.
+     */
     static ProducerRecord<byte[], byte[]> recordFor(TopicPartition partition, String record, int fillerBytes, long skewUs) {
         Long timestampMs = skewUs == 0 ? null : System.currentTimeMillis() + skewUs / 1_000;
         Matcher keyed = KEYED.matcher(record);

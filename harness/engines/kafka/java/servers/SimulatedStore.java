@@ -114,7 +114,7 @@ public final class SimulatedStore implements RemoteStorageManager {
         travel(Network.current().link(broker, STORE_ID));
     }
 
-    /** The fault lose-store-answers gives the way back a total loss, which only writes suffer. */
+    /** Waits for the store's answer. lose-store-answers sets a total loss on the link back, which fails only writes. */
     private void awaitAnswer(boolean isOfWrite) throws RemoteStorageException {
         Link back = Network.current().link(STORE_ID, broker);
         if (isOfWrite && back.lossPerMille >= 1_000) {

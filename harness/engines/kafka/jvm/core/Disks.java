@@ -32,7 +32,7 @@ public final class Disks {
         return joined(stream, new TreeSet<>());
     }
 
-    /** Adds the stream's entries to the set, closes the stream, and returns one of the whole set. */
+    /** Adds the stream's entries to the set, closes the stream, and returns a new stream over the whole set. */
     static DirectoryStream<Path> joined(DirectoryStream<Path> stream, TreeSet<Path> entries) throws IOException {
         try (stream) {
             stream.forEach(entries::add);

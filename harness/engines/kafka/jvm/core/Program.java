@@ -46,7 +46,7 @@ public final class Program {
         this.ownRoot = Folders.PREFIX.substring(1) + host.id + "/root";
     }
 
-    /** Returns the path for a system call. It is one of `Folders.isReal` unless the machine has that file. */
+    /** Returns the path for a system call. It lies in the run's own folders, unless the file exists on the machine. */
     String realPath(String path) {
         if (isLooking || Folders.isReal(path)) return path;
         String absolute = Folders.normal(path.startsWith("/") ? path : directory + "/" + path);
@@ -64,7 +64,7 @@ public final class Program {
         }
     }
 
-    /** Returns the `realPath` of a file that is about to change. One of the machine ends the run. */
+    /** Returns the `realPath` of a file that is about to change. A change of one of the machine's files ends the run. */
     public String writablePath(String path) {
         String real = realPath(path);
         if (!Folders.isReal(real) && !real.startsWith("/dev/")) Simulation.refuse("change " + real + ", which exists outside of the run");

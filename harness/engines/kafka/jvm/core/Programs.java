@@ -99,7 +99,7 @@ public final class Programs {
         return isCurrent() ? (long) Simulation.process().host.id * PIDS_OF_HOST + Simulation.process().life : ofJvm;
     }
 
-    /** Each Tomcat calls this. */
+    /** Keeps the factory for this process alone, because a JVM accepts only one, and each Tomcat sets its own. */
     public static void setUrlHandlers(URLStreamHandlerFactory factory) {
         if (current().urlHandlers != null) throw new Error("factory already defined");
         current().urlHandlers = factory;
@@ -125,7 +125,7 @@ public final class Programs {
         return (file.isAbsolute() ? file : new File(current().directory, file.getPath())).getPath();
     }
 
-    /** That of the JVM has another name each time, which would reach the program's hash tables. */
+    /** Returns the program's own folder. The JVM's has a new name each time, which would reorder hash tables. */
     public static File temporaryFolder() {
         return new File(current().temporaryFolder);
     }

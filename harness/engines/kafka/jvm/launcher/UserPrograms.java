@@ -50,7 +50,7 @@ final class UserPrograms {
         if (!known.isEmpty()) LogManager.getLogManager().readConfiguration();
     }
 
-    /** All processes share the JDK's root logger, so a living one would run a dead one's handler, such as SLF4J's bridge. */
+    /** Removes a dead process's handlers, such as SLF4J's bridge, from the root logger that all processes share. */
     private static void removeHandlers(Logger root, ClassLoader loader) {
         for (Handler handler : root.getHandlers()) {
             if (handler.getClass().getClassLoader() == loader) root.removeHandler(handler);

@@ -13,13 +13,13 @@ record Hook(String owner, String method, Kind kind, String target) {
     enum Kind {
         /** The target replaces the method. It gets `this` and the arguments. */
         ALWAYS,
-        /** The same, but only in a simulated thread. */
+        /** Like ALWAYS, but only in a simulated thread. */
         IF_SIMULATED,
-        /** The same, but only in a process of a user's program. */
+        /** Like ALWAYS, but only in a process of a user's program. */
         IF_PROGRAM,
-        /** The same, but only if `this` is a Thread that simulated code has started. */
+        /** Like ALWAYS, but only if `this` is a Thread that simulated code has started. */
         IF_FACADE,
-        /** The same, but only if `this` is the common ForkJoinPool, and a simulated server or client uses it. */
+        /** Like ALWAYS, but only if `this` is the common ForkJoinPool, and a simulated server or client uses it. */
         IF_COMMON_POOL,
         /** The target is called first, with `this` and the arguments. */
         BEFORE,
