@@ -498,6 +498,73 @@ BUGS: tuple[KnownBug, ...] = (
         found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
+        "KAFKA-21468",
+        "kraft",
+        "A coordinator that is loading refuses a SyncGroup with COORDINATOR_LOAD_IN_PROGRESS. A classic consumer does "
+        "not expect that error there, so its poll throws a fatal KafkaException.",
+        "PR apache/kafka#24188; GroupCoordinatorService.syncGroup",
+        (),
+        (),
+        also=("NoSpuriousFatalError",),
+        releases=Affected(
+            first="4.0",
+            seen=("4.4.0",),
+            caveat="only in virtual time",
+            is_reported=True,
+            merged=("4.0", "4.1", "4.2", "4.3", "4.4", "trunk"),
+        ),
+        harm="a consumer's poll throws when its coordinator moves during a rebalance",
+        stake=Stake.SERVICE,
+        trigger="A SyncGroup gets COORDINATOR_LOAD_IN_PROGRESS. It concerns the next KafkaException in that group.",
+        found_by=Origin.REPORT,
+    ),
+    KnownBug(
+        "KAFKA-21649",
+        "kraft",
+        "A classic group's upgrade keeps the partitions that a re-created topic no longer has. The assignor fails on "
+        "them, so the joining member gets the fatal UNKNOWN_SERVER_ERROR.",
+        "PR apache/kafka#24366; ConsumerGroup.fromClassicGroup",
+        (),
+        (),
+        also=("NoServerFault", "NoFalseRefusal"),
+        releases=Affected(
+            first="4.0",
+            seen=("4.4.0",),
+            caveat="only in virtual time",
+            is_reported=True,
+            merged=("4.3", "4.4", "trunk"),
+        ),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="a consumer cannot join a classic group whose topic was re-created with fewer partitions",
+        stake=Stake.OTHER,
+        trigger="A member of the consumer protocol fails to join a classic group, whose last assignment has a "
+        "partition that its topic lacks. It concerns that failure.",
+        found_by=Origin.REPORT,
+    ),
+    KnownBug(
+        "KAFKA-21684",
+        "kraft",
+        "A cooperative rebalance moves a partition by leaving it out of one generation's assignment. An upgrade at "
+        "that time gives the partition to another member, although its owner has not revoked it.",
+        "PR apache/kafka#24471; ConsumerGroup.fromClassicGroup",
+        (),
+        (),
+        also=("NoDoubleClientAssignment",),
+        releases=Affected(
+            first="4.0",
+            seen=("4.4.0",),
+            caveat="only in virtual time",
+            is_reported=True,
+            merged=("4.3", "4.4", "trunk"),
+        ),
+        condition=Condition.CONSUMER_PROTOCOL,
+        harm="two consumers own one partition after a group's upgrade",
+        stake=Stake.DELIVERY,
+        trigger="A group is upgraded while a member's last JoinGroup owns a partition that no assignment has. It "
+        "concerns that partition until the next group epoch.",
+        found_by=Origin.REPORT,
+    ),
+    KnownBug(
         "KAFKA-21645",
         "kraft",
         "A group's upgrade during a rebalance gives a partition to a second member. The rebalance has emptied the "

@@ -24,6 +24,7 @@ from fencepost.harness.judging.triggers.history import (
 )
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
+from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.model.protocol import errors
 
 _JOIN = "consumer-heartbeat", ev.JOIN_EPOCH
@@ -181,9 +182,32 @@ def _early_upgrades(history: History) -> Iterator[Sign]:
                     DamageKind.GROUP,
                     _end_of_failed_upgrade(history, event),
                 )
-                for fault in history.all(ev.ServerFault, node=event.node):
-                    if 0 <= event.time_us - fault.at_us <= HANDLING_US and f"groupId='{event.key}'" in fault.lines[0]:
-                        yield Sign(fault, "UPGRADE-BEFORE-PROTOCOL", WHOLE_CLUSTER, events=only(fault))
+                yield from _logged_faults(history, event, "UPGRADE-BEFORE-PROTOCOL")
+
+
+def _logged_faults(history: History, response: ev.GroupResponse, flaw: str) -> Iterator[Sign]:
+    """Yield a sign on the error that the coordinator has logged for this response."""
+    for fault in history.all(ev.ServerFault, node=response.node):
+        if 0 <= response.time_us - fault.at_us <= HANDLING_US and f"groupId='{response.key}'" in fault.lines[0]:
+            yield Sign(fault, flaw, WHOLE_CLUSTER, events=only(fault))
+
+
+@finds("KAFKA-21649")
+def _upgrades_with_missing_partitions(history: History) -> Iterator[Sign]:
+    """Find a KIP-848 member whose join fails while a classic member has a partition that its topic no longer has."""
+    for response in history.all(ev.GroupResponse):
+        request = (
+            history.request_of(response, ev.GroupRequest) if response.error == errors.UNKNOWN_SERVER_ERROR else None
+        )
+        kept = history.last(response.index, ev.GroupAssignment, key=response.key) if request else None
+        if not (request and kept and (request.api, request.generation) == _JOIN) or _consumer_group(history, request):
+            continue
+        existing = {key_of(name) for name in list(history.metadata.updates) if history.state_at(name, response.index)}
+        missing = {key for share in kept.assignment.values() for key in share} - existing
+        if not {*map(topic_of, missing)}.isdisjoint(map(topic_of, existing)):
+            for failure in islice(_failures_after(history, response, errors.UNKNOWN_SERVER_ERROR), 1):
+                yield Sign(response, "KAFKA-21649", response.key, events=only(failure))
+            yield from _logged_faults(history, response, "KAFKA-21649")
 
 
 def _end_of_failed_upgrade(history: History, response: ev.GroupResponse) -> int:
@@ -233,6 +257,21 @@ def _upgrades_without_assignment(history: History) -> Iterator[Sign]:
             end_us = time_of(_next_epoch(history, upgrade))
             for share in kept.assignment.values():
                 yield from (Sign(upgrade, "KAFKA-21645", key, until_us=end_us) for key in share)
+
+
+@finds("KAFKA-21684")
+def _upgrades_during_moves(history: History) -> Iterator[Sign]:
+    """Find a partition that a member has reported as its own, and that the last classic assignment gives to nobody."""
+    for upgrade in (change for change in history.all(ev.ConsumerGroupChanged) if change.why == "upgrade"):
+        if (kept := history.last(upgrade.index, ev.GroupAssignment, key=upgrade.key)) is None:
+            continue
+        requests = (request for request in history.all(ev.GroupRequest, key=upgrade.key) if request < kept)
+        owned = {request.member: request.owned or () for request in requests if request.api == "join"}
+        moving = {key for member in kept.assignment for key in owned.get(member, ())}.difference(
+            *kept.assignment.values()
+        )
+        end_us = time_of(_next_epoch(history, upgrade))
+        yield from (Sign(upgrade, "KAFKA-21684", key, until_us=end_us) for key in sorted(moving))
 
 
 @finds("DOWNGRADE-FORGETS-OWNERS")
@@ -500,6 +539,16 @@ def _late_assignments(history: History) -> Iterator[Sign]:
             thrown = _failures_after(history, sync, "IllegalStateException")
             for failure in islice(thrown, len(present.difference(sync.assignment))):
                 yield Sign(sync, "LATE-SYNC-GROUP", sync.key, events=only(failure))
+
+
+@finds("KAFKA-21468")
+def _syncs_during_loads(history: History) -> Iterator[Sign]:
+    for refusal in history.all(ev.GroupResponse):
+        if refusal.error == errors.COORDINATOR_LOAD_IN_PROGRESS:
+            sync = history.request_of(refusal, ev.GroupRequest)
+            if sync is not None and sync.api == "sync":
+                for failure in islice(_failures_after(history, refusal, "KafkaException"), 1):
+                    yield Sign(refusal, "KAFKA-21468", refusal.key, events=only(failure))
 
 
 @finds("SYNC-AFTER-DOWNGRADE")

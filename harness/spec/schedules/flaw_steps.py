@@ -43,6 +43,7 @@ _KRAFT, _ZOOKEEPER = "4.4.0", "3.9.1"
 _WITHOUT_CUT = r'.*"cut-roles".*', ""
 _WITHOUT_PAUSE = r'.*"pause".*', ""
 _WITHOUT_SLOW_NODE = r'.*"slow".*', ""
+_ONE_CONTROLLER = ("--controllers", "1")
 #: Kafka cleans the metadata log once a minute.
 _CLEANED = ("--broker-property", "metadata.max.retention.ms=1")
 #: The workaround of SHARE-STATE-RETENTION.
@@ -67,9 +68,12 @@ FLAW_STEPS = {
     "ERASED-CHECKPOINTS": FlawSteps(_KRAFT, (r', "isolate[^"]*"', "")),
     "GAP-AFTER-ROLL": FlawSteps(_KRAFT, ("syncing:log", "synced:log")),
     "JOIN-WITHOUT-SESSION": FlawSteps(_KRAFT, _WITHOUT_PAUSE),
+    "KAFKA-21468": FlawSteps(_KRAFT, (r'.*"hold-message".*', ""), _ONE_CONTROLLER),
     "KAFKA-21629": FlawSteps(
         _KRAFT, None, remark="The disk must fill up within the log recovery, which takes only milliseconds."
     ),
+    "KAFKA-21649": FlawSteps(_KRAFT, (r"(, \[1, 2, 3\]){3}", ""), _ONE_CONTROLLER),
+    "KAFKA-21684": FlawSteps(_KRAFT, (r'.*"hold-message".*', ""), _ONE_CONTROLLER),
     "MID-BATCH-START": FlawSteps(_KRAFT, ('"offset": 4', '"offset": 1')),
     "MOVED-IN-SNAPSHOT": FlawSteps(_KRAFT, ('"12s"', '"8s"'), _CLEANED),
     "MOVED-LEADER-UNREACHED": FlawSteps(
@@ -86,7 +90,7 @@ FLAW_STEPS = {
         breaks_rule=False,
     ),
     "REFUSED-JOIN-HIDES-OFFSETS": FlawSteps(_KRAFT, ('"2500ms"', '"100ms"')),
-    "REFUSED-SNAPSHOT": FlawSteps(_KRAFT, None, ("--controllers", "1")),
+    "REFUSED-SNAPSHOT": FlawSteps(_KRAFT, None, _ONE_CONTROLLER),
     "REPLICA-CREATED-TWICE": FlawSteps(
         _KRAFT,
         (r"\[3, 1, 2\]", "[1, 2, 3]"),

@@ -44,9 +44,6 @@ def test_a_file_shows_a_flaw_of_its_release(
     [
         ("failed-rebuild", "OnlyExpiredPrefixDeleted"),
         ("returning-key", "LastValueOfKeyRead"),
-        ("sync-during-load", "NoSpuriousFatalError"),
-        ("upgrade-after-recreation", "NoServerFault"),
-        ("upgrade-during-move", "NoDoubleClientAssignment"),
     ],
 )
 def test_a_file_shows_a_bug_that_kafka_has_fixed_since_its_release(

@@ -139,6 +139,39 @@ def _uncommitted_tombstone(has_trigger: bool) -> Failure:
     return cluster, at(cluster.change(leader=2), "NoLastingFailure", "t-0")
 
 
+def _refusal(cluster: Cluster, request: dict[str, Any], error: str, thrown: str) -> Event:
+    """Let the coordinator refuse a request of group g, and return the poll that fails."""
+    cluster.observe("group-request", 1, {**request, "request": 1}, "g")
+    cluster.observe("group-response", 1, {"request": 1}, "g", error=error)
+    return cluster.client("fail", "poll", None, {"group": "g"}, error=thrown)
+
+
+@written("KAFKA-21468")
+def _sync_during_load(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    poll = _refusal(
+        cluster, {"api": "sync" if has_trigger else "join"}, "COORDINATOR_LOAD_IN_PROGRESS", "KafkaException"
+    )
+    return cluster, at(poll, "NoSpuriousFatalError", "g")
+
+
+@written("KAFKA-21649")
+def _upgrade_with_missing_partition(has_trigger: bool) -> Failure:
+    cluster, error = Cluster(), "UNKNOWN_SERVER_ERROR"
+    cluster.observe("group-assignment", 1, {"assignment": {"m": ["t-1" if has_trigger else "t-0"]}}, "g")
+    poll = _refusal(cluster, {"api": "consumer-heartbeat", "generation": 0}, error, error)
+    return cluster, at(poll, "NoFalseRefusal")
+
+
+@written("KAFKA-21684")
+def _upgrade_during_move(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.observe("group-request", 1, {"api": "join", "member": "m", "owned": ["t-0"]}, "g")
+    cluster.observe("group-assignment", 1, {"assignment": {"m": [] if has_trigger else ["t-0"]}}, "g")
+    upgrade = cluster.observe("consumer-group-changed", 1, {"why": "upgrade", "members": {}}, "g", group_epoch=3)
+    return cluster, at(upgrade, "NoDoubleClientAssignment", "t-0")
+
+
 @written("ELR-ENABLED-OFFLINE")
 def _offline_when_enabled(has_trigger: bool) -> Failure:
     cluster = Cluster(isr=(1,))
