@@ -738,8 +738,8 @@ BUGS: tuple[KnownBug, ...] = (
         harm="partitions have no consumer after a member's pattern has changed to one without topics",
         workaround="unsubscribe before the change, or create a matching topic first",
         stake=Stake.SERVICE,
-        trigger="A member's pattern is resolved to no topic, and the group keeps its epoch. It concerns the group "
-        "until its next assignment.",
+        trigger="A member's pattern is resolved to no topic, and the member keeps its target assignment. It concerns "
+        "the group until its next assignment.",
         report="regex-subscriptions.md",
     ),
     KnownBug(

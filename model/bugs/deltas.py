@@ -117,7 +117,7 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="set a broker's last dynamic setting to the default instead of removing it",
         stake=Stake.RECORDS,
         trigger="A broker starts without dynamic settings, from a snapshot that has one. It concerns reads of that "
-        "setting, and the records that it deletes, until that process ends or gets another.",
+        "setting, and the deletions that its value allows, until that process ends or gets another.",
         feature="a dynamic broker setting that was removed",
         found_by=Origin.READING,
         report="revived-setting.md",

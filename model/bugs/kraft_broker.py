@@ -113,9 +113,10 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.UNSYNCED_REPLICAS,
         harm="a restart, two late requests and a power loss put a replica without its records into the ISR",
         stake=Stake.RECORDS,
-        trigger="A replica that has lost records joins the ISR by a proposal with its broker epoch -1. It concerns "
-        "that replica until it has caught up or cannot be elected, and the records that it lacks if it leads "
-        "before. Or its own registration then makes it ineligible, and the next leader lacks what its disk has lost.",
+        trigger="A replica that has lost records joins the ISR by a proposal with its broker epoch -1, after a "
+        "restart. It concerns that replica until it has caught up or cannot be elected, and the records that it lacks "
+        "if it leads before. Or its own registration then makes it ineligible, and the next leader lacks what its disk "
+        "has lost.",
         report="fetch-before-registration.md",
     ),
     KnownBug(

@@ -149,8 +149,8 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="remove a topic's settings before you delete it",
         stake=Stake.RECORDS,
         trigger="A node applies a topic's setting and its deletion at once, as at its start. It concerns its image, "
-        "reads and dual writes of that setting, and the records that it deletes, until the topic is deleted "
-        "again.",
+        "reads and dual writes of that setting, and the deletions that its value allows, until the topic is "
+        "deleted again.",
         report="deleted-topic-settings.md",
     ),
     KnownBug(

@@ -128,7 +128,8 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="max.in.flight.requests.per.connection=1",
         stake=Stake.DELIVERY,
         trigger="A producer writes records again in a new epoch, to a leader that has reopened or truncated its log "
-        "since their first copy. It concerns that partition, if the topic has no other duplicates.",
+        "since their first copy, and not only its last batch. It concerns that partition, if the topic has no other "
+        "duplicates.",
     ),
     KnownBug(
         "KAFKA-14397",

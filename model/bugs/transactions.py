@@ -511,8 +511,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.TRANSACTIONS,
         harm="a deposed coordinator returns an old offset, so a pipeline commits output twice",
         stake=Stake.ATOMICITY,
-        trigger="A coordinator takes a transaction's offsets while its predecessor still serves the group. It concerns "
-        "that group.",
+        trigger="A coordinator takes a transaction's offsets while its predecessor still serves the group. On whole "
+        "Kafka, the predecessor must then answer an OffsetFetch. It concerns that group.",
     ),
     KnownBug(
         "KAFKA-5202",

@@ -135,13 +135,17 @@ def _proposals_without_broker_epoch(history: History) -> Iterator[Sign]:
                 for proposal in proposals
                 if name_of(proposal) == update.name and proposal.partition_epoch == before.partition_epoch
             )
-            is_unchecked = any(
-                (node, -1) in zip(proposal.isr, proposal.broker_epochs or (), strict=False) for proposal in own
-            )
+            is_unchecked = any(_lacks_epoch_after_restart(history, proposal, node) for proposal in own)
             if is_unchecked and (loss := history.lasting_loss(update.name, node, update.event.index)):
                 yield shortened_candidate(update.event, "FETCH-BEFORE-REGISTRATION", loss)
             if is_unchecked and (start := _leader_in_place_of_unregistered(history, update, node)):
                 yield shortened_leader(history, "FETCH-BEFORE-REGISTRATION", start)
+
+
+def _lacks_epoch_after_restart(history: History, proposal: ev.IsrProposed, node: int) -> bool:
+    """A broker's first process gets its partitions only after its registration, so its fetches have an epoch."""
+    starts = history.earlier(proposal.index, ev.NodeStarted, node=node)
+    return (node, -1) in zip(proposal.isr, proposal.broker_epochs or (), strict=False) and len(list(starts)) > 1
 
 
 def _leader_in_place_of_unregistered(history: History, joined: Update, node: int) -> ev.LeaderStart | None:
@@ -250,10 +254,9 @@ def _has_leader(state: PartitionMetadata) -> bool:
 
 def _clearings(history: History) -> Iterator[tuple[Update, PartitionMetadata, PartitionMetadata]]:
     """Yield the changes in which a write of min.insync.replicas has emptied the eligible leader replicas."""
-    writes = (record for record in history.records("ConfigRecord") if record.fields["name"] == "min.insync.replicas")
-    batches = {record.event.index for record in (*writes, *history.records("ClearElrRecord"))}
     for update, before, after in history.changes():
-        if update.event.index in batches and before.eligible_leader_replicas and not after.eligible_leader_replicas:
+        is_written = any(write is update.event for write, _ in history.metadata.minimums[update.name])
+        if is_written and before.eligible_leader_replicas and not after.eligible_leader_replicas:
             yield update, before, after
 
 
@@ -320,10 +323,12 @@ def _raised_minimums(history: History) -> Iterator[Sign]:
         earlier = [
             previous for previous in history.metadata.updates[update.name] if previous.event.index < update.event.index
         ]
-        raises = [record for record in writes if record.event.index <= update.event.index]
-        if not (raises and any(previous.min_isr <= len(after.isr) < update.min_isr for previous in earlier[-1:])):
+        if not any(previous.min_isr <= len(after.isr) < update.min_isr for previous in earlier[-1:]):
             continue
-        if update.event.time_us <= (applied_us := _applied_us(history, before.leader, raises[-1])):
+        commit = _raise_above(history, update, len(after.isr))
+        if (record := next((record for record in reversed(writes) if record.event is commit), None)) is None:
+            continue
+        if update.event.time_us <= (applied_us := _applied_us(history, before.leader, record)):
             unreplicated = range(history.leaders_end(update.name, applied_us))
             for node in sorted({*after.eligible_leader_replicas} & {*before.isr}):
                 yield Sign(
@@ -334,6 +339,15 @@ def _raised_minimums(history: History) -> Iterator[Sign]:
                     node=node,
                     offsets=unreplicated,
                 )
+
+
+def _raise_above(history: History, update: Update, members: int) -> Event | None:
+    """Return the commit since which a partition's minimum has exceeded so many members, up to an update."""
+    raised = None
+    for commit, minimum in history.metadata.minimums[update.name]:
+        if commit.index <= update.event.index:
+            raised = (raised or commit) if minimum > members else None
+    return raised
 
 
 def _applied_us(history: History, broker: int, record: SeenMetadataRecord) -> int:

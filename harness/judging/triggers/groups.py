@@ -387,7 +387,7 @@ def _timers_of_former_groups(history: History) -> Iterator[Sign]:
 
 @finds("REGEX-MATCHES-NOTHING")
 def _empty_matches(history: History) -> Iterator[Sign]:
-    """A member's regular expression is resolved to no topic, and the group stays in its epoch."""
+    """A member's regular expression is resolved to no topic, and the member stays the target of its partitions."""
     for change in history.all(ev.ConsumerGroupChanged):
         before = _consumer_group(history, change)
         if before is None or before.group_epoch != change.group_epoch:
@@ -395,7 +395,7 @@ def _empty_matches(history: History) -> Iterator[Sign]:
         resolved = (
             member for name, member in change.members.items() if _awaits(before, name) and not _awaits(change, name)
         )
-        if any(not member["topics"] for member in resolved):
+        if any(not member["topics"] and member["target"] for member in resolved):
             yield Sign(change, "REGEX-MATCHES-NOTHING", change.key, DamageKind.GROUP)
 
 
@@ -470,7 +470,7 @@ def _late_commits(history: History) -> Iterator[Sign]:
 def _deposed_coordinators(history: History) -> Iterator[Sign]:
     """Find a deposed coordinator that still serves a group while its successor accepts a transaction's offsets.
 
-    The stale offset fetch itself cannot be required, because the history does not record a pipeline's fetches.
+    The stale offset fetch is required only on whole Kafka, because the model does not record a pipeline's fetches.
     """
     serving: dict[tuple[int, str | None], int] = {}
     for event in history.all(ev.CoordinatorLoaded, ev.CoordinatorUnloaded, ev.NodeStopped, ev.TxnOffsetsAccepted):
@@ -483,7 +483,15 @@ def _deposed_coordinators(history: History) -> Iterator[Sign]:
                 if place[0] != event.node or event.key not in (None, place[1])
             }
         elif any(key == event.partition and epoch < event.coordinator_epoch for (_, key), epoch in serving.items()):
-            yield Sign(event, "TXN-DEPOSED-OFFSET-FETCH", event.key, events=range(_end_of_service(history, event)))
+            events = range(_end_of_service(history, event))
+            is_proof = not history.header.is_tapped or _has_served_while_deposed(history, event)
+            yield Sign(event, "TXN-DEPOSED-OFFSET-FETCH", event.key, events=events, is_proof=is_proof)
+
+
+def _has_served_while_deposed(history: History, accepted: ev.TxnOffsetsAccepted) -> bool:
+    """Return whether an earlier coordinator has answered an OffsetFetch of the group after these offsets."""
+    answers = history.later(accepted.index, ev.OffsetsServed, key=accepted.key)
+    return any(answer.coordinator_epoch < accepted.coordinator_epoch for answer in answers)
 
 
 def _end_of_service(history: History, accepted: ev.TxnOffsetsAccepted) -> int:

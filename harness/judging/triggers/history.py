@@ -85,10 +85,13 @@ class Update(NamedTuple):
 
 
 class _Metadata(NamedTuple):
+    """minimums: by partition, each commit that writes its min.insync.replicas or the default, with the result."""
+
     view: MetadataView
     records: list[SeenMetadataRecord]
     updates: dict[str, list[Update]]
     registrations: list[tuple[Event, BrokerChange]]
+    minimums: dict[str, list[tuple[Event, int]]]
 
 
 class History(EventIndex):
@@ -103,19 +106,20 @@ class History(EventIndex):
     def metadata(self) -> _Metadata:
         """The last committed state, and the changes that led to it."""
         view = MetadataView(self.header)
-        found = _Metadata(view, [], defaultdict(list), [])
+        found = _Metadata(view, [], defaultdict(list), [], defaultdict(list))
         for event in self._commits():
             view.feed(event)
             for offset, kind, fields in view.new_records:
                 is_removal = kind == "RemoveTopicRecord" and fields["topic_id"] in view.created
                 named = {"topic_name": view.name_of(fields["topic_id"])} if is_removal else {}
                 found.records.append(SeenMetadataRecord(event, offset, kind, {"topic_name": "", **fields, **named}))
+            for name in view.with_changed_minimum():
+                found.minimums[name].append((event, _minimum_of(view, name)))
             if view.changes is None:
                 continue
             for change in view.changes.partitions:
                 name = change.partition
-                min_isr = int(view.setting(topic_of(name), "min.insync.replicas", "1"))
-                found.updates[name].append(Update(event, name, change.before, change.after, min_isr))
+                found.updates[name].append(Update(event, name, change.before, change.after, _minimum_of(view, name)))
             found.registrations.extend((event, change) for change in view.changes.brokers)
         return found
 
@@ -200,6 +204,10 @@ class History(EventIndex):
         append = self.last(index, ev.LogAppend, node=node, key=key_of(name))
         is_later = append is not None and append.index > loss.index
         return None if append and is_later and append.base_offset + len(append.records) >= loss.end_offset else loss
+
+
+def _minimum_of(view: MetadataView, name: str) -> int:
+    return int(view.setting(topic_of(name), "min.insync.replicas", "1"))
 
 
 def name_of(event: ev.ReplicaEvent) -> str:

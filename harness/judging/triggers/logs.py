@@ -29,6 +29,8 @@ from fencepost.model.raft.metadata_log import LOG_FILE
 _LIFE = ev.NodeStarted, ev.NodeStopped
 #: Linux has written a changed page back by then.
 _WRITE_BACK_US = 35_000_000
+#: A partition, with the id and the epoch of a producer.
+type _Session = tuple[str | int, ...]
 
 
 @finds("GAP-AFTER-ROLL")
@@ -245,14 +247,21 @@ def _resent_batches(history: History) -> Iterator[Sign]:
         if write.error == TIMED_OUT
         for record in write.records
     }
-    for append in (
+    appends = [
         append for append in history.all(ev.LogAppend) if append.role == "leader" and not append.is_of_transaction
-    ):
+    ]
+    # A replica remembers a producer's last batch. The producer resends that one only behind a forgotten one.
+    last, forgotten = {_session_of(append): append for append in appends}, set[_Session]()
+    copies = dict[str, ev.LogAppend]()
+    for append in appends:
         for record in append.records:
+            previous, copies[record] = copies.get(record, append), append
             if not _is_in_later_epoch(first.setdefault(record, append), append):
                 continue
+            if last[session := _session_of(previous)] is not previous:
+                forgotten.add(session)
             rebuilt = history.last(append.index, ev.LogOpened, ev.LogTruncate, node=append.node, key=append.key)
-            if rebuilt is not None and rebuilt.index > first[record].index:
+            if rebuilt is not None and rebuilt.index > first[record].index and session in forgotten:
                 resent[record] = Sign(append, "KAFKA-9199", append.key)
             elif expired.get(record, set()).difference(append.records):
                 resent[record] = Sign(first[record], "KAFKA-14397", append.key)  # the write may end first
@@ -260,6 +269,10 @@ def _resent_batches(history: History) -> Iterator[Sign]:
     for sign in (sign for sign in resent.values() if topic_of(sign.subject) not in others):
         yield sign
         yield sign._replace(kind=DamageKind.RECORDS, offsets=range(0))  # the order of the writes around it
+
+
+def _session_of(append: ev.LogAppend) -> _Session:
+    return append.key, *(append.producer or ())[:2]
 
 
 def _is_in_later_epoch(first: ev.LogAppend, again: ev.LogAppend) -> bool:

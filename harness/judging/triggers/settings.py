@@ -22,6 +22,7 @@ from fencepost.harness.judging.triggers.history import (
 )
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.partition_names import topic_of
 
 _DELETED, _REVIVED = "DELETED-TOPIC-SETTINGS", "REVIVED-SETTING"
@@ -66,7 +67,7 @@ def _stale_settings(history: History) -> Iterator[Sign]:
         for raised in filter(kept.lasts_at, raises):
             topic = topic_of(raised.key)
             is_overridden = kept.name.removeprefix("log.") in history.metadata.view.own_settings("topic", topic)
-            if kept.topic in (None, topic) and not is_overridden:
+            if kept.topic in (None, topic) and not is_overridden and _allows(history, kept, raised):
                 yield early_deletion(kept.flaw, raised)._replace(rules=_OF_DELETIONS)
         for write in _dual_writes(history, kept):
             yield Sign(write, kept.flaw, kept.topic or "", events=only(write), rules=("WrittenBehind",))
@@ -80,6 +81,21 @@ def _stale_settings(history: History) -> Iterator[Sign]:
         own = [kept for kept in stale if kept.node == described.node and kept.lasts_at(described)]
         for flaw in _explaining(history, described, own):
             yield Sign(described, flaw, WHOLE_CLUSTER, events=only(described))
+
+
+def _allows(history: History, stale: _Stale, raised: ev.LogStart) -> bool:
+    """Return whether a stale value lets retention delete these records. Only whole Kafka shows their age and size."""
+    if stale.name.endswith("cleanup.policy"):
+        return "delete" in stale.value
+    if not stale.value.isdecimal():  # -1 keeps everything
+        return False
+    if raised.batch_age_us is None:
+        return True
+    if stale.name.endswith("retention.bytes"):
+        return int(stale.value) <= raised.file_bytes
+    faults = history.earlier(raised.index, ev.Injected)
+    has_wrong_clock = any(has_trait(fault.f, Trait.MOVES_CLOCK) and raised.node in fault.nodes for fault in faults)
+    return has_wrong_clock or int(stale.value) * 1_000 <= raised.batch_age_us
 
 
 def _shows_differences(history: History) -> bool:

@@ -10,7 +10,7 @@ from typing import Any
 from uuid import UUID
 
 import pytest
-from written.written_history import WrittenHistory
+from written.flaw_history import END_US, Cluster, Record, at, failed, is_accepted, on_whole_kafka, relation_of
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
 from fencepost.checkers.core.findings import Offsets, Result, Violation
@@ -18,9 +18,7 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
 from fencepost.checkers.suite.damage import Relation
 from fencepost.checkers.suite.registry import RULES
-from fencepost.harness.judging import attribution
-from fencepost.harness.judging.acceptance import acceptance_of, accepted_flaws
-from fencepost.harness.judging.damage.account import account_of
+from fencepost.harness.judging.acceptance import acceptance_of
 from fencepost.harness.judging.run import run
 from fencepost.harness.judging.triggers import flaws_in_run
 from fencepost.harness.judging.triggers.history import FINDERS
@@ -30,15 +28,12 @@ from fencepost.harness.results.runs.run_report import add_known_causes
 from fencepost.harness.results.violations.reported import violations_of
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.schedules.bug_reproductions import bug_reproduction
-from fencepost.harness.spec.whole_kafka import WholeKafka
 from fencepost.histories.event import Event
 from fencepost.histories.header import Header
-from fencepost.histories.modes import Mode
 from fencepost.histories.vocabulary.nodes import bytes_from
 from fencepost.model.bugs.catalogue import all_entries
 
-Record = tuple[str, dict[str, Any]]
-Failure = tuple["Cluster", Violation]
+Failure = tuple[Cluster, Violation]
 WITH_TRIGGER = [name for name, bug in all_entries().items() if bug.trigger]
 #: A flaw -> its history and its violation. With False, the history lacks one step of the trigger.
 WRITTEN: dict[str, Callable[[bool], Failure]] = {}
@@ -49,57 +44,10 @@ BEYOND_TRIGGER = {
     "REASSIGNMENT-CHANGED": {"MetadataWritesLinearizable"},
     "TXN-PARTIAL-LOAD": {"TxnStateMatchesLog"},
 }
-END_US = 600_000_000
 
 
 def written(flaw: str) -> Callable[[Callable[[bool], Failure]], None]:
     return lambda build: WRITTEN.update({flaw: build})
-
-
-class Cluster(WrittenHistory):
-    """A history in which t-0 is on brokers 1 and 2, and has the leader 1."""
-
-    def __init__(self, isr: Sequence[int] = (1, 2), **settings: str) -> None:
-        super().__init__()
-        self._offset = 0
-        self.create("id", isr, **settings)
-
-    def commit(self, *records: Record) -> Event:
-        numbered = [[self._offset + place, *record] for place, record in enumerate(records)]
-        self._offset += len(records)
-        value = {"records": numbered, "end_offset": self._offset, "role": "controller"}
-        return self.observe("metadata-applied", 101, value, leader_epoch=1)
-
-    def create(self, topic_id: str, isr: Sequence[int] = (1, 2), **settings: str) -> None:
-        topic = {"resource_type": "topic", "resource_name": "t"}
-        state = {"leader": 1, "isr": isr, "replicas": [1, 2], "leader_epoch": 0, "partition_epoch": 0}
-        state |= {"adding_replicas": [], "removing_replicas": []}
-        self.commit(
-            ("TopicRecord", {"name": "t", "topic_id": topic_id}),
-            *(("ConfigRecord", {**topic, "name": name, "value": value}) for name, value in settings.items()),
-            ("PartitionRecord", {"topic_id": topic_id, "partition": 0, **state}),
-        )
-
-    def change(self, **fields: Any) -> Event:
-        return self.commit(("PartitionChangeRecord", {"topic_id": "id", "partition": 0, **fields}))
-
-    def register(self, broker: int, incarnation: str = "a") -> Event:
-        fields = {"broker_id": broker, "broker_epoch": 2, "incarnation_id": incarnation, "fenced": True}
-        return self.commit(("RegisterBrokerRecord", fields))
-
-    def of_replica(self, f: str, node: int, epoch: int = 0, **value: Any) -> Event:
-        return self.observe(f, node, {"topic_id": "id", "end_offset": 0, **value}, "t-0", leader_epoch=epoch)
-
-    def late(self, api: str, key: str | None = None) -> None:
-        self.observe("late-request", 101, {"api": api, "from": 1}, key)
-
-    def lose(self, node: int) -> None:
-        self.observe("disk-lost", node, {"from_offset": 0, "end_offset": 5}, "t-0/id")
-        self.observe("node-started", node, {})
-
-
-def at(event: Event, rule: str, key: str | None = None, node: int | None = None) -> Violation:
-    return Violation(rule, "", (event.index,), event.time_us, node, key)
 
 
 @written("GAP-AFTER-ROLL")
@@ -492,7 +440,9 @@ def _full_group(has_trigger: bool) -> Failure:
 def _empty_match(has_trigger: bool) -> Failure:
     cluster = Cluster()
     _group(cluster, awaits_matches=True, topics=[])
-    return cluster, at(_group(cluster, topics=[] if has_trigger else ["t"]), "LegalTargetAssignment", "g")
+    return cluster, at(
+        _group(cluster, topics=[] if has_trigger else ["t"], target=["t-0"]), "LegalTargetAssignment", "g"
+    )
 
 
 def _migration() -> Cluster:
@@ -691,27 +641,6 @@ def _higher_epoch(has_trigger: bool) -> Failure:
     return cluster, at(claim, "IsrEventuallyConverges", "t-0")
 
 
-def on_whole_kafka(release: str = "4.4.0", mode: Mode = "kraft") -> RunSpec:
-    branch, _, patch = release.rpartition(".")
-    return replace(RunSpec(1, mode=mode).with_release(branch), kafka_patch=int(patch), whole_kafka=WholeKafka(release))
-
-
-def failed(
-    spec: RunSpec, header: Header, events: Sequence[Event], violations: Sequence[Violation], flaws: Sequence[str] = ()
-) -> RunResult:
-    result = RunResult(spec, header, events, [Result("checker", list(violations))], "invalid")
-    result.account = account_of(flaws or flaws_in_run(spec), result.results, header, events)
-    attribution.name_flaws(result)
-    return result
-
-
-def is_accepted(
-    cluster: Cluster, *violations: Violation, spec: RunSpec | None = None, flaws: Sequence[str] = ()
-) -> bool:
-    result = failed(spec or on_whole_kafka(), cluster.header, cluster.recorder.events, violations, flaws)
-    return bool(acceptance_of(result, flaws or accepted_flaws(["known"], result.spec)))
-
-
 @pytest.mark.parametrize(
     ("is_late", "version", "verdict", "is_named"),
     [(True, 1, "COMMIT", True), (False, 1, "COMMIT", False), (True, 2, "COMMIT", False), (True, 1, "ABORT", False)],
@@ -729,12 +658,6 @@ def test_a_late_copy_of_a_marker_is_known_in_version_1(
     assert is_accepted(cluster, at(append, "TxnAtomicity", "t-0")) == is_named
 
 
-def relation_of(cluster: Cluster, violation: Violation) -> Relation | None:
-    account = failed(on_whole_kafka(), cluster.header, cluster.recorder.events, [violation]).account
-    standing = account.standings.get(violation.identity)
-    return standing and standing.relation
-
-
 @pytest.mark.parametrize(
     ("api", "epoch", "relation"), [("commit", 0, Relation.EXPLAINED), ("commit", 1, None), ("abort", 0, None)]
 )
@@ -749,7 +672,8 @@ def test_only_a_commit_with_the_epoch_before_an_abort_is_known(api: str, epoch: 
 @pytest.mark.parametrize("other", [None, "checked epoch", "later restart", "intact leader"])
 def test_a_late_registration_explains_only_the_loss_of_the_leader_in_its_place(other: str | None) -> None:
     cluster = Cluster(isr=[1])
-    cluster.observe("node-started", 2, {})
+    for _ in range(2):
+        cluster.observe("node-started", 2, {})
     proposal = {"topic_id": "id", "isr": [1, 2], "broker_epochs": [1, 2 if other == "checked epoch" else -1]}
     cluster.observe("isr-proposed", 1, proposal, "t-0", leader_epoch=0, partition_epoch=0)
     cluster.change(isr=[1, 2])
@@ -966,7 +890,8 @@ def test_a_partition_stays_offline_by_a_known_flaw_only_after_its_trigger(
     cluster = Cluster()
     cluster.change(leader=-1, isr=[], eligible_leader_replicas=[1, 2])
     if is_cleared:
-        cluster.commit(("ClearElrRecord", {"name": "t"}))
+        minimum = {"resource_type": "topic", "resource_name": "t", "name": "min.insync.replicas", "value": "2"}
+        cluster.commit(("ConfigRecord", minimum), ("ClearElrRecord", {"name": "t"}))
     else:
         cluster.change(eligible_leader_replicas=eligible)
     violation = Violation("IsrEventuallyConverges", "", (), END_US, key="t-0")
@@ -981,6 +906,7 @@ def test_a_resent_batch_explains_no_other_duplicate_of_its_topic(read: str, is_k
     for node, epoch in ((1, 0), (2, 1)):
         cluster.of_replica("log-opened", node)
         cluster.of_replica("log-append", node, role="leader", records=["a"], producer=[7, epoch, 0])
+        cluster.of_replica("log-append", node, role="leader", records=["z"], producer=[7, epoch, 1])
     final = cluster.client("ok", "final-read", "t-0", {"records": list(enumerate(read))})
     assert is_accepted(cluster, at(final, "duplicate", "t-0")) == is_known
 
