@@ -6,7 +6,7 @@ from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns, is_idle
 from fencepost.harness.judging.variants import baseline_of
 from fencepost.harness.results.analysis.baseline.inherited import inherited_subjects
-from fencepost.harness.results.analysis.baseline.measures import Measure, measured
+from fencepost.harness.results.analysis.baseline.measures import Measure, measured, without_unsafe_service
 from fencepost.harness.results.runs.extra_run import ExtraRun
 from fencepost.harness.results.runs.result import RunResult
 from fencepost.harness.results.violations.reported import subjects_of
@@ -52,7 +52,8 @@ def add_baseline(result: RunResult, baseline: ExtraRun | None) -> None:
         result.inherited = inherited_subjects(result.results, result.events, findings.first_difference, unpatched)
     if result.stopped_at is None and result.crash is None and (baseline or result.header.different_decisions == 0):
         own = measured(result.header, result.events, result.claims)
-        usual = own if baseline is None else baseline.measures
+        own_rules = [rule for rule, _ in subjects_of(result.results)]
+        usual = own if baseline is None else without_unsafe_service(baseline.measures, baseline.rules, own_rules)
         result.figures = {measure: (usual[measure], own[measure]) for measure in own if measure in usual}
         if baseline is not None and result.spec.has_patch and (flaws := result.account.flaws) != baseline.flaws:
             further = len(baseline.flaws - flaws), len(flaws - baseline.flaws)

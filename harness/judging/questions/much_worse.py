@@ -10,9 +10,16 @@ from fencepost.checkers.core.gaps import GapKind
 from fencepost.harness.judging.examination import Examination
 from fencepost.harness.judging.extra_runs import ExtraRuns
 from fencepost.harness.judging.variants import timings_of
-from fencepost.harness.results.analysis.baseline.measures import HARMS, Measure, is_much_worse, measured
+from fencepost.harness.results.analysis.baseline.measures import (
+    HARMS,
+    Measure,
+    is_much_worse,
+    measured,
+    without_unsafe_service,
+)
 from fencepost.harness.results.analysis.baseline.words import much_worse_words
 from fencepost.harness.results.runs.extra_run import ExtraRun
+from fencepost.harness.results.violations.reported import subjects_of
 
 type _Figures = Mapping[Measure, int]
 _NOT_MEASURED = (
@@ -29,7 +36,8 @@ def ask_whether_much_worse(run: Examination, baseline: ExtraRun | None, extra_ru
     if baseline is None or not baseline.differs or not (run.is_finished and baseline.is_whole):
         return
     with_change: list[_Figures] = [measured(run.header, run.events, ())]
-    without_change = [baseline.measures]
+    broken = [rule for rule, _ in subjects_of(run.results)]
+    without_change = [without_unsafe_service(baseline.measures, baseline.rules, broken)]
     for changed, unchanged in list(zip(timings_of(run.spec), timings_of(baseline.spec), strict=True))[1:]:
         if not _suspects(without_change, with_change):
             return
@@ -38,7 +46,7 @@ def ask_whether_much_worse(run: Examination, baseline: ExtraRun | None, extra_ru
             run.leave_open(GapKind.NOT_CHECKED, _NOT_MEASURED)
             return
         with_change.append(pair[0].measures)
-        without_change.append(pair[1].measures)
+        without_change.append(without_unsafe_service(pair[1].measures, pair[1].rules, pair[0].rules))
     for measure, (worst, best) in _suspects(without_change, with_change).items():
         words = much_worse_words(
             measure, worst, best, f"in each of {len(with_change)} timings (these are its best and Kafka's worst)"

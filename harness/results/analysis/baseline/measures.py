@@ -1,6 +1,6 @@
 """The figures by which a run with a change is compared with its baseline. In each of them, less is better."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from itertools import starmap
 from statistics import median_low
@@ -79,6 +79,9 @@ HARMS = {
     Measure.STORM_REQUESTS: Harm("NoMoreStorms", 100),
     Measure.FURTHER_FLAWS: Harm("NoMoreFlaws", 0),
 }
+_LOSS_RULE = "NoAckedRecordLost"
+#: These are low if a replica leads although it lacks acknowledged records.
+_OF_SERVICE = (Measure.WRITE_DOWNTIME, Measure.LEADER_FAILOVER, Measure.FAILED_CALLS)
 #: A change names this in `waives` to declare that it loses more data than Kafka.
 NO_MORE_LOSS = "NoMoreLoss"
 #: The names under which a comparison with the baseline can fail.
@@ -88,6 +91,18 @@ COMPARISON_RULES = (NO_MORE_LOSS, *dict.fromkeys(harm.rule for harm in HARMS.val
 def is_much_worse(measure: Measure, baseline: int, changed: int, runs: int = 1) -> bool:
     """Whether a harm has at least doubled, and has grown by its least increase. The figures are sums over the runs."""
     return measure in HARMS and changed >= max(2 * baseline, baseline + runs * HARMS[measure].least)
+
+
+def without_unsafe_service(
+    baseline: Mapping[Measure, int], baseline_rules: Collection[str], changed_rules: Collection[str]
+) -> dict[Measure, int]:
+    """Return a baseline's figures, without those of its service if it has lost records that the changed run has kept.
+
+    A change can prevent such a loss only by keeping the partition offline, or by refusing writes.
+    baseline_rules, changed_rules: those that each run has broken.
+    """
+    is_unsafe = _LOSS_RULE in baseline_rules and _LOSS_RULE not in changed_rules
+    return {measure: figure for measure, figure in baseline.items() if not (is_unsafe and measure in _OF_SERVICE)}
 
 
 def measured(header: Header, events: Sequence[Event], claims: Sequence[Claim]) -> dict[Measure, int]:
