@@ -132,6 +132,7 @@ class Damage(NamedTuple):
     node, events: if given, it covers only what names this node, and cites an event with one of these indexes.
     offsets, epoch: of a log, it covers only the records at these offsets, of this leader epoch or an earlier one.
     writer: if given, the damaged transactional id. For other ids, the entry covers only delays, not wrong results.
+    deleted_us: when the topic of lost records was deleted. A later topic of that name has the same offsets again.
     """
 
     cause: str
@@ -145,6 +146,7 @@ class Damage(NamedTuple):
     offsets: range | None = None
     epoch: int = NEVER
     writer: str | None = None
+    deleted_us: int = NEVER
 
     def covers(self, rule: str, finding: Checked) -> bool:
         """Return whether this kind of damage can break the rule, and the finding lies within the entry."""
@@ -174,7 +176,7 @@ class Damage(NamedTuple):
             return False
         if checked.offsets is not None and self.offsets is not None:
             if self.kind is DamageKind.RECORDS:
-                return self.has_taken(checked.offsets)
+                return checked.began_us <= self.deleted_us and self.has_taken(checked.offsets)
             if checked.offsets.first not in self.offsets:
                 return False
         return (checked.began_us if self.kind in _OF_LOSSES else checked.time_us) <= self.until_us

@@ -319,7 +319,7 @@ class Retention(BaseChecker):
         return None
 
     def _report(self, rule: Rule, event: ev.LogStart | ev.LogReset, although: str) -> None:
-        if self.is_new(rule, event.node, event.key):
+        if self.is_new(rule, event.index):  # A known flaw may explain one deletion, and not the next.
             what = f"At {seconds(event.time_us)} replica {event.node} of {event.key} deleted the records below offset"
             last = Offsets(event.log_start_offset - 1, event.log_start_offset - 1)
             self.report(rule, f"{what} {event.log_start_offset}, but {although}", event, offsets=last)

@@ -28,7 +28,7 @@ loss by design if `__share_group_state` had lost all records of one of its share
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import groupby, starmap
 from types import MappingProxyType
@@ -82,6 +82,8 @@ _DOCUMENTED = ("NoOffsetForPartitionException", "OffsetOutOfRangeException", "Lo
 #: Only the longest stalls and the largest storms (requests repeated without a backoff) get a note. Many would bury the
 #: other notes.
 _SHOWN_NOTES = 3
+#: Clients see the end of one stall up to this far apart, because each has its own backoff.
+_SAME_END_US = 5_000_000
 
 
 class _Attempt(NamedTuple):
@@ -104,6 +106,10 @@ class _Stall(NamedTuple):
     span: Span
     attempts: Sequence[_Attempt]
     key: str | None
+
+
+def _is_same_stall(span: Span, reported: Span) -> bool:
+    return span.overlaps(reported) and span.until_us <= reported.until_us + _SAME_END_US
 
 
 class Failures(BaseChecker):
@@ -131,6 +137,7 @@ class Failures(BaseChecker):
         if not self.header.has_virtual_clock:
             self._note([*stalls, *self._of_brokers()])
             return super().finish()
+        reported = defaultdict[Hashable, list[Span]](list)
         for what, span, attempts, key in stalls:
             first, last = attempts[0], attempts[-1]
             when = "the last time " if len(attempts) > 1 else ""
@@ -141,8 +148,10 @@ class Failures(BaseChecker):
             )
             if (cause := self._loss_before(first, last)) is NO_CAUSE:
                 message += ". No fault and no change of an administrator explains that"
-            # A stall that a loss by design explains must not hide an unexplained stall of the same transactional id.
-            if self.is_new(last.ended.f, key, cause.reason):
+            # A stall that a loss by design or a known flaw explains must not hide another stall of the same key.
+            alike = reported[last.ended.f, key, cause.reason]
+            if not any(_is_same_stall(span, other) for other in alike):
+                alike.append(span)
                 needed = self.state.needed_by(last.ended) if isinstance(last.ended, ev.Txn) else ()
                 details = Details(keys=tuple(needed))
                 self.report(LASTING, message, last.ended, (first.began.index,), key=key, cause=cause, details=details)

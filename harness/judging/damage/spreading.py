@@ -78,7 +78,7 @@ def _of_lost_records(history: History, sign: Sign, entry: Damage) -> Iterator[Da
         if is_resumed:  # The leader reuses offsets within its epoch, so its followers may never fetch again.
             end = history.until(sign.subject, start.index, lambda state: len(state.isr) >= len(state.replicas))
             yield from entries_of(history, Sign(start, sign.cause, sign.subject, DamageKind.PARTITION, time_of(end)))
-    yield entry
+    yield entry._replace(deleted_us=time_of(history.until(sign.subject, start.index, lambda _: False)))
     for owner in history.stored_in(entry.subject):
         yield from entries_of(history, Sign(start, sign.cause, owner, DamageKind.STORED_STATE))
 

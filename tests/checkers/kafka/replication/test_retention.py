@@ -5,9 +5,10 @@ from itertools import count
 from typing import Any
 
 import pytest
-from written.checked_history import broken_rules
+from written.checked_history import broken_rules, result_of
 from written.partition_history import PartitionHistory
 
+from fencepost.checkers.core.findings import Offsets
 from fencepost.checkers.kafka.replication.retention import Retention
 from fencepost.harness.judging.run import run
 from fencepost.harness.results.violations.reported import violations_of
@@ -205,3 +206,9 @@ def test_whole_kafka_serves_no_deleted_record_after_a_clean_shutdown(
     history.leads(1, 1, (1, 2, 3))
     history.asks("final-read", "orders-0", {}, result={"records": [], "log_start_offset": served_from})
     assert rules(history) == broken
+
+
+def test_a_wrong_deletion_hides_no_later_one_of_the_same_replica() -> None:
+    history = deletes(deletes(committed(), log_start_offset=2, age_us=0), log_start_offset=4, age_us=0)
+    result = result_of(history.header, history.events, Retention)
+    assert [violation.offsets for violation in result.violations] == [Offsets(1, 1), Offsets(3, 3)]

@@ -144,3 +144,10 @@ def test_a_follower_may_wait_two_request_timeouts_on_a_silent_connection(
     history.recorder.fault(history.now_us, "power-loss", 2, {"nodes": [2], "duration_us": 1_000_000})
     history.wait(waited_s)
     assert rules(fail(history)) == expected
+
+
+def test_a_stall_hides_no_later_one_of_the_same_partition() -> None:
+    history = fail(started())
+    for _ in range(4):
+        history.ask("produce", KEY, WRITE, {"base_offset": 0})
+    assert rules(fail(history)) == LASTING * 2

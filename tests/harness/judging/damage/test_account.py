@@ -222,3 +222,14 @@ def test_only_lasting_damage_explains_a_write_after_the_final_reads(until_us, is
     account = Account([Damage("GAP-AFTER-ROLL", DamageKind.PARTITION, KEY, 0, 0, until_us)])
     assert any(account.flaws_behind_gap(WHOLE_CLUSTER)) == is_covered
     assert not any(account.flaws_behind_gap("payments-0"))
+
+
+def test_a_loss_covers_no_record_of_a_later_topic_with_the_same_name(monkeypatch):
+    loss = Loss()
+    loss.recreates()
+    write = loss.acknowledge(3)
+    found = [
+        replace(loss.finding(LOSS, cited, offsets=Offsets(2, 3, 0)), time_us=write.time_us)
+        for cited in (loss.occasion, write)
+    ]
+    assert loss.relations(monkeypatch, *found) == [Relation.EXPLAINED, None]
