@@ -206,6 +206,8 @@ class RealReader(OperationReader):
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:
         assert send.promise is not None
         cause, start = self._in_logs(partition, send.records)
+        if cause is None and self.header.is_tapped and partition.log is not None and send in partition.log.cut_off:
+            cause = NO_CAUSE  # A broker has deleted the record, so no setting of its replication is at fault.
         # Polls show only the next leader, which may still have had the record.
         before = [leader for leader in partition.leaders if leader.index < send.promise.index]
         epoch = max((start.leader_epoch for start in before), default=-1)

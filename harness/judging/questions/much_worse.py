@@ -37,7 +37,7 @@ def ask_whether_much_worse(run: Examination, baseline: ExtraRun | None, extra_ru
         return
     with_change: list[_Figures] = [measured(run.header, run.events, ())]
     broken = [rule for rule, _ in subjects_of(run.results)]
-    without_change = [without_unsafe_service(baseline.measures, baseline.rules, broken)]
+    without_change: list[_Figures] = [without_unsafe_service(baseline.measures, baseline.rules, broken)]
     for changed, unchanged in list(zip(timings_of(run.spec), timings_of(baseline.spec), strict=True))[1:]:
         if not _suspects(without_change, with_change):
             return

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 from written.real_history import KEY, ClientHistory
 
+from fencepost.checkers.core.findings import Violation
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.histories.history import read_history
@@ -39,12 +40,23 @@ def verdict(history: ClientHistory, checker: str = "client-guarantees") -> str:
     return str(history.results()[checker].verdict)
 
 
+def recorded_violations(name: str, folder: Path) -> list[Violation]:
+    packed = Path(__file__).with_name("recorded") / f"{name}.jsonl.xz"
+    (path := folder / "history.jsonl").write_bytes(lzma.decompress(packed.read_bytes()))
+    history = read_history(path)
+    return [violation for result in run_checkers(history.header, history.events) for violation in result.violations]
+
+
+@pytest.mark.slow
+def test_a_deletion_by_retention_is_not_blamed_on_the_minimum_isr(tmp_path: Path) -> None:
+    """The history is that of DELETED-TOPIC-SETTINGS on 4.4.0, with a failover and min.insync.replicas=1."""
+    (loss,) = [violation for violation in recorded_violations("stale-retention", tmp_path) if violation.rule == LOST]
+    assert loss.setting is None
+
+
 @pytest.mark.parametrize(("name", "words"), [("recreated-topic", "6 acknowledged"), ("log-start", "20 acknowledged")])
 def test_the_losses_of_real_kafka_are_found(name: str, words: str, tmp_path: Path) -> None:
-    packed = Path(__file__).with_name("recorded") / f"{name}.jsonl.xz"
-    (path := tmp_path / "history.jsonl").write_bytes(lzma.decompress(packed.read_bytes()))
-    history = read_history(path)
-    (loss,) = [one for result in run_checkers(history.header, history.events) for one in result.violations]
+    (loss,) = recorded_violations(name, tmp_path)
     assert loss.rule == LOST
     assert words in loss.message
     assert "which no setting or request explains" in loss.message
