@@ -371,7 +371,7 @@ def _minimums_of_first_partition(history: History) -> Iterator[Sign]:
         end = history.until(update.name, update.event.index, partial(_has_isr_of, minimum))
         for later in history.metadata.updates[update.name]:
             is_exposed = update.event.index < later.event.index < index_of(end)
-            if is_exposed and later.before and later.after and _is_last_known(later.before, later.after.leader):
+            if is_exposed and later.after and _elects_last_known(history, later):
                 yield Sign(later.event, "ELR-PARTITION-ZERO", later.name, DamageKind.CANDIDATE, node=later.after.leader)
 
 
@@ -383,9 +383,17 @@ def _is_out_of_isr(node: int, state: PartitionMetadata) -> bool:
     return node not in state.isr
 
 
-def _is_last_known(before: PartitionMetadata, leader: int) -> bool:
-    """Return whether a leader is elected only because it is the last known one."""
-    return not before.may_elect(leader) and (leader in before.last_known_elr or 0 <= leader == before.leader)
+def _elects_last_known(history: History, update: Update) -> bool:
+    """Return whether a leader is elected only because it is the last known one.
+
+    With KAFKA-19522, the registration that ends a broker's eligibility also elects that broker.
+    """
+    if update.before is None or update.after is None:
+        return False
+    before, leader = update.before, update.after.leader
+    is_registering = not before.isr and history.registration_after(leader, update.event.index - 1) is update.event
+    is_last_known = leader in before.last_known_elr or 0 <= leader == before.leader
+    return is_last_known and (is_registering or not before.may_elect(leader))
 
 
 @finds("DROPPED-DIRECTORY")

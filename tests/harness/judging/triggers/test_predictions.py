@@ -133,3 +133,18 @@ def test_a_deposed_coordinator_explains_a_repeated_input_only_if_it_has_served_o
     accepted = cluster.observe("txn-offsets-accepted", 2, {**home, "offsets": {"t-0": 3}}, "g", coordinator_epoch=2)
     cluster.observe("offsets-served", server, {**home, "offsets": {"t-0": 1}}, group, coordinator_epoch=server)
     assert relation_of(cluster, at(accepted, "ExactlyOnceTransform", "g")) is relation
+
+
+@pytest.mark.parametrize("is_registering", [True, False])
+def test_a_narrow_first_partition_explains_a_last_leader_that_its_registration_elects(is_registering: bool) -> None:
+    cluster, second = Cluster(**{MINIMUM: "2"}), {"topic_id": "id", "partition": 1}
+    cluster.change(isr=[1], replicas=[1])
+    state = {"leader": 1, "isr": [1, 2], "replicas": [1, 2], "leader_epoch": 0, "partition_epoch": 0}
+    cluster.commit(("PartitionRecord", {**second, **state}))
+    cluster.change(partition=1, isr=[1])
+    cluster.change(partition=1, leader=-1, isr=[], eligible_leader_replicas=[1], last_known_elr=[1])
+    election = "PartitionChangeRecord", {**second, "leader": 1, "isr": [1], "eligible_leader_replicas": []}
+    registration = {"broker_id": 1 if is_registering else 2, "broker_epoch": 2, "incarnation_id": "b", "fenced": True}
+    cluster.commit(election, ("RegisterBrokerRecord", registration))
+    start = cluster.observe("leader-start", 1, {"topic_id": "id", "end_offset": 0}, "t-1", leader_epoch=2)
+    assert is_accepted(cluster, at(start, "LeaderCompleteness", "t-1", 1)) == is_registering
