@@ -85,7 +85,10 @@ class Update(NamedTuple):
 
 
 class _Metadata(NamedTuple):
-    """minimums: by partition, each commit that writes its min.insync.replicas or the default, with the result."""
+    """The committed metadata of a history.
+
+    minimums: by partition, each commit that writes its min.insync.replicas or the default, with the resulting value.
+    """
 
     view: MetadataView
     records: list[SeenMetadataRecord]
