@@ -2,14 +2,12 @@
 
 import json
 import re
-import socket
-import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from mistakes.kafka_patches import build
+from programs.java_debugger import debugged
 from suite.command_line import Command, in_process
 from suite.documents import DOCS, assert_as_shown, examples
 
@@ -148,20 +146,7 @@ def test_the_guide_leads_from_a_failure_to_a_breakpoint(fencepost: Command, tmp_
     build(mistake, package="storage/internals/epoch", module="storage")
     assert_as_shown(follow(page, tmp_path, section=section))
     stop, resume, question = re.search(r"^```text\n(stop at .*?)```", page.read_text(), re.M | re.S)[1].splitlines()
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = str(free.getsockname()[1])
-    waiting = [*next(line for line in examples(page) if line[1:4] == ["--kafka-code", "classes", "--java-debugger"])]
-    pipes, answer = {"stdout": subprocess.PIPE, "text": True}, ""
-    with subprocess.Popen([sys.executable, "-m", "fencepost", *waiting[:-1], port], **pipes) as replay:
-        while not answer and replay.poll() is None:  # jdb ends at once until the JVM listens
-            with subprocess.Popen(["jdb", "-attach", f"127.0.0.1:{port}"], stdin=subprocess.PIPE, **pipes) as jdb:
-                for line in jdb.stdout:
-                    if "No frames" in line:
-                        print(stop, resume, sep="\n", file=jdb.stdin, flush=True)
-                    elif "Breakpoint hit" in line:
-                        print(question, file=jdb.stdin, flush=True)
-                    elif "logEndOffset = " in line:
-                        answer = line
-                        print("exit", file=jdb.stdin, flush=True)
-        assert re.search(r"logEndOffset = \d+", answer)
-        assert replay.stdout.read().startswith("identical")
+    waiting = next(line for line in examples(page) if line[1:4] == ["--kafka-code", "classes", "--java-debugger"])
+    replay = debugged(*waiting[:3], breakpoint_=stop, resume=resume, question=question)
+    assert re.search(r"logEndOffset = \d+", replay.stopped)
+    assert replay.output.startswith("identical")

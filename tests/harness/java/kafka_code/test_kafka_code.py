@@ -5,14 +5,13 @@ import json
 import re
 import runpy
 import signal
-import socket
-import subprocess
 import sys
 import zipfile
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from programs.java_debugger import debugged
 from suite.command_line import in_process
 from suite.prerequisites import providing
 
@@ -326,20 +325,9 @@ def test_a_source_tree_uses_its_rebuilt_module_and_a_distribution_as_its_baselin
 @needs_java
 def test_a_breakpoint_does_not_change_a_replay(fencepost):
     fencepost("run", "--schedule=stuck.json", "--kafka-code=4.3.0")
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    place, pipes = f"org.apache.kafka.controller.{REASSIGNMENT}.maybeCompleteReassignment", subprocess.PIPE
-    with subprocess.Popen([sys.executable, "-m", "fencepost", "replay", f"--java-debugger={port}"]) as replay:
-        has_stopped = False
-        while not has_stopped and replay.poll() is None:  # jdb ends at once until the JVM listens
-            with subprocess.Popen(["jdb", "-attach", f"127.0.0.1:{port}"], stdin=pipes, stdout=pipes, text=True) as jdb:
-                for line in jdb.stdout:
-                    if "No frames" in line:
-                        print(f"stop in {place}\ncont", file=jdb.stdin, flush=True)
-                    elif "Breakpoint hit" in line:
-                        has_stopped = True
-                        print("exit", file=jdb.stdin, flush=True)
-    assert (has_stopped, replay.returncode) == (True, 0)
+    place = f"org.apache.kafka.controller.{REASSIGNMENT}.maybeCompleteReassignment"
+    replay = debugged("replay", breakpoint_=f"stop in {place}")
+    assert (bool(replay.stopped), replay.exit_code) == (True, 0)
 
 
 @needs_java
