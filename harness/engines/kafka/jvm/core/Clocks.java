@@ -29,7 +29,11 @@ public final class Clocks {
     }
 
     private static long wallNs() {
-        return WALL_ORIGIN_NS + Simulation.nowNs() + Simulation.process().host.clockOffsetNs;
+        return wallNs(Simulation.process().host);
+    }
+
+    static long wallNs(Host host) {
+        return WALL_ORIGIN_NS + Simulation.nowNs() + host.clockOffsetNs;
     }
 
     /** The program's own System.nanoTime. */

@@ -2,9 +2,12 @@ package fencepost.core;
 
 import java.io.File;
 import java.net.URLStreamHandlerFactory;
+import java.nio.channels.FileLock;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.concurrent.ForkJoinPool;
 
 /**
  * What a process of a user's program has for itself, where the other processes share the JVM's: classes, properties,
@@ -19,6 +22,12 @@ public final class Program {
     private static final String SHARED = Folders.PREFIX + "0";
 
     public final ClassLoader loader;
+    /** What its host's wall clock showed at its start. */
+    public final long startTimeMs;
+    final ThreadNumbers threadNumbers = new ThreadNumbers();
+    /** Those that it has asked for, and not released. */
+    final List<FileLock> locks = new ArrayList<>();
+    final List<File> deletedAtExit = new ArrayList<>();
     final Map<String, String> environment;
     final String directory;
     /** As in a JVM, a later change of java.io.tmpdir has no effect on it. */
@@ -27,6 +36,9 @@ public final class Program {
     Thread.UncaughtExceptionHandler uncaughtExceptionHandler;
     /** Null until the process sets it, which a JVM allows once. */
     URLStreamHandlerFactory urlHandlers;
+    /** Null until the process uses it. */
+    ForkJoinPool commonPool;
+    private final long startNs = Simulation.nowNs();
     private final String runDirectory;
     private final String ownRoot;
     /** Set while the hooks of paths must leave the runtime's own calls alone. */
@@ -38,12 +50,17 @@ public final class Program {
      */
     public Program(Host host, ClassLoader loader, Properties properties, Map<String, String> environment, String directory, String runDirectory) {
         this.loader = loader;
+        this.startTimeMs = Clocks.wallNs(host) / 1_000_000;
         this.properties = properties;
         this.environment = Map.copyOf(environment);
         this.directory = directory;
         this.temporaryFolder = properties.getProperty("java.io.tmpdir");
         this.runDirectory = runDirectory;
         this.ownRoot = Folders.PREFIX.substring(1) + host.id + "/root";
+    }
+
+    public long uptimeMs() {
+        return (Simulation.nowNs() - startNs) / 1_000_000;
     }
 
     /** Returns the path for a system call. It lies in the run's own folders, unless the file exists on the machine. */

@@ -9,6 +9,8 @@ import java.lang.reflect.Modifier;
 import java.net.URL;
 import java.net.URLStreamHandler;
 import java.net.URLStreamHandlerFactory;
+import java.nio.channels.FileChannel;
+import java.nio.channels.FileLock;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Path;
@@ -151,10 +153,31 @@ public final class Programs {
         return Disks.joined(stream, own);
     }
 
+    public static void deleteOnExit(File file) {
+        current().deletedAtExit.add(file);
+    }
+
+    public static void madeLock(FileLock lock, FileChannel channel, long position, long size, boolean isShared) {
+        if (!isCurrent()) return;
+        current().locks.removeIf(earlier -> !earlier.isValid());
+        current().locks.add(lock);
+    }
+
+    /** The JDK would throw OverlappingFileLockException, where a real process waits for the lock or gets null. */
+    public static boolean overlaps(FileLock held, long position, long size) {
+        boolean overlaps = held.overlaps(position, size);
+        if (overlaps && isCurrent() && !current().locks.contains(held)) refuse("lock a file that another process has locked");
+        return overlaps;
+    }
+
     // --- code ---
 
     public static ClassLoader systemClassLoader() {
-        return isCurrent() ? current().loader : ClassLoader.getSystemClassLoader();
+        return systemClassLoader(ClassLoader.getSystemClassLoader());
+    }
+
+    public static ClassLoader systemClassLoader(ClassLoader ofJvm) {
+        return isCurrent() ? current().loader : ofJvm;
     }
 
     public static URL systemResource(String name) {
@@ -193,5 +216,10 @@ public final class Programs {
     /** In a user's process, ends the run as `Simulation.refuse` does. */
     public static void refuse(String what) {
         if (isCurrent()) Simulation.refuse(what);
+    }
+
+    /** The same in any other process. */
+    public static void refuseOthers(String what) {
+        if (!isCurrent()) Simulation.refuse(what);
     }
 }

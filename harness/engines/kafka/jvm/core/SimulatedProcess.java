@@ -1,5 +1,6 @@
 package fencepost.core;
 
+import java.io.File;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -137,6 +138,7 @@ public final class SimulatedProcess {
                 }
             }
         }
+        if (program != null) program.deletedAtExit.reversed().forEach(File::delete);
         halt(code);
     }
 

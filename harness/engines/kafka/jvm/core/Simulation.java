@@ -118,7 +118,10 @@ public final class Simulation {
     /** Lets the collector have the dead processes, which timers, monitors and connections would keep through their threads. */
     private static void releaseDead() {
         events.removeIf(event -> event.process != null && event.process.isDead());
-        killed.forEach(thread -> ThreadInternals.release(thread.virtual));
+        for (SimulatedThread thread : killed) {
+            ThreadInternals.release(thread.virtual);
+            thread.process.program = null; // its host keeps the process
+        }
         killed.clear();
         atMonitors.removeIf(thread -> thread.process.isDead());
     }

@@ -2,8 +2,6 @@ package fencepost.core;
 
 import java.util.Arrays;
 import java.util.List;
-import java.util.concurrent.ForkJoinPool;
-import java.util.concurrent.ForkJoinWorkerThread;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import jdk.internal.vm.Continuation;
@@ -25,27 +23,13 @@ public final class Threads {
         neverStarted = names;
     }
 
-    public static boolean isCommonPoolOfKafka(ForkJoinPool pool) {
-        return Simulation.isSimulated() && !Programs.isCurrent() && pool == ForkJoinPool.commonPool();
-    }
-
-    /** All processes would share the common pool's threads. Tiered storage gives it a few short tasks. */
-    public static void executeInOwnThread(ForkJoinPool pool, Runnable task) {
-        Thread thread = new Thread(task, "common-pool-task");
-        thread.setDaemon(true);
-        thread.start();
-    }
-
     public static void start(Thread thread) {
         if (!Simulation.isSimulated()) {
             ThreadInternals.startPlatformThread(thread);
             return;
         }
         if (isFacade(thread)) throw new IllegalThreadStateException("already started");
-        boolean isOfCommonPool = thread instanceof ForkJoinWorkerThread worker && worker.getPool() == ForkJoinPool.commonPool();
-        if (isOfCommonPool || thread.getName().startsWith("ForkJoinPool.commonPool")) {
-            Simulation.refuse("use the common ForkJoinPool, which all processes would share");
-        }
+        if (Pools.isOfSharedPool(thread)) Simulation.refuse("use the common ForkJoinPool, which all processes would share");
         if (neverStarted == null || neverStarted.stream().noneMatch(thread.getName()::contains)) {
             Simulation.process().start(thread);
         }

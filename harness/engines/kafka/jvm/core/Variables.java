@@ -4,9 +4,7 @@ import java.lang.reflect.Array;
 import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import jdk.internal.misc.Unsafe;
 
 /** Hashes the variables of the calling thread's methods, the static fields of their classes, and the objects near them. */
@@ -15,11 +13,25 @@ final class Variables {
     private static final int DEPTH = 3;
     private static final int MOST_ELEMENTS = 64;
     private static final Unsafe UNSAFE = Unsafe.getUnsafe();
-    private static final Map<Class<?>, List<Slot>> OF_OBJECTS = new HashMap<>();
-    private static final Map<Class<?>, List<Slot>> OF_CLASSES = new HashMap<>();
+    private static final Slots OF_OBJECTS = new Slots(false);
+    private static final Slots OF_CLASSES = new Slots(true);
 
     /** `base` is null unless the field is static. */
     private record Slot(Class<?> type, Object base, long offset) {}
+
+    /** A static map would keep the classes of a user's dead processes in memory. */
+    private static final class Slots extends ClassValue<List<Slot>> {
+        private final boolean areStatic;
+
+        Slots(boolean areStatic) {
+            this.areStatic = areStatic;
+        }
+
+        @Override
+        protected List<Slot> computeValue(Class<?> type) {
+            return slotsOf(type, areStatic);
+        }
+    }
 
     private long hash;
 
@@ -32,7 +44,7 @@ final class Variables {
             variables.add((long) frame.getMethodName().hashCode() << Integer.SIZE | frame.getByteCodeIndex());
             values.forEach(value -> variables.addObject(value, DEPTH));
             if (frame.getDeclaringClass().getClassLoader() != null) {
-                variables.addFields(null, OF_CLASSES.computeIfAbsent(frame.getDeclaringClass(), type -> slotsOf(type, true)), DEPTH);
+                variables.addFields(null, OF_CLASSES.get(frame.getDeclaringClass()), DEPTH);
             }
         });
         return variables.hash;
@@ -56,7 +68,7 @@ final class Variables {
                 addObject(Array.get(object, index), object instanceof Object[] ? depth - 1 : 1);
             }
         } else {
-            addFields(object, OF_OBJECTS.computeIfAbsent(object.getClass(), type -> slotsOf(type, false)), depth - 1);
+            addFields(object, OF_OBJECTS.get(object.getClass()), depth - 1);
         }
     }
 

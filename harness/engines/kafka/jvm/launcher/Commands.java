@@ -75,14 +75,17 @@ final class Commands {
         Driver.stopsAtMessages = false;
     }
 
-    /** A large heap is mostly garbage. Only what a collection leaves says whether the JVM must be replaced. */
+    /**
+     * A large heap is mostly garbage. Only what a collection leaves says whether the JVM must be replaced. The classes of a
+     * user's processes and their compiled code are outside of the heap, and only a full collection frees them.
+     */
     private void end() throws IOException {
         Simulation.end();
         Network.current().end();
         userPrograms.end();
         classPaths.reset();
         StaticState.reset();
-        if (usedHeapMb() > COLLECTED_ABOVE_MB) System.gc();
+        if (userPrograms.hasStartedAny() || usedHeapMb() > COLLECTED_ABOVE_MB) System.gc();
     }
 
     private static long usedHeapMb() {

@@ -53,6 +53,7 @@ final class Rewriter {
         Map.entry("Ljava/lang/ClassLoader;getSystemResources", new Target("fencepost.core.Programs", "systemResources")),
         Map.entry("Ljava/lang/ClassLoader;getSystemResourceAsStream", new Target("fencepost.core.Programs", "systemResourceAsStream")),
         Map.entry("Ljava/lang/management/ManagementFactory;getGarbageCollectorMXBeans", new Target("fencepost.core.Garbage", "collectors")),
+        Map.entry("Ljava/lang/management/ManagementFactory;getRuntimeMXBean", new Target(ProcessBean.class.getName(), "current")),
         Map.entry("Ljava/lang/management/ManagementFactory;getPlatformMBeanServer", new Target(StaticState.class.getName(), "noMBeans")));
     /** The type of the only target that replaces a method of an object. */
     private static final MethodTypeDesc OF_LOCK = MethodTypeDesc.of(CD_void, ClassDesc.of("java.util.concurrent.locks.Lock"));

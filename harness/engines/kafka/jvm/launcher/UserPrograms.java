@@ -13,6 +13,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.concurrent.CompletableFuture;
 import java.util.logging.Handler;
 import java.util.logging.LogManager;
 import java.util.logging.Logger;
@@ -27,6 +28,7 @@ final class UserPrograms {
      * a zero. Properties and variables are NAME=VALUE.
      */
     void start(Host host, String[] fields) throws IOException {
+        new CompletableFuture<>(); // its class initialiser must not keep the common pool of a process
         List<String> head = texts(fields[0]);
         String classPath = head.get(0), mainClass = head.get(1), directory = head.get(2), runDirectory = head.get(3);
         if (!known.containsKey(classPath)) known.put(classPath, new ProgramCode(Main.urls(classPath), new ClassPaths.RuntimeLoader()));
@@ -45,9 +47,13 @@ final class UserPrograms {
         host.process().atDeath(() -> removeHandlers(root, loader));
     }
 
+    boolean hasStartedAny() {
+        return !known.isEmpty();
+    }
+
     /** Undoes what programs have changed in the JDK's logging. */
     void end() throws IOException {
-        if (!known.isEmpty()) LogManager.getLogManager().readConfiguration();
+        if (hasStartedAny()) LogManager.getLogManager().readConfiguration();
     }
 
     /** Removes a dead process's handlers, such as SLF4J's bridge, from the root logger that all processes share. */

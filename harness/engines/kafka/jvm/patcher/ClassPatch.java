@@ -22,6 +22,7 @@ import java.lang.classfile.FieldModel;
 import java.lang.classfile.MethodModel;
 import java.lang.classfile.Opcode;
 import java.lang.classfile.TypeKind;
+import java.lang.classfile.instruction.FieldInstruction;
 import java.lang.classfile.instruction.InvokeInstruction;
 import java.lang.classfile.instruction.ReturnInstruction;
 import java.lang.constant.ClassDesc;
@@ -48,6 +49,7 @@ final class ClassPatch {
 
     private final String name;
     private final ClassDesc self;
+    private final List<Hook> hooksOfClass;
     private final boolean readsClock;
     private final Consumer<String> applied;
 
@@ -55,6 +57,7 @@ final class ClassPatch {
     ClassPatch(String name, boolean readsClock, Consumer<String> applied) {
         this.name = name;
         this.self = ClassDesc.ofInternalName(name);
+        this.hooksOfClass = Hook.ALL.stream().filter(hook -> hook.owner().equals(name)).toList();
         this.readsClock = readsClock;
         this.applied = applied;
     }
@@ -126,7 +129,7 @@ final class ClassPatch {
         MethodTypeDesc declared = method.methodTypeSymbol();
         int flags = flagsOf(methodName, method.flags());
         String signature = methodName + declared.descriptorString();
-        List<Hook> hooks = Hook.ALL.stream().filter(one -> one.fits(name, signature)).toList();
+        List<Hook> hooks = hooksOfClass.stream().filter(hook -> signature.startsWith(hook.method())).toList();
         boolean isStatic = (flags & ClassFile.ACC_STATIC) != 0;
         MethodTypeDesc withThis = isStatic ? declared : declared.insertParameterTypes(0, self);
         boolean isPinned = hooks.stream().anyMatch(hook -> hook.kind() == Kind.PINNED);
@@ -158,7 +161,27 @@ final class ClassPatch {
         for (CodeElement element : body) {
             if (element instanceof ReturnInstruction) hooks.forEach(hook -> writeExit(code, hook, type));
             if (!(element instanceof InvokeInstruction call && redirect(code, methodName, call))) code.with(element);
+            if (element instanceof InvokeInstruction call) {
+                filterValue(code, call.owner().asInternalName() + "." + call.name(), call.typeSymbol().returnType());
+            } else if (element instanceof FieldInstruction field && field.opcode() == Opcode.GETSTATIC) {
+                filterValue(code, field.owner().asInternalName() + "." + field.name(), field.typeSymbol());
+            }
         }
+    }
+
+    private void filterValue(CodeBuilder code, String member, ClassDesc type) {
+        if (hookOfUse(Kind.USED, member) instanceof Hook hook) call(code, hook.target(), unary(type));
+    }
+
+    /** Returns the hook for a use of this member, which then counts as applied; or null. */
+    private Hook hookOfUse(Kind kind, String member) {
+        for (Hook hook : hooksOfClass) {
+            if (hook.kind() == kind && hook.method().equals(member)) {
+                applied.accept(nameOf(hook));
+                return hook;
+            }
+        }
+        return null;
     }
 
     /** `first` is the position of the first argument in `type`. */
@@ -177,12 +200,13 @@ final class ClassPatch {
                 code.ifThen(block -> delegate(block, hook, type));
             }
             case IF_COMMON_POOL -> {
-                call(code.aload(0), "Threads.isCommonPoolOfKafka", MethodTypeDesc.of(CD_boolean, ClassDesc.of("java.util.concurrent.ForkJoinPool")));
+                call(code.aload(0), "Pools.isCommonPoolOfKafka", MethodTypeDesc.of(CD_boolean, ClassDesc.of("java.util.concurrent.ForkJoinPool")));
                 code.ifThen(block -> delegate(block, hook, type));
             }
             case BEFORE -> call(loadAll(code, type), hook.target(), type.changeReturnType(CD_void));
             case ARGUMENT -> call(code.aload(first), hook.target(), unary(type.parameterType(first))).astore(first);
             case ESCAPE_OF_PROGRAM -> call(code.loadConstant(hook.target()), "Programs.refuse", MethodTypeDesc.of(CD_void, CD_String));
+            case ESCAPE_OF_OTHERS -> call(code.loadConstant(hook.target()), "Programs.refuseOthers", MethodTypeDesc.of(CD_void, CD_String));
             case ESCAPE -> call(code.loadConstant(hook.target()), "Simulation.refuse", MethodTypeDesc.of(CD_void, CD_String));
             default -> { }
         }
@@ -213,6 +237,9 @@ final class ClassPatch {
             // A new thread inherits from the facade. Otherwise it would be a daemon, as every virtual thread is.
             applied.accept(PARENT);
             call(code, "Threads.parent", call.typeSymbol());
+        } else if (hookOfUse(Kind.CALLED, called) instanceof Hook hook) {
+            boolean isStatic = call.opcode() == Opcode.INVOKESTATIC;
+            call(code, hook.target(), isStatic ? call.typeSymbol() : call.typeSymbol().insertParameterTypes(0, call.owner().asSymbol()));
         } else {
             return false;
         }

@@ -6,7 +6,8 @@ import java.util.List;
  * One change of a method of the JDK, after which that method calls the runtime. A method may have several.
  *
  * @param owner the internal name of the JDK's class
- * @param method the method's name and the beginning of its descriptor; every overload that fits is changed
+ * @param method the method's name and the beginning of its descriptor; every overload that fits is changed. For `USED`
+ *     and `CALLED`, a member that the class uses, as in "java/lang/Thread.currentThread"
  * @param target the runtime's class and static method, as in "Threads.isAlive"
  */
 record Hook(String owner, String method, Kind kind, String target) {
@@ -35,12 +36,23 @@ record Hook(String owner, String method, Kind kind, String target) {
         ESCAPE,
         /** The same, but only in a process of a user's program. */
         ESCAPE_OF_PROGRAM,
+        /** The same, but only in any other process. Its files are on a simulated disk. */
+        ESCAPE_OF_OTHERS,
+        /** The target gets the value of each read or call of the member, and returns the one to use instead. */
+        USED,
+        /** The target replaces each call of the member. It gets the receiver, if there is one, and the arguments. */
+        CALLED,
         /** A simulated thread does not give way inside the method, because real threads take the same monitor. */
         PINNED
     }
 
     private static final String SYSTEM_CALLS = "sun/nio/fs/UnixNativeDispatcher";
     private static final String CHANNEL_CALLS = "sun/nio/ch/UnixFileDispatcherImpl";
+    private static final String POOL = "java/util/concurrent/ForkJoinPool";
+    private static final String POOL_TASK = "java/util/concurrent/ForkJoinTask";
+    private static final String POOL_TIMER = "java/util/concurrent/DelayScheduler";
+    private static final String FUTURE = "java/util/concurrent/CompletableFuture";
+    private static final String THREAD_FACTORY = "java/util/concurrent/Executors$DefaultThreadFactory";
 
     static final List<Hook> ALL = List.of(
         // Threads
@@ -52,12 +64,26 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("java/lang/Thread", "interrupt(", Kind.IF_FACADE, "Threads.interrupt"),
         new Hook("java/lang/Thread", "isInterrupted(", Kind.IF_FACADE, "Threads.isInterrupted"),
         new Hook("java/lang/Thread", "getStackTrace(", Kind.IF_FACADE, "Threads.stackOf"),
-        new Hook("java/util/concurrent/ForkJoinPool", "execute(Ljava/lang/Runnable;)", Kind.IF_COMMON_POOL, "Threads.executeInOwnThread"),
         new Hook("java/util/concurrent/locks/LockSupport", "unpark(", Kind.ARGUMENT, "Threads.behind"),
         new Hook("jdk/internal/ref/CleanerImpl$CleanableList", "insert(", Kind.PINNED, null),
         new Hook("jdk/internal/ref/CleanerImpl$CleanableList", "remove(", Kind.PINNED, null),
         new Hook("jdk/internal/ref/Cleaner", "add(", Kind.PINNED, null),
         new Hook("jdk/internal/ref/Cleaner", "remove(", Kind.PINNED, null),
+        // Fork-join pools. They recognise their workers by the class of the facade.
+        new Hook(POOL, "java/lang/Thread.currentThread", Kind.CALLED, "Threads.currentThread"),
+        new Hook(POOL_TASK, "java/lang/Thread.currentThread", Kind.CALLED, "Threads.currentThread"),
+        new Hook(FUTURE, "java/lang/Thread.currentThread", Kind.CALLED, "Threads.currentThread"),
+        new Hook(POOL, "jdk/internal/misc/Unsafe.park", Kind.CALLED, "Pools.park"),
+        new Hook(POOL, "jdk/internal/misc/Unsafe.unpark", Kind.CALLED, "Pools.unpark"),
+        new Hook(POOL_TIMER, "jdk/internal/misc/Unsafe.park", Kind.CALLED, "Pools.park"),
+        new Hook(POOL_TIMER, "jdk/internal/misc/Unsafe.unpark", Kind.CALLED, "Pools.unpark"),
+        new Hook(POOL, "java/util/concurrent/ThreadLocalRandom.getProbe", Kind.USED, "Pools.probe"),
+        new Hook(POOL, "java/util/concurrent/ThreadLocalRandom.nextSecondarySeed", Kind.USED, "Pools.probe"),
+        new Hook(POOL, POOL + ".common", Kind.USED, "Pools.common"),
+        new Hook(POOL_TASK, POOL + ".common", Kind.USED, "Pools.common"),
+        new Hook(FUTURE, FUTURE + ".ASYNC_POOL", Kind.USED, "Pools.common"),
+        new Hook(POOL, "getCommonPoolParallelism(", Kind.IF_PROGRAM, "Pools.parallelismOfJvm"),
+        new Hook(POOL, "execute(Ljava/lang/Runnable;)", Kind.IF_COMMON_POOL, "Pools.executeInOwnThread"),
         // The garbage collector
         new Hook("java/lang/ref/Cleaner", "register(", Kind.IF_SIMULATED, "Garbage.register"),
         new Hook("java/lang/ref/Reference", "<init>(Ljava/lang/Object;Ljava/lang/ref/ReferenceQueue;)", Kind.AFTER, "Garbage.referred"),
@@ -79,12 +105,22 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook("java/lang/System", "getenv(", Kind.IF_PROGRAM, "Programs.getenv"),
         new Hook("java/lang/Thread", "getDefaultUncaughtExceptionHandler(", Kind.IF_PROGRAM, "Programs.getUncaughtExceptionHandler"),
         new Hook("java/lang/Thread", "setDefaultUncaughtExceptionHandler(", Kind.IF_PROGRAM, "Programs.setUncaughtExceptionHandler"),
+        new Hook("java/lang/Thread", "java/lang/ClassLoader.getSystemClassLoader", Kind.USED, "Programs.systemClassLoader"),
+        new Hook("java/util/concurrent/ForkJoinWorkerThread", "java/lang/ClassLoader.getSystemClassLoader", Kind.USED, "Programs.systemClassLoader"),
+        new Hook("java/lang/Thread", "threadId(", Kind.OUTCOME, "ThreadNumbers.idOf"),
+        new Hook("java/lang/Thread$ThreadNumbering", "next(", Kind.IF_PROGRAM, "ThreadNumbers.nextThread"),
+        new Hook(POOL, "getAndAddPoolIds(", Kind.IF_PROGRAM, "ThreadNumbers.addForkJoinPools"),
+        new Hook(THREAD_FACTORY, THREAD_FACTORY + ".poolNumber", Kind.USED, "ThreadNumbers.executors"),
+        new Hook("java/util/Timer", "java/util/Timer.nextSerialNumber", Kind.USED, "ThreadNumbers.timers"),
         new Hook("java/io/UnixFileSystem", "resolve(Ljava/io/File;)", Kind.IF_PROGRAM, "Programs.absolutePath"),
         new Hook("sun/nio/fs/UnixFileSystem", "defaultDirectory(", Kind.RESULT, "Programs.directory"),
         new Hook("java/io/File", "normalizedList(", Kind.OUTCOME, "Programs.withOwnFiles"),
         new Hook("sun/nio/fs/UnixFileSystemProvider", "newDirectoryStream(", Kind.OUTCOME, "Programs.withOwnFiles"),
         new Hook("java/io/File$TempDirectory", "location(", Kind.IF_PROGRAM, "Programs.temporaryFolder"),
         new Hook("java/nio/file/TempFileHelper", "create(", Kind.ARGUMENT, "Programs.orTemporaryFolder"),
+        new Hook("java/io/File", "deleteOnExit(", Kind.IF_PROGRAM, "Programs.deleteOnExit"),
+        new Hook("java/nio/channels/FileLock", "<init>(Ljava/nio/channels/FileChannel;", Kind.AFTER, "Programs.madeLock"),
+        new Hook("sun/nio/ch/FileLockTable", "java/nio/channels/FileLock.overlaps", Kind.CALLED, "Programs.overlaps"),
         new Hook("java/lang/ProcessHandleImpl", "pid(", Kind.RESULT, "Programs.pid"),
         new Hook("java/net/URL", "setURLStreamHandlerFactory(", Kind.IF_PROGRAM, "Programs.setUrlHandlers"),
         new Hook("java/net/URL", "getURLStreamHandler(", Kind.OUTCOME, "Programs.urlHandler"),
@@ -178,7 +214,7 @@ record Hook(String owner, String method, Kind kind, String target) {
         new Hook(SYSTEM_CALLS, "unlinkat(", Kind.ESCAPE, "delete a file relative to an open folder"),
         new Hook(SYSTEM_CALLS, "fsetxattr(", Kind.ESCAPE, "set an extended attribute of a file"),
         new Hook(SYSTEM_CALLS, "fremovexattr(", Kind.ESCAPE, "remove an extended attribute of a file"),
-        new Hook("sun/nio/fs/UnixFileSystem", "copyFile(", Kind.ESCAPE, "copy a file with Files.copy"),
+        new Hook("sun/nio/fs/UnixFileSystem", "copyFile(", Kind.ESCAPE_OF_OTHERS, "copy a file with Files.copy"),
         new Hook(CHANNEL_CALLS, "setDirectIO(", Kind.ESCAPE, "open a file for direct I/O"),
         new Hook("sun/nio/ch/FileChannelImpl", "map(Ljava/nio/channels/FileChannel$MapMode;JJLjava", Kind.ESCAPE, "map a file into an Arena"),
         new Hook("java/lang/ProcessImpl", "start(", Kind.ESCAPE, "start a real process"),
@@ -200,6 +236,9 @@ record Hook(String owner, String method, Kind kind, String target) {
         "jdk/internal/vm/Continuation.target",
         "java/lang/VirtualThread.unblock",
         "java/lang/VirtualThread.takeVirtualThreadListToUnblock",
+        POOL + ".<init>",
+        POOL + ".common",
+        POOL + ".parallelism",
         "java/util/SplittableRandom.seed",
         "java/util/SplittableRandom.gamma",
         "java/io/FileOutputStream.fd",
@@ -216,8 +255,4 @@ record Hook(String owner, String method, Kind kind, String target) {
         "java/nio/MappedByteBuffer.fd",
         "sun/nio/ch/FileChannelImpl.fd",
         "sun/nio/ch/FileChannelImpl.path");
-
-    boolean fits(String className, String signature) {
-        return owner.equals(className) && signature.startsWith(method);
-    }
 }

@@ -8,23 +8,44 @@ import java.net.URLClassLoader;
 import java.net.URLConnection;
 import java.net.URLStreamHandler;
 import java.nio.channels.FileChannel;
+import java.nio.channels.OverlappingFileLockException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.util.List;
+import java.util.Timer;
+import java.util.TimerTask;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
 import java.util.logging.StreamHandler;
+import java.util.stream.IntStream;
 
 /** What a user's program may do. The first argument chooses it. */
 class UserProgram {
     static final UUID ID = UUID.randomUUID();
     static int starts;
+    static byte[] hoard;
 
     public static class Clock {
         public static final long BEGAN = System.nanoTime();
+    }
+
+    /** Each level waits for the next in a worker, so the pool must add threads beyond its parallelism. */
+    static int nested(int levels) {
+        return levels == 0 ? 0 : CompletableFuture.supplyAsync(() -> nested(levels - 1)).join() + 1;
+    }
+
+    static String threadName() {
+        return Thread.currentThread().getName();
     }
 
     void main(String[] arguments) throws Exception {
@@ -41,7 +62,22 @@ class UserProgram {
             }
             case "reads" -> IO.println(Files.readString(new File("settings").getAbsoluteFile().toPath()));
             case "locks" -> {
-                IO.println(FileChannel.open(Path.of("lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE).tryLock() != null);
+                IO.println(FileChannel.open(Path.of(arguments[1]), StandardOpenOption.CREATE, StandardOpenOption.WRITE).tryLock() != null);
+                Thread.sleep(Long.MAX_VALUE);
+            }
+            case "locks-twice" -> {
+                FileChannel file = FileChannel.open(Path.of("lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+                file.lock();
+                try {
+                    file.lock();
+                } catch (OverlappingFileLockException held) {
+                    IO.println("held");
+                }
+            }
+            case "marks-its-life" -> {
+                File marker = new File("running");
+                IO.println(marker.createNewFile());
+                marker.deleteOnExit();
                 Thread.sleep(Long.MAX_VALUE);
             }
             case "connects" -> new Socket("database.invalid", 5432).close();
@@ -91,6 +127,55 @@ class UserProgram {
                 });
                 Logger.getLogger("").getHandlers()[0].setFilter(record -> false);
                 Logger.getLogger("").info("a line");
+            }
+            case "nests-futures" -> IO.println(nested(40));
+            case "blocks-workers" -> {
+                for (int task = 0; task < 4; task++) CompletableFuture.runAsync(LockSupport::park);
+                IO.println(CompletableFuture.supplyAsync(() -> Thread.currentThread().getContextClassLoader()).get() == getClass().getClassLoader());
+            }
+            case "times-out" -> {
+                long beganNs = System.nanoTime();
+                String late = new CompletableFuture<String>().completeOnTimeout("late", 300, TimeUnit.MILLISECONDS).get();
+                Throwable failure = new CompletableFuture<Throwable>().orTimeout(200, TimeUnit.MILLISECONDS).exceptionally(thrown -> thrown).get();
+                IO.println(late + " " + failure.getClass().getSimpleName() + " " + (System.nanoTime() - beganNs) / 100_000_000);
+            }
+            case "works-in-parallel" -> {
+                var order = new ConcurrentLinkedQueue<String>();
+                Runnable work = () -> IntStream.range(0, 32).parallel().forEach(item -> {
+                    LockSupport.parkNanos(1_000_000);
+                    order.add(item + "@" + threadName());
+                });
+                work.run();
+                try (ForkJoinPool own = new ForkJoinPool(3)) {
+                    own.submit(work).get();
+                }
+                IO.println(String.join(" ", order));
+            }
+            case "names-threads" -> {
+                Thread thread = new Thread(), ofExecutor = Executors.defaultThreadFactory().newThread(thread);
+                FutureTask<String> ofTimer = new FutureTask<>(UserProgram::threadName);
+                new Timer(true).schedule(new TimerTask() {
+                    @Override
+                    public void run() {
+                        ofTimer.run();
+                    }
+                }, 0);
+                IO.println(thread.getName() + " " + ofExecutor.getName() + " " + ofTimer.get() + " " + thread.threadId() + " " + ofExecutor.threadId());
+            }
+            case "describes-its-jvm" -> {
+                Thread.sleep(500);
+                var jvm = ManagementFactory.getRuntimeMXBean();
+                long age = System.currentTimeMillis() - jvm.getStartTime();
+                IO.println(jvm.getName() + " " + jvm.getPid() + " " + jvm.getUptime() / 100 + " " + age / 100 + " " + jvm.getInputArguments());
+            }
+            case "copies" -> IO.println(Files.readString(Files.copy(Path.of("settings"), Path.of(arguments[1]), StandardCopyOption.REPLACE_EXISTING)));
+            case "hoards" -> {
+                hoard = new byte[250 << 20];
+                for (int turn = 0; turn < 20_010; turn++) Thread.onSpinWait(); // so that the runtime looks at this class
+                CompletableFuture.runAsync(() -> IO.println("hoarded")).orTimeout(1, TimeUnit.DAYS);
+                synchronized (UserProgram.class) {
+                    UserProgram.class.wait();
+                }
             }
             case "lists-collectors" -> IO.println(ManagementFactory.getGarbageCollectorMXBeans());
             case "lists" -> {
