@@ -96,6 +96,7 @@ class SystemInfo(NamedTuple):
     has_journal: the campaign writes each result to a journal, so it can be resumed.
     overtime_s: how long the runs may go on after the time limit.
     cuts_runs_off: runs that are still going at the time limit are stopped, and are UNKNOWN.
+    prefers_this_process: a single job needs no worker, which would repeat a slow start of this process.
     spec: what each seed of a simulation runs; None for any other system under test.
     """
 
@@ -108,4 +109,5 @@ class SystemInfo(NamedTuple):
     has_journal: bool = True
     overtime_s: float = 0
     cuts_runs_off: bool = False
+    prefers_this_process: bool = False
     spec: RunSpec | None = None

@@ -100,6 +100,8 @@ def run_and_print(kind: CaseKind[Any, Any]) -> int:
         jobs, room = measured_jobs(plan, watched.result.record, footprint)
     else:
         jobs, room = possible_jobs(plan, options, files) if kind.can_run_at_once(subject) else 1, None
+    if jobs > 1 or options.dask:
+        plan.time.forget_processes()  # the workers start their own
     result = kind.run(subject, replace(options, jobs=jobs), room)
     return end_command(plan, result, kind.writers(result), options)
 

@@ -247,10 +247,11 @@ def run_with_progress(
         show = progress_callback(watch, "campaign", config)
         if room is not None:
             make_pool = partial(Pool, room=room)
+        stays = config.subject.about.prefers_this_process and config.jobs == 1 and options.dask is None
         done = run_campaign(
             config,
             show,
-            make_pool=ThisProcess if is_here else make_pool,
+            make_pool=ThisProcess if is_here or stays else make_pool,
             resume=options.resume,
             on_round=show,
             confirms_alone=room is not None,

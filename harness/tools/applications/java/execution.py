@@ -1,22 +1,25 @@
 """One run of Java programs against whole Kafka. The JVM and the simulated network take turns, so it repeats exactly."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 
 from fencepost.harness.tools.applications.java.servers import BrokerLine, WholeKafkaServers
 from fencepost.harness.tools.applications.real_brokers.execution import RealExecution
 from fencepost.harness.tools.applications.real_brokers.relay import Line, Relay, decoded, encoded, is_answered
-from fencepost.harness.tools.applications.real_brokers.stand_ins import SUPPORTED, StandInCluster
+from fencepost.harness.tools.applications.real_brokers.stand_ins import SUPPORTED, StandInCluster, why_needs_model
 from fencepost.harness.wire.broker.api import RequestFrame
 from fencepost.harness.wire.broker.shared import Session, SharedContext
 from fencepost.harness.wire.requests.missing_groups import STREAMS_GROUPS
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.histories.errors import InputError
 from fencepost.model.cluster.simulated_cluster import ClusterSetup
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.targets import members
 from fencepost.nemesis.kinds.process import PowerLoss
 
 #: How often a connection to a broker is closed if its client has gone.
 _IDLE_US = 500_000
+_KEEPS_POWER = "the files of a Java program are real, so its host cannot lose power"
 
 
 class LockstepCluster(StandInCluster):
@@ -47,9 +50,17 @@ class LockstepCluster(StandInCluster):
         while self.now_us < end_us and not until():
             self.step(end_us)
 
+    @classmethod
+    def why_never(cls, faults: Sequence[Fault]) -> str | None:
+        """Return why no run can have one of these faults, or None. For a target such as `peer`, `cannot` decides."""
+        powerless = (member for fault in faults if fault.kind == PowerLoss.name for member in members(fault.target))
+        if any("client" in (member.get("role"), member.get("type")) for member in powerless):
+            return _KEEPS_POWER
+        return why_needs_model(faults, cls.supported)
+
     def cannot(self, kind: str, node_id: int | None) -> str | None:
         if kind == PowerLoss.name and node_id in self.client_ids:
-            return "the files of a Java program are real, so its host cannot lose power"
+            return _KEEPS_POWER
         return super().cannot(kind, node_id) or self.real.cannot(kind, node_id)
 
     def move_clock(self, node_id: int, by_us: int) -> None:

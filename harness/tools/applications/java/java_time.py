@@ -18,7 +18,6 @@ from fencepost.harness.tools.applications.java.execution import JavaExecution, L
 from fencepost.harness.tools.applications.java.server import JavaServer
 from fencepost.harness.tools.applications.java.servers import WholeKafkaServers
 from fencepost.harness.tools.applications.java.supervisor import JavaSupervisor
-from fencepost.harness.tools.applications.real_brokers.stand_ins import why_needs_model
 from fencepost.harness.tools.applications.results.verdict import ApplicationResult
 from fencepost.harness.tools.applications.virtual.cluster import SteppedCluster
 from fencepost.harness.tools.applications.virtual.preparation import Prepared
@@ -34,10 +33,12 @@ from fencepost.nemesis.core.faults import Fault
 class JavaTime(VirtualTime):
     """Makes the clusters of `exec --virtual-time` for Java programs."""
 
-    def why_not(self, faults: Iterable[Fault]) -> str | None:
-        return why_needs_model(faults, LockstepCluster.supported)
+    is_slow_to_start = True
 
-    def _forget_processes(self) -> None:
+    def why_not(self, faults: Iterable[Fault]) -> str | None:
+        return LockstepCluster.why_never(list(faults))
+
+    def forget_processes(self) -> None:
         close_kept_jvm()
 
     def _cluster_of(

@@ -22,6 +22,8 @@ _WITHOUT_EFFECT = re.compile(
     r"|--(add-opens|add-exports|add-modules|enable-native-access|sun-misc-unsafe-memory-access)=.*"
 )
 _WITH_VALUE = ("--add-opens", "--add-exports", "--add-modules", "--enable-native-access")
+#: All processes share the time zone and the locale.
+_OF_WHOLE_JVM = {"user.timezone": "UTC", "user.language": "en", "user.country": "US"}
 _OPTION_VARIABLES = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS")
 _SHELL_OPERATOR = re.compile(r"[;&|<>\n]")
 _QUOTED = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*\"""")
@@ -68,6 +70,8 @@ def read_command(
             class_path = word.partition("=")[2]
         elif word.startswith("-D"):
             name, _, properties[name] = word[2:].partition("=")
+            if properties[name] != _OF_WHOLE_JVM.get(name, properties[name]):
+                raise InputError(f"java -D{name}: in virtual time it is always {_OF_WHOLE_JVM[name]}; {_INSTEAD}")
         elif word in ("-ea", "-enableassertions"):
             has_assertions = True
         elif word in _WITH_VALUE:

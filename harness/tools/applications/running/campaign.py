@@ -71,7 +71,8 @@ class ApplicationSubject(SystemUnderTest):
     def about(self) -> SystemInfo:
         plan, cluster = self.plan, self.plan.deployment.cluster
         draw_from = None if self.schedules else plan.draw_from
-        return SystemInfo(plan.name, cluster.mode, cluster.bugs, draw_from, plan.is_exact, overtime_s=plan.longest_s)
+        about = SystemInfo(plan.name, cluster.mode, cluster.bugs, draw_from, plan.is_exact, overtime_s=plan.longest_s)
+        return about._replace(prefers_this_process=plan.time.is_slow_to_start)
 
     @cached_property
     def _fingerprint(self) -> Fingerprint:

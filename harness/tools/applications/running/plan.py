@@ -116,6 +116,8 @@ class Time:
 
     #: Whether the clock jumps ahead while all programs are waiting.
     skips_waits: ClassVar[bool] = False
+    #: Whether the first run in a process costs much more than the later ones.
+    is_slow_to_start: ClassVar[bool] = False
 
     def new_cluster(self, run_plan: LiveClusterPlan, run: RunCase, watch: ProgressListener) -> LiveCluster:
         """Return the cluster of a run. Raises InputError."""
@@ -130,6 +132,9 @@ class Time:
         real clock are not expected to be identical.
         """
         return plan.run(run, NO_PROGRESS), None
+
+    def forget_processes(self) -> None:
+        """End the processes that earlier runs have left for the next one. This class keeps none."""
 
     def confirmed(
         self, plan: ApplicationPlan, run: RunCase, result: ApplicationResult, trouble: str, watch: ProgressListener

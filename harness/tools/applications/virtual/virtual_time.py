@@ -106,8 +106,7 @@ class VirtualTime(Time):
     ) -> SteppedCluster:
         return SteppedCluster(launcher, plan, prepared, self.salt, files)
 
-    def _forget_processes(self) -> None:
-        """End the processes that earlier runs have left, so that the next one begins afresh."""
+    def forget_processes(self) -> None:
         close_fork_servers()
 
     def repeat(
@@ -116,7 +115,7 @@ class VirtualTime(Time):
         if run_directory is None:
             return super().repeat(plan, run, None)
         # In a fork of the same process, a run that depends on memory addresses would seem to repeat.
-        self._forget_processes()
+        self.forget_processes()
         result = plan.run(run, NO_PROGRESS)
         return result, self.difference(Path(run_directory), result)
 

@@ -71,7 +71,8 @@ def test_a_jar_of_spring_boot_is_unpacked(tmp_path: Path) -> None:
         ("java -jar app.jar", "No such file or directory; build the program first"),
         ("java -cp missing App", "has no file; build the program first"),
         ("java -cp", "its value is missing"),
-        ("java -Da=b", "names no main class"),
+        ("java -Da=b -Duser.timezone=UTC", "names no main class"),
+        ("java -Duser.timezone=Asia/Tokyo App", "-Duser.timezone: in virtual time it is always UTC"),
     ],
 )
 def test_what_cannot_run_is_refused(tmp_path: Path, line: str, words: str) -> None:

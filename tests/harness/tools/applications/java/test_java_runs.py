@@ -1,18 +1,17 @@
 """The Java examples beside whole Kafka, from the command line. They share one JVM, except for the replay."""
 
 import json
-import socket
-import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+from programs.java_debugger import debugged
 from suite.command_line import Command, in_process
 from suite.locations import ROOT
 
 from fencepost.harness.engines.kafka import jvms
+from fencepost.harness.engines.kafka.jvm.virtual_jvm import VirtualJvm
 from fencepost.harness.java.distributions import kafka_artifacts
 from fencepost.harness.java.jdk import find_jdk
 from fencepost.harness.java.programs import compile_java
@@ -59,6 +58,27 @@ def test_the_careful_example_survives_a_crash(run: Exec) -> None:
     assert (code, result["violations"], result["gaps"]) == (0, [], [])
     about = result["application"]
     assert (about["real_kafka"], about["restarts"], about["fetched"]) == (DEFAULT_RELEASES["kraft"], 1, 15)
+
+
+def test_a_campaign_with_one_job_uses_the_jvm_of_its_run_without_faults(
+    run: Exec, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    users: list[VirtualJvm] = []
+    begin = VirtualJvm.begin
+    monkeypatch.setattr(VirtualJvm, "begin", lambda jvm, *arguments: (users.append(jvm), begin(jvm, *arguments)))
+    code, _ = run("example.Careful", "--runs", "1", "--faults", "reset")
+    assert (code, len(users), len(set(users))) == (0, 2, 1)
+
+
+@pytest.mark.parametrize(("target", "is_refused"), [("client", True), ("client 0", True), ("broker 1", False)])
+def test_only_a_power_loss_of_the_program_is_refused(
+    fencepost: Command, class_path: str, tmp_path: Path, target: str, is_refused: bool
+) -> None:
+    fault = {"kind": "power-loss", "at": "2s", "duration": "1s", "target": target}
+    (tmp_path / "faults.json").write_text(json.dumps({"faults": [fault]}))
+    java = "java", "-cp", class_path, "Idle"
+    _, out, err = fencepost("exec", "--virtual-time", *SMALL, "--schedule=faults.json", "--timeout=3s", "--", *java)
+    assert ("its host cannot lose power" in err, not out) == (is_refused, is_refused)
 
 
 def test_a_program_that_never_connects_is_unknown(run: Exec) -> None:
@@ -110,17 +130,7 @@ def test_the_careless_example_loses_orders_and_does_so_again_in_a_fresh_jvm(run:
 @pytest.mark.conformance
 def test_a_breakpoint_in_the_program_does_not_change_the_replay(run: Exec) -> None:
     _, result = run("example.Careless", "--schedule", "crash-after-commit", "--no-shrink")
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    replaying = [sys.executable, "-m", "fencepost", "replay", "--json", f"--java-debugger={port}"]
-    attaching, pipe, has_stopped = ["jdb", "-attach", f"127.0.0.1:{port}"], subprocess.PIPE, False
-    with subprocess.Popen([*replaying, result["run_directory"]], stdout=pipe) as replay:
-        while not has_stopped and replay.poll() is None:  # jdb ends at once until the JVM listens
-            with subprocess.Popen(attaching, stdin=pipe, stdout=pipe, text=True) as jdb:
-                for line in jdb.stdout or ():
-                    if "No frames" in line:
-                        print("stop at example.Careless:24\nrun", file=jdb.stdin, flush=True)
-                    elif "Breakpoint hit" in line:
-                        has_stopped = True
-                        print("exit", file=jdb.stdin, flush=True)
-        assert (has_stopped, json.loads(replay.communicate()[0])["identical"]) == (True, True)
+    replay = debugged(
+        "replay", "--json", result["run_directory"], breakpoint_="stop at example.Careless:24", resume="run"
+    )
+    assert (bool(replay.stopped), json.loads(replay.output)["identical"]) == (True, True)
