@@ -40,13 +40,12 @@ def _gaps_after_power_loss(history: History) -> Iterator[Sign]:
         loss = history.last(opened.index, ev.DiskLost, node=node, key=name)
         if opened.gap_end is None or loss is None or loss.from_offset != opened.end_offset:
             continue
+        # Later segments can be empty too. The replica's next append shows how far it has skipped.
+        gap_end, skipped = opened.gap_end, history.following(opened, ev.LogAppend, key=opened.key)
+        if skipped is not None and _is_gap(skipped) and skipped.base_offset <= gap_end:
+            gap_end = max(gap_end, min(skipped.base_offset + len(skipped.records), loss.end_offset))
         yield Sign(
-            opened,
-            "GAP-AFTER-ROLL",
-            name,
-            DamageKind.REPLICA,
-            node=node,
-            offsets=range(opened.end_offset, opened.gap_end),
+            opened, "GAP-AFTER-ROLL", name, DamageKind.REPLICA, node=node, offsets=range(opened.end_offset, gap_end)
         )
     for examined in (examined for examined in history.all(ev.ServerExamined) if examined.stuck_in == "loop"):
         last = history.last(examined.index, ev.RaftAppend, ev.NodeStarted, node=examined.node)

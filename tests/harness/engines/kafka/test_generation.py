@@ -20,7 +20,7 @@ from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.spec.configuration import config_of
 from fencepost.harness.spec.contents import uses_share_groups
 from fencepost.harness.spec.features import Feature, features_of
-from fencepost.harness.spec.generators.fitting import fitted_operations
+from fencepost.harness.spec.generators.fitting import fitted_faults, fitted_operations
 from fencepost.harness.spec.generators.generation import complete
 from fencepost.harness.spec.generators.invalid_requests import about_missing_nodes
 from fencepost.harness.spec.obstacles.virtual_obstacles import (
@@ -37,6 +37,7 @@ from fencepost.histories.modes import Mode
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.themes import Theme
+from fencepost.nemesis.schedule.reading import parse_fault
 
 
 def spec_in(mode: Mode, seed: int, release: str = "3.9.1") -> RunSpec:
@@ -51,6 +52,13 @@ def test_seeds_have_points_and_held_messages_but_no_obstacle(mode: Mode, release
     assert {"hold-message", "wiped-disk"} & {fault.kind for fault in faults} == {"hold-message"}
     assert not [name for spec in specs for name in virtual_obstacles(spec)]
     assert not [name for spec in specs for one in spec.operations for name in operation_obstacles(one)]
+
+
+def test_a_generated_fault_does_not_wait_for_a_load() -> None:
+    points = "transaction.loading", "synced:log"
+    kill = {"kind": "kill", "target": "here", "duration": "1s"}
+    faults = [parse_fault({**kill, "at_point": point}, "the test") for point in points]
+    assert fitted_faults(faults, spec_in("kraft", 1, "4.4.0")) == faults[1:]
 
 
 @pytest.fixture

@@ -1157,6 +1157,16 @@ def test_the_deletions_of_adjacent_segments_are_one_loss(second_index: int, is_k
     assert is_accepted(cluster, replace(lost, offsets=Offsets(0, 8, 0))) == is_known
 
 
+@pytest.mark.parametrize(("offset", "is_known"), [(4, True), (5, False)])
+def test_a_gap_reaches_over_further_segments_that_the_disk_has_lost(offset: int, is_known: bool) -> None:
+    cluster = Cluster()
+    cluster.lose(2)
+    cluster.of_replica("log-opened", 2, log_start_offset=0, gap_end=1)
+    append = cluster.of_replica("log-append", 2, role="follower", base_offset=1, records=["(no record)"] * 6)
+    lacking = replace(at(append, "LeaderCandidateCompleteness", "t-0", 2), offsets=Offsets(offset, offset, 0))
+    assert is_accepted(cluster, lacking) == is_known
+
+
 def test_retention_in_another_log_of_share_states_explains_nothing() -> None:
     assert not is_accepted(*WRITTEN["SHARE-STATE-RETENTION"](True, log="__share_group_state-1"))
 
