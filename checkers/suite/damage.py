@@ -133,6 +133,7 @@ class Damage(NamedTuple):
     offsets, epoch: of a log, it covers only the records at these offsets, of this leader epoch or an earlier one.
     writer: if given, the damaged transactional id. For other ids, the entry covers only delays, not wrong results.
     deleted_us: when the topic of lost records was deleted. A later topic of that name has the same offsets again.
+    group: if given, it covers only what is about this group too.
     """
 
     cause: str
@@ -147,6 +148,7 @@ class Damage(NamedTuple):
     epoch: int = NEVER
     writer: str | None = None
     deleted_us: int = NEVER
+    group: str | None = None
 
     def covers(self, rule: str, finding: Checked) -> bool:
         """Return whether this kind of damage can break the rule, and the finding lies within the entry."""
@@ -167,6 +169,8 @@ class Damage(NamedTuple):
         if cites_loss and checked.offsets is None:
             return True
         if self.subject != WHOLE_CLUSTER and self.subject not in checked.subjects:
+            return False
+        if self.group is not None and self.group not in checked.subjects:
             return False
         if checked.time_us < self.since_us and not cites_loss:
             return False

@@ -35,6 +35,7 @@ def entries_of(history: History, sign: Sign) -> Iterator[Damage]:
         node=sign.node,
         events=sign.events,
         offsets=sign.offsets,
+        group=sign.group,
     )
     match sign.kind:
         case DamageKind.REPLICA | DamageKind.CANDIDATE:

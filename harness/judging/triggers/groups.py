@@ -256,7 +256,7 @@ def _upgrades_without_assignment(history: History) -> Iterator[Sign]:
         if generation is not None and kept is not None and kept < generation:
             end_us = time_of(_next_epoch(history, upgrade))
             for share in kept.assignment.values():
-                yield from (Sign(upgrade, "KAFKA-21645", key, until_us=end_us) for key in share)
+                yield from (Sign(upgrade, "KAFKA-21645", key, until_us=end_us, group=upgrade.key) for key in share)
 
 
 @finds("KAFKA-21684")
@@ -271,7 +271,7 @@ def _upgrades_during_moves(history: History) -> Iterator[Sign]:
             *kept.assignment.values()
         )
         end_us = time_of(_next_epoch(history, upgrade))
-        yield from (Sign(upgrade, "KAFKA-21684", key, until_us=end_us) for key in sorted(moving))
+        yield from (Sign(upgrade, "KAFKA-21684", key, until_us=end_us, group=upgrade.key) for key in sorted(moving))
 
 
 @finds("DOWNGRADE-FORGETS-OWNERS")
@@ -294,7 +294,7 @@ def _partitions_of_classic_members(history: History) -> Iterator[Sign]:
                 end = _next_epoch(history, state)
                 # The violation is reported when the partition has got its owner, which is after that epoch.
                 end_us = time_of(end) + _REJOIN_US
-                yield Sign(creation.event, "KAFKA-21458", creation.key, until_us=end_us)
+                yield Sign(creation.event, "KAFKA-21458", creation.key, until_us=end_us, group=state.key)
 
 
 def _next_epoch(history: History, state: ev.ConsumerGroupChanged) -> Event | None:

@@ -38,6 +38,7 @@ class Sign(NamedTuple):
         with one of these indexes, and be about records at these offsets.
     is_proof: False if the history has the flaw's preconditions, but does not show that the flaw acted.
     writer: the transactional id of a damaged transaction.
+    group: the group in which the flaw acts, if the subject is a partition that other groups can read too.
     """
 
     event: Event
@@ -51,6 +52,7 @@ class Sign(NamedTuple):
     offsets: range | None = None
     is_proof: bool = True
     writer: str | None = None
+    group: str | None = None
 
 
 class SeenMetadataRecord(NamedTuple):

@@ -13,6 +13,7 @@ import pytest
 from written.flaw_history import END_US, Cluster, Record, at, failed, is_accepted, on_whole_kafka, relation_of
 
 from fencepost.checkers.core.claims import Claim, ClaimKind
+from fencepost.checkers.core.details import Details
 from fencepost.checkers.core.findings import Offsets, Result, Violation
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.black_box.faults import FOREIGN_WRITE
@@ -253,7 +254,7 @@ def _partition_for_classic_members(has_trigger: bool) -> Failure:
     )
     state = {"replicas": [1], "isr": [1], "leader": 1, "leader_epoch": 0, "partition_epoch": 0}
     created = cluster.commit(("PartitionRecord", {"topic_id": "id", "partition": 1, **state}))
-    return cluster, at(created, "GroupEventuallyConverges", "t-1")
+    return cluster, replace(at(created, "GroupEventuallyConverges", "g"), details=Details(keys=("t-1",)))
 
 
 @written("KAFKA-14397")
@@ -1165,6 +1166,11 @@ def test_a_gap_reaches_over_further_segments_that_the_disk_has_lost(offset: int,
     append = cluster.of_replica("log-append", 2, role="follower", base_offset=1, records=["(no record)"] * 6)
     lacking = replace(at(append, "LeaderCandidateCompleteness", "t-0", 2), offsets=Offsets(offset, offset, 0))
     assert is_accepted(cluster, lacking) == is_known
+
+
+def test_a_flaw_in_one_group_explains_nothing_in_another_group_of_that_partition() -> None:
+    cluster, violation = WRITTEN["KAFKA-21458"](True)
+    assert not is_accepted(cluster, replace(violation, key="other"))
 
 
 def test_retention_in_another_log_of_share_states_explains_nothing() -> None:
