@@ -12,8 +12,8 @@ first delivered offset. A lost response uses an attempt unseen, so a record is a
 faults and ended consumers in its time as it had attempts left. In virtual time the history has each response that a
 broker has written, so that explains only the last attempt. A loss of committed records explains a finding about one of
 their offsets. A loss in `__share_group_state` explains a further delivery, if the lost records go back to the
-acknowledgement. It explains a share-partition that is never served again only if they go back to the first delivery, or
-to the log's start. The loss then includes the initial state, which Kafka writes only once.
+acknowledgement. It explains a share-partition that is never served again only if it has taken all state records of that
+share-partition, because Kafka writes the initial state only once.
 """
 
 from collections.abc import Iterable
@@ -30,6 +30,7 @@ from fencepost.checkers.kafka.share_groups.rules import (
     STAYS_FINISHED,
     UNSTORED_START,
     WITHIN_LIMIT,
+    loss_of_whole_state,
 )
 from fencepost.checkers.policy.causes import DEPOSED_LEADER, NO_CAUSE, UNSEEN_ATTEMPTS, Cause
 from fencepost.checkers.state.group_losses import loss_at
@@ -37,7 +38,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC, share_partition_key
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, SHARE_TOPIC
 from fencepost.histories.header import Header
 from fencepost.histories.partition_names import index_of, key_of, topic_of
 from fencepost.histories.text.durations import seconds
@@ -223,17 +224,6 @@ class ShareClients(BaseChecker):
         appends = self.state.timeline.earlier(done.index, ev.LogAppend, key=key)
         return self._loss_below(key, _end_offset(appends), done.index)
 
-    def _lost_initial_state(self, group: str, key: str) -> Cause:
-        """Return a loss that may have taken a share-partition's first state, if no broker has served that since."""
-        timeline, metadata = self.state.timeline, self.state.metadata
-        if fetches := [fetch for fetch in timeline.all(ev.ShareFetched, key=key) if fetch.group == group]:
-            appends = timeline.earlier(fetches[0].index, ev.LogAppend, key=fetches[0].state_log)
-            return self._loss_below(fetches[0].state_log, _end_offset(appends), fetches[-1].index)
-        if not metadata.ids_of(SHARE_TOPIC):
-            return NO_CAUSE
-        owners = (share_partition_key(group, topic_id, index_of(key)) for topic_id in metadata.ids_of(topic_of(key)))
-        return next((self._loss_below(metadata.home(SHARE_TOPIC, owner), 1, 0) for owner in owners), NO_CAUSE)
-
     def _loss_below(self, key: str, end_offset: int, after: int) -> Cause:
         """Return a log's loss of a record below an offset, after the event with that index."""
         if (log := self.state.ledger.named.get(key)) is None:
@@ -325,7 +315,7 @@ class ShareClients(BaseChecker):
         limit = min(group.limits(self._limit))
         unserved = self._unavailable(read.key, self.state.metadata.home(OFFSETS_TOPIC, name), SHARE_TOPIC)
         if unserved.reason is None and self.header.is_tapped:
-            unserved = self._lost_initial_state(name, read.key)
+            unserved = loss_of_whole_state(self.state, name, [topic_of(read.key)], group.idle[-1], index_of(read.key))
         first = 0 if is_earliest else min(partition.delivered, default=None)
         # Retention goes on between the final read and the end of the drain.
         kept = max((start.log_start_offset for start in self.state.timeline.all(ev.LogStart, key=read.key)), default=0)

@@ -1,15 +1,16 @@
 """The rules of share groups that several checkers report, and what their findings have in common."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from fencepost.checkers.core.rule import GUARANTEE, INTACT_RECORDS, KRAFT, Layer, Rule, RuleKind
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.partition_ledger import KnownLoss
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.group_partitions import SHARE_TOPIC
+from fencepost.histories.event import Event
+from fencepost.histories.group_partitions import SHARE_TOPIC, escaped
 from fencepost.histories.partition_names import index_of, topic_of
 from fencepost.histories.text.durations import seconds
-from fencepost.histories.vocabulary import ShareLeaderEvent, SharePoll, ShareStateChanged
+from fencepost.histories.vocabulary import LogAppend, LogStart, ShareLeaderEvent
 
 
 def share_rule(name: str, statement: str, kind: RuleKind = GUARANTEE) -> Rule:
@@ -53,22 +54,33 @@ def loss_of_state(state: SharedState, beginning: str) -> Cause:
     return next((loss.consequence() for loss in hits), NO_CAUSE)
 
 
-def loss_of_whole_state(state: SharedState, poll: SharePoll) -> Cause:
-    """Return an earlier loss of every state record of a share-partition that the poll needs.
+def loss_of_whole_state(
+    state: SharedState, group: str, topics: Iterable[str], failure: Event, index: int | None = None
+) -> Cause:
+    """Return a loss, before a failure, of every state record of a share-partition that the group needs.
 
     Kafka initializes a share-partition only once, and its coordinator refuses to read one that it does not know.
+    index: the number of the partition, if the group needs only that one.
     """
-    topic_ids = [topic_id for topic in poll.topics for topic_id in state.metadata.ids_of(topic)[-1:]]
-    needed = tuple(f"{poll.key}:{topic_id}:" for topic_id in topic_ids)
+    topic_ids = (topic_id for topic in topics for topic_id in state.metadata.ids_of(topic)[-1:])
+    beginnings = tuple(f"{escaped(group)}:{topic_id}:{'' if index is None else f'{index}='}" for topic_id in topic_ids)
     for loss in _state_losses(state):
         start = loss.start.event
-        lost = {entry.record.partition("=")[0] for entry in loss.entries if entry.record.startswith(needed)}
-        lost -= {entry.record.partition("=")[0] for entry in loss.start.entries}
-        changes = state.timeline.later(start.index, ShareStateChanged, key=start.key)
-        lost -= {change.share_partition for change in changes if change.index < poll.index}
-        if lost and start.index < poll.index:
+        # The coordinator prunes a share-partition's older records once it has a newer snapshot.
+        pruning = state.timeline.last(start.index, LogStart, node=start.node, key=start.key)
+        kept = [entry.record for entry in loss.start.entries[pruning.log_start_offset if pruning else 0 :]]
+        appends = state.timeline.later(start.index, LogAppend, key=start.key)
+        kept += (
+            record for append in appends if append < failure and append.role == "leader" for record in append.records
+        )
+        lost = {_owner(entry.record) for entry in loss.entries if entry.record.startswith(beginnings)}
+        if start < failure and lost.difference(map(_owner, kept)):
             return loss.consequence()
     return NO_CAUSE
+
+
+def _owner(record: str) -> str:
+    return record.partition("=")[0]
 
 
 def _state_losses(state: SharedState) -> Iterator[KnownLoss]:

@@ -164,7 +164,7 @@ class Failures(BaseChecker):
         The leaders fence those, so the transactional id stays stuck.
         """
         if isinstance(failure := last.ended, ev.SharePoll):
-            return loss_of_whole_state(self.state, failure)
+            return loss_of_whole_state(self.state, failure.key, failure.topics, failure)
         if not isinstance(failure, ev.TransactionalOperation):
             return NO_CAUSE
         return loss_of_id(self.state, failure.key, self.state.needed_by(failure), last.began, first.ended.index)

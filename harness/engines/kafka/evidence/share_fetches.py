@@ -1,11 +1,30 @@
-"""The records that brokers lock for the members of share groups, from their ShareFetch responses."""
+"""The records that brokers lock for the members of share groups, from their ShareFetch responses.
 
+This also names the share-partition of a record in `__share_group_state`.
+"""
+
+import struct
 from collections.abc import Iterator
+from uuid import UUID
 
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.messages import Exchange, Moment, Subscription, parts_of
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.group_partitions import SHARE_TOPIC, share_partition_key
+from fencepost.histories.group_partitions import SHARE_TOPIC, escaped, share_partition_key
+
+#: The layout of ShareSnapshotKey and ShareUpdateKey: their type and the group id's length, and what follows the id.
+_BEFORE_GROUP, _AFTER_GROUP = struct.Struct(">hH"), struct.Struct(">16si")
+
+
+def share_partition_in(key: bytes | None) -> str | None:
+    """Return "group:topic id:partition" for the key of a share coordinator's record, and None for any other key."""
+    if key is None or len(key) < _BEFORE_GROUP.size:
+        return None
+    group_end = _BEFORE_GROUP.size + _BEFORE_GROUP.unpack_from(key)[1]
+    if len(key) != group_end + _AFTER_GROUP.size:
+        return None
+    topic_id, index = _AFTER_GROUP.unpack_from(key, group_end)
+    return f"{escaped(key[_BEFORE_GROUP.size : group_end].decode(errors='replace'))}:{UUID(bytes=topic_id)}:{index}"
 
 
 class ShareFetches:

@@ -163,36 +163,32 @@ def test_a_lost_state_explains_a_further_delivery_only_if_it_was_confirmed(is_be
     assert blames_loss(history.end(), KEPT) == is_before_confirmation
 
 
-@pytest.mark.parametrize("other", [None, "later record", "served again"])
-def test_a_lost_initial_state_explains_a_share_partition_that_is_never_served_again(other: str | None) -> None:
-    """Here orders-0 also stores the state, and loses only r1."""
-    history = Sharing()
-    if other == "later record":
-        history.sends(0, 1, state_log=KEY)
-    history.commits_r1()
-    history.sends(0, 1, state_log=KEY)
-    history.loses_from(1)
-    if other == "served again":
-        history.sends(1, 1, broker=2, state_log=KEY)
-    assert blames_loss(history.end(), DELIVERED) == (other is None)
-
-
-@pytest.mark.parametrize("other", [None, "a record is left", "another group", "initialized again", "earlier poll"])
-def test_only_the_loss_of_a_whole_state_explains_a_failed_poll(other: str | None, monkeypatch) -> None:
+def with_lost_state(other: str | None) -> Sharing:
     """Here orders-0 also stores the state."""
-    monkeypatch.setattr(rules, "SHARE_TOPIC", "orders")
-    history, owner = Sharing(), f"{'h' if other == 'another group' else 'g'}:{TOPIC_ID}:0"
+    owner = {"another group": f"h:{TOPIC_ID}:0", "another partition": f"g:{TOPIC_ID}:1"}.get(other, f"g:{TOPIC_ID}:0")
+    history = Sharing()
     history.everyone_writes(0, f"{owner}=snapshot", f"{owner}=update")
     history.reaches(1, 0, 3, (1, 2, 3))
-    history.polls(0)
-    poll = history.events[-1]
     history.loses_from(2 if other == "a record is left" else 1)
     if other == "initialized again":
-        history.observe("share-state-changed", 2, KEY, {"share_partition": owner, "why": "initialize"})
-    if other != "earlier poll":
-        history.polls(0)
-        poll = history.events[-1]
-    assert (rules.loss_of_whole_state(history.shared_state(), poll) is not NO_CAUSE) == (other is None)
+        history.writes(2, 1, f"{owner}=snapshot", role="leader")
+    return history
+
+
+@pytest.mark.parametrize("other", [None, "a record is left", "another group", "another partition", "initialized again"])
+def test_only_the_loss_of_its_whole_state_explains_an_unserved_share_partition(other: str | None, monkeypatch) -> None:
+    monkeypatch.setattr(rules, "SHARE_TOPIC", "orders")
+    assert blames_loss(with_lost_state(other).end(), DELIVERED) == (other is None)
+
+
+def test_a_lost_state_explains_only_a_later_poll_of_its_topic(monkeypatch) -> None:
+    monkeypatch.setattr(rules, "SHARE_TOPIC", "orders")
+    history = with_lost_state(None)
+    history.polls(0)
+    state, earlier, later = history.shared_state(), history.events[0], history.events[-1]
+    assert rules.loss_of_whole_state(state, "g", ["orders"], later) is not NO_CAUSE
+    assert rules.loss_of_whole_state(state, "g", ["orders"], earlier) is NO_CAUSE
+    assert rules.loss_of_whole_state(state, "g", ["payments"], later) is NO_CAUSE
 
 
 def test_a_topic_that_is_created_again_leaves_a_gap() -> None:

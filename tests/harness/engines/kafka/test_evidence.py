@@ -12,6 +12,7 @@ import pytest
 from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
 from fencepost.harness.engines.kafka.evidence.coordinator_records import CoordinatorSchemas
 from fencepost.harness.engines.kafka.evidence.messages import METADATA_TOPIC, Moment
+from fencepost.harness.engines.kafka.evidence.share_fetches import share_partition_in
 from fencepost.harness.engines.kafka.jvm.virtual_jvm import FileChange, FileChanged
 from fencepost.harness.engines.servers.clock import RunClock
 from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
@@ -444,3 +445,9 @@ def test_in_kraft_mode_only_a_committed_deletion_explains_a_topics_tombstones(cl
     assert not journal.may_be_deleted("orders")
     journal.commit(101, 5, [[4, "RemoveTopicRecord", {"topic_id": str(TOPIC_ID)}]])
     assert journal.may_be_deleted("orders")
+
+
+def test_a_record_of_a_share_coordinator_names_its_share_partition() -> None:
+    key = b"\x00\x01\x00\x03a:b" + bytes(15) + b"\x07\x00\x00\x00\x02"
+    assert share_partition_in(key) == "a%3Ab:00000000-0000-0000-0000-000000000007:2"
+    assert [share_partition_in(other) for other in (None, b"\x00", key[:-1])] == [None] * 3
