@@ -139,10 +139,11 @@ Identity = tuple[int, int]
 
 
 class _Committed(NamedTuple):
-    """A committed batch, and the first voter whose high watermark passed it."""
+    """A committed batch, and the first voter whose high watermark passed it, in that leader epoch."""
 
     batch: MetadataBatch
     voter: int
+    epoch: int
 
 
 VOTE = Rule(
@@ -345,10 +346,16 @@ class RaftLogRules(BaseChecker):
         self._truncate(event, end)
 
     def _check_kept(self, event: ev.RaftTruncate) -> None:
-        """Report a truncation of committed records, even by a restarted node that knows no high watermark."""
+        """Report a truncation of committed records, even by a restarted node that knows no high watermark.
+
+        A later leader can commit a batch that a leader in between lacks (Raft, figure 8). The followers of that deposed
+        leader drop the batch. They were no part of the majority, or they would know the later epoch.
+        """
         log = self._ledger.log(event.node)
         for batch in log.after(max(event.end_offset, log.snapshot_end)):
-            if (committed := self._committed.get(batch.base)) is not None and committed.batch.epoch == batch.epoch:
+            if (committed := self._committed.get(batch.base)) is None or committed.batch.epoch != batch.epoch:
+                continue
+            if not batch.epoch < event.leader_epoch < committed.epoch:
                 message = (
                     f"At {seconds(event.time_us)} node {event.node} truncated its metadata log from offset "
                     f"{event.old_end_offset} to {event.end_offset}, although offset {batch.base} was committed. No "
@@ -380,7 +387,7 @@ class RaftLogRules(BaseChecker):
         if wiped:
             log.snapshot_end = 0
             if from_offset < log.start:
-                dropped = [batch for base, (batch, _) in self._committed.items() if base < log.start] + dropped
+                dropped = [known.batch for base, known in self._committed.items() if base < log.start] + dropped
                 log.restart(from_offset)
         self._compared[event.node] = min(self._compared.get(event.node, 0), log.end)
         if self._note_loss(event, dropped, wiped) and not wiped and self._furthest is not None:
@@ -557,7 +564,7 @@ class RaftLogRules(BaseChecker):
         )
         self._report_loss(MAJORITY, message, event, batch, others)
 
-    def _compare_committed(self, event: Event, node: int, end: int) -> None:
+    def _compare_committed(self, event: ev.RaftHighWatermark, node: int, end: int) -> None:
         """Check ConsistentCommittedData for the batches that this voter's high watermark has just passed."""
         log = self._ledger.log(node)
         committed, compared = self._committed, self._compared.get(node, 0)
@@ -566,11 +573,11 @@ class RaftLogRules(BaseChecker):
                 break
             known = committed.get(batch.base)
             if known is None:
-                committed[batch.base] = _Committed(batch, node)
+                committed[batch.base] = _Committed(batch, node, event.leader_epoch)
                 continue
             self.compared(CONSISTENT)
             if known.batch.epoch != batch.epoch or known.batch.digest != batch.digest or known.batch.end != batch.end:
-                other, other_node = known
+                other, other_node = known.batch, known.voter
                 message = (
                     f"At {seconds(event.time_us)} voter {node} moved its high watermark to {end}. At offset "
                     f"{batch.base} it has a batch of epoch {batch.epoch}, but voter {other_node} had "

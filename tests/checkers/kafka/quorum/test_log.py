@@ -246,6 +246,16 @@ def test_a_batch_that_replaces_a_committed_one_is_compared_again():
     assert history.rules() == ["ConsistentCommittedData", "NoTruncationBelowHighWatermark"]
 
 
+@pytest.mark.parametrize(("epoch", "expected"), [(2, []), (3, ["NoTruncationBelowHighWatermark"])])
+def test_only_the_follower_of_a_deposed_leader_may_drop_what_a_later_one_has_committed(epoch, expected):
+    history = WrittenHistory()
+    for node in (1, 11):
+        history.append(node, 1, (0, 1, "a"))
+    history.high_watermark(1, 1, 3, "follower")
+    history.observe("raft-truncate", 11, {"end_offset": 0, "old_end_offset": 1}, leader_epoch=epoch)
+    assert history.rules() == expected
+
+
 @pytest.mark.parametrize(("committed", "expected"), [(1, []), (2, ["NoTruncationBelowHighWatermark"])])
 def test_a_voter_keeps_what_it_knew_as_committed_before_its_restart(committed, expected):
     history = WrittenHistory()
