@@ -10,7 +10,7 @@ from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.segments import Segment
 from fencepost.model.bugs.affected import Affected, Condition
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
@@ -162,5 +162,23 @@ BUGS: tuple[KnownBug, ...] = (
         harm="for 30 s after a start, idle logs are not flushed by time",
         workaround="use flush.messages",
         feature="flush.ms",
+    ),
+    KnownBug(
+        "CLEANER-CHECKPOINT-TWICE",
+        "kraft",
+        "A replica leaves a broker while that is down, and returns to another log directory. Both directories then "
+        "have its cleaner checkpoint. The cleaner's thread ends at that duplicate, also after each restart.",
+        "LogCleanerManager.allCleanerCheckpoints, since KAFKA-14486; no fix was found in Kafka's history",
+        (),
+        (),
+        also=("NoServerFault",),
+        releases=Affected(first="4.1", seen=("4.4.0",), caveat="only in virtual time; no command repeats it"),
+        feature="several log.dirs",
+        harm="a broker compacts no log any more",
+        workaround="stop the broker, and remove the partition from the old directory's cleaner-offset-checkpoint",
+        stake=Stake.SERVICE,
+        trigger="The cleaner's thread ends at a duplicate key, which is a partition that the broker has deleted and "
+        "opened again. It concerns that error.",
+        found_by=Origin.CAMPAIGN,
     ),
 )

@@ -6,7 +6,7 @@ from fencepost.model.broker.partition_core import NEVER_US, VerificationGuard
 from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.producer_state import ProducerEntry
 from fencepost.model.bugs.affected import Affected, Condition, Product
-from fencepost.model.bugs.registry import KnownBug, Stake
+from fencepost.model.bugs.registry import KnownBug, Origin, Stake
 from fencepost.model.client.producer import Producer
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
@@ -284,5 +284,30 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(first="3.6", fixed=("3.9.2", "4.0.2", "4.1.1", "4.2.0")),
         condition=Condition.TRANSACTIONS,
         harm="a producer fails fatally when its transaction times out",
+    ),
+    KnownBug(
+        "REOPENED-TRANSACTION",
+        "any",
+        "A follower whose producer ids have all expired truncates its log. It loads a producer snapshot with an open "
+        "transaction, and skips the replay of the marker. As the leader, it serves read_committed only up to there.",
+        "UnifiedLog.rebuildProducerState; no fix was found in Kafka's history",
+        (),
+        (),
+        also=("NoHangingTransaction", "LatestOffsetCommitted", "NoLastingFailure"),
+        releases=Affected(
+            first="3.9",
+            seen=("4.4.0",),
+            read=("3.9.1", "4.0.0", "4.2.0"),
+            caveat="only in virtual time",
+            note="Earlier releases were not read.",
+        ),
+        condition=Condition.TRANSACTIONS,
+        harm="read_committed consumers stop at a transaction that has ended",
+        workaround="move the leadership to another replica",
+        stake=Stake.SERVICE,
+        trigger="A replica truncates after producer.id.expiration.ms without a producer's batch, and then leads. It "
+        "concerns the reads whose last stable offset is the first of a finished transaction.",
+        report="reopened-transaction.md",
+        found_by=Origin.CAMPAIGN,
     ),
 )

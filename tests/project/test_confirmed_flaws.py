@@ -31,7 +31,7 @@ WITHOUT_COMMAND = {
         "Kafka's ticket describes it, and has a fix",
     ),
     **dict.fromkeys(
-        ("REVOKED-AFTER-LEAVING", "TXN-LOAD-WITHOUT-LOG"),
+        ("CLEANER-CHECKPOINT-TWICE", "REVOKED-AFTER-LEAVING", "TXN-LOAD-WITHOUT-LOG"),
         "a generated run has met it; it has no schedule",
     ),
     "ZK-UNANNOUNCED-ACL": "only a conformance test shows it",

@@ -1,4 +1,4 @@
-"""Finds the triggers of the flaws of a broker that starts with a failing disk."""
+"""Finds the triggers of the flaws of a broker with a failing disk, or with several log directories."""
 
 from collections.abc import Iterator
 
@@ -9,6 +9,7 @@ from fencepost.harness.judging.triggers.history import History, Sign, finds, mis
 from fencepost.histories import vocabulary as ev
 
 _EMPTIED, _TWICE = "KAFKA-21629", "REPLICA-CREATED-TWICE"
+_CHECKPOINT_TWICE = "CLEANER-CHECKPOINT-TWICE"
 
 
 @finds(_EMPTIED)
@@ -72,3 +73,15 @@ def _exits_at_two_copies(history: History, opened: ev.LogOpened) -> Iterator[Sig
         # Each process registers before it loads its logs. So the broker is back only with the start after the last
         # exit.
         yield missing_broker(exits[0], _TWICE, node, time_of(history.following(exits[-1], ev.NodeStarted)))
+
+
+@finds(_CHECKPOINT_TWICE)
+def _duplicate_cleaner_checkpoints(history: History) -> Iterator[Sign]:
+    """Only Kafka's exception names the partition."""
+    for deletion in (stop for stop in history.all(ev.ReplicaStopped) if stop.deleted):
+        if (opened := history.following(deletion, ev.LogOpened, key=deletion.key)) is None:
+            continue
+        for fault in history.all(ev.ServerFault, node=deletion.node):
+            is_duplicate = any(f"Duplicate key {deletion.key} " in line for line in fault.lines)
+            if is_duplicate and "CleanerThread" in fault.lines[0] and fault.at_us >= opened.time_us:
+                yield Sign(fault, _CHECKPOINT_TWICE, WHOLE_CLUSTER, events=only(fault))

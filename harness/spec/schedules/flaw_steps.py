@@ -91,6 +91,7 @@ FLAW_STEPS = {
     ),
     "REFUSED-JOIN-HIDES-OFFSETS": FlawSteps(_KRAFT, ('"2500ms"', '"100ms"')),
     "REFUSED-SNAPSHOT": FlawSteps(_KRAFT, None, _ONE_CONTROLLER),
+    "REOPENED-TRANSACTION": FlawSteps(_KRAFT, ('"1000"', '"60000"'), ("--controllers", "1", "--brokers", "3")),
     "REPLICA-CREATED-TWICE": FlawSteps(
         _KRAFT,
         (r"\[3, 1, 2\]", "[1, 2, 3]"),

@@ -169,6 +169,7 @@ HARMS: dict[str, str | Callable[[Report], bool]] = {
     "ZOOKEEPER-2332": "NoUnexplainedExit",
     "COMPACTED-TAIL": "OnlyInSyncReplicasJoin",
     "DELETION-BLOCKS-METADATA": "NoLastingFailure",
+    "REOPENED-TRANSACTION": "NoHangingTransaction",
     "KAFKA-21468": "NoSpuriousFatalError",
     "KAFKA-21649": "NoServerFault",
     "KAFKA-21684": "NoDoubleClientAssignment",

@@ -121,6 +121,31 @@ def _upgrade_during_move(has_trigger: bool) -> Failure:
     return cluster, at(upgrade, "NoDoubleClientAssignment", "t-0")
 
 
+@written("REOPENED-TRANSACTION")
+def _truncation_without_producers(has_trigger: bool, idle_us: int = 86_400_000_000) -> Failure:
+    cluster, batch = Cluster(), {"role": "follower", "records": ["a"], "producer": [7, 0, 0]}
+    cluster.of_replica("log-append", 2, base_offset=3, transactional=True, **batch)
+    cluster.of_replica("log-append", 2, base_offset=4, marker=["COMMIT", 0], **batch)
+    cluster.now_us += idle_us
+    cluster.of_replica("log-truncate", 2, end_offset=6, old_end_offset=7)
+    cluster.of_replica("leader-start", 2, 1, end_offset=6)
+    latest = {"isolation_level": "read_committed", "offset": 3 if has_trigger else 4}
+    return cluster, at(cluster.client("ok", "list-offsets", "t-0", latest), "LatestOffsetCommitted", "t-0")
+
+
+def test_a_replica_that_still_knows_a_producer_reopens_no_transaction() -> None:
+    assert not is_accepted(*WRITTEN["REOPENED-TRANSACTION"](True, idle_us=1_000_000))
+
+
+@written("CLEANER-CHECKPOINT-TWICE")
+def _returned_replica(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.of_replica("replica-stopped", 2, deleted=has_trigger)
+    cluster.of_replica("log-opened", 2, log_start_offset=0)
+    lines = ["ERROR Error due to (LogCleaner$CleanerThread)", "IllegalStateException: Duplicate key t-0 (attempted"]
+    return cluster, at(cluster.observe("server-fault", 2, {"at_us": cluster.now_us, "lines": lines}), "NoServerFault")
+
+
 @written("ELR-ENABLED-OFFLINE")
 def _offline_when_enabled(has_trigger: bool) -> Failure:
     cluster = Cluster(isr=(1,))
