@@ -86,7 +86,7 @@ def _stale_settings(history: History) -> Iterator[Sign]:
 def _allows(history: History, stale: _Stale, raised: ev.LogStart) -> bool:
     """Return whether a stale value lets retention delete these records. Only whole Kafka shows their age and size."""
     if stale.name.endswith("cleanup.policy"):
-        return "delete" in stale.value
+        return "delete" in map(str.strip, stale.value.split(","))
     if not stale.value.isdecimal():  # -1 keeps everything
         return False
     if raised.batch_age_us is None:
