@@ -8,7 +8,7 @@ from suite.command_line import in_process
 
 EXPIRY = "broker.groups.offset_expiry:OffsetExpiry._has_expired"
 FORGETS_OFFSETS = Edit(
-    "broker.groups.offsets:GroupOffsets.handle_offset_fetch", "offsets.get((request.group, one))", "None"
+    "broker.groups.offsets:GroupOffsets.handle_offset_fetch", "offsets.get((request.group, wanted))", "None"
 )
 COMMIT = {"at": "3s", "f": "commit-offsets", "client": 0, "group": "billing", "offsets": [["orders", 0, 2]]}
 FETCH = {"at": "9s", "f": "final-offsets", "client": 0, "group": "billing", "partitions": ["orders-0"]}

@@ -146,7 +146,11 @@ CASES: dict[str, tuple[str, Edit, list[Data]]] = {
     ),
     "a search by time skips records": (
         "LatestOffsetCommitted",
-        Edit("broker.consumer_requests:ConsumerRequests.offset_for", "in batches if one", "in batches[::-1] if one"),
+        Edit(
+            "broker.consumer_requests:ConsumerRequests.offset_for",
+            "in batches if batch.max",
+            "in batches[::-1] if batch.max",
+        ),
         SEARCH,
     ),
     "the newest record is the first": (

@@ -13,7 +13,7 @@ from fencepost.harness.results.terminal.own_failure import is_all_generated
 
 NOTE = "either a new flaw of Kafka or a mistake in Fencepost"
 FORGETS_OFFSETS = Edit(
-    "broker.groups.offsets:GroupOffsets.handle_offset_fetch", "offsets.get((request.group, one))", "None"
+    "broker.groups.offsets:GroupOffsets.handle_offset_fetch", "offsets.get((request.group, wanted))", "None"
 )
 
 

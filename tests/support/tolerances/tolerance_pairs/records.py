@@ -293,3 +293,19 @@ def unsynced_records_below_the_log_start(is_wrong):
     for f, key, value in ("node-stopped", None, {"how": "power-loss"}), ("disk-lost", f"{KEY}/{TOPIC_ID}", lost):
         history.events.append(Event(len(history.events), 60_000_000, OBSERVE, f, None, 1, key, value))
     return checked(history.header, history.events, "synced-records")
+
+
+@pair(causes.NOT_OBSERVED, "LastValueOfKeyRead")
+def key_that_is_compacted_during_a_read(is_wrong):
+    """Outside: the compaction has ended before the read."""
+    history = Log()
+    for record in ("a=p0-0", "b=p0-1"):
+        history.produces(record)
+    compaction = {"end_offset": 3, "removed": []}
+    if is_wrong:
+        history.about("log-compacted", 1, compaction)
+    history.add(INVOKE, "final-read", process=3, key=KEY, value={})
+    if not is_wrong:
+        history.about("log-compacted", 1, compaction)
+    history.completes("final-read", KEY, OK, {"records": [[3, "b=p0-1"]], "log_start_offset": 0}, 3)
+    return checked(history.header.updated({"has_record_keys": True}), history.events, "compacted-topics")
