@@ -36,7 +36,9 @@ def test_every_operation_and_field_is_generated(generated):
     assert KINDS.keys() - {one.f for one in generated} <= by_faults
     fields = {field.name for name, kind in KINDS.items() if name not in by_faults for field in kind.may}
     # The run's settings decide about automatic commits, and about retries that may write twice.
-    assert fields.difference(*map(Op.to_data, generated)) == {"asked", "retries"}
+    of_settings = {"asked", "retries"}
+    only_written = {"asynchronous", "by_pattern", "membership", "skew_us", "tombstone", "wakeup_us"}
+    assert fields.difference(*map(Op.to_data, generated)) == of_settings | only_written
 
 
 def test_reassignments_of_one_partition_overlap(generated):

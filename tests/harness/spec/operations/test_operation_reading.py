@@ -180,10 +180,11 @@ def test_a_wrong_value_of_a_fault_is_refused_with_its_field(name):
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_no_value_that_is_accepted_crashes_a_run(mode):
     rng, workload = random.Random(mode), []
+    of_java = {"asynchronous", "by_pattern", "membership", "wakeup_us"}  # the model refuses these
     for f, kind in KINDS.items():
         if f in OF_SHARE_GROUPS and mode == "zk":  # the spec is refused
             continue
-        for name in kind.fields.keys() - {"at_us", "client", "assignor", "protocol", "quiet"}:
+        for name in kind.fields.keys() - {"at_us", "client", "assignor", "protocol", "quiet"} - of_java:
             for value in DOUBTFUL:
                 try:
                     workload.append(read_operation({**example(f, name), name: value}, "here"))
