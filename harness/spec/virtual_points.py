@@ -99,6 +99,21 @@ COUNTERPARTS: Mapping[str, str] = {
     "transaction.decided": "sent:WriteTxnMarkersRequest",
     "transaction.markers-answered": "received:WriteTxnMarkersResponse",
 }
+
+
+class LoadPoints(NamedTuple):
+    """The failpoints at both ends of a coordinator's load."""
+
+    begun: str
+    ended: str
+
+
+#: By the coordinator's topic.
+LOAD_POINTS: Mapping[str, LoadPoints] = {
+    OFFSETS_TOPIC: LoadPoints("coordinator.loading", "coordinator.loaded"),
+    TRANSACTIONS_TOPIC: LoadPoints("transaction.loading", "transaction.loaded"),
+    SHARE_TOPIC: LoadPoints("share.coordinator-loading", "share.coordinator-loaded"),
+}
 _OBSERVATIONS = (
     *("node-started", "node-stopped", "node-paused", "node-resumed"),
     *("raft-truncate", "controller-renounced", "broker-state", "isr-proposed", "isr-changed"),
@@ -115,24 +130,10 @@ _REPORTED = frozenset(
         *(OBSERVED + name for name in _OBSERVATIONS),
         *COUNTERPARTS,
         *COUNTERPARTS.values(),
+        *(point for points in LOAD_POINTS.values() for point in points),
         *(SENT_NEW, SENT_RARE, FAULT_BEGAN, FAULT_ENDED),
     }
 )
-
-
-class LoadPoints(NamedTuple):
-    """The failpoints at both ends of a coordinator's load."""
-
-    begun: str
-    ended: str
-
-
-#: By the coordinator's topic. Only written faults wait for these, so `has_counterpart` leaves them out.
-LOAD_POINTS: Mapping[str, LoadPoints] = {
-    OFFSETS_TOPIC: LoadPoints("coordinator.loading", "coordinator.loaded"),
-    TRANSACTIONS_TOPIC: LoadPoints("transaction.loading", "transaction.loaded"),
-    SHARE_TOPIC: LoadPoints("share.coordinator-loading", "share.coordinator-loaded"),
-}
 
 
 def is_of_load(point: str) -> bool:

@@ -6,7 +6,6 @@ from dataclasses import replace
 from fencepost.harness.spec.obstacles.virtual_obstacles import possible_faults, possible_operations, within_range
 from fencepost.harness.spec.operations.kinds import KRAFT_ONLY
 from fencepost.harness.spec.run_spec import RunSpec
-from fencepost.harness.spec.virtual_points import is_of_load
 from fencepost.histories.fault_traits import Trait, has_trait, kinds_with
 from fencepost.histories.workload import Op
 from fencepost.nemesis.core.faults import Fault
@@ -29,8 +28,6 @@ def fitted_faults(faults: Iterable[Fault], spec: RunSpec) -> list[Fault]:
     # A server that stays down can become one of the last two voters. Only the model's operator can foresee that.
     may_remain = not any(has_trait(fault.kind, Trait.CHANGES_VOTERS) for fault in faults)
     may_remain &= spec.abilities.keeps_nodes_down
-    # Only written faults wait for a coordinator's load. These faults are not marked as generated yet.
-    faults = [fault for fault in faults if not any(is_of_load(trigger.point) for trigger in fault.triggers.values())]
     kept = without_dangling(fault for fault in faults if fault.kind not in lacked and (may_remain or not fault.remains))
     return [_with_reboot(_in_range(fault, spec), spec.duration_us) for fault in possible_faults(kept, spec.mode)]
 

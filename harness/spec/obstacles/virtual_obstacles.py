@@ -16,7 +16,7 @@ from fencepost.harness.spec.generated_cluster import GENERATED
 from fencepost.harness.spec.operations.kinds import OF_JAVA
 from fencepost.harness.spec.plugins.plugin import change_names
 from fencepost.harness.spec.run_spec import TRANSACTIONS, RunSpec
-from fencepost.harness.spec.virtual_points import has_counterpart, is_of_load
+from fencepost.harness.spec.virtual_points import has_counterpart
 from fencepost.harness.spec.whole_kafka import FIRST_WITH_SHARE_GROUPS, WholeKafka
 from fencepost.histories.errors import InputError
 from fencepost.histories.modes import Mode
@@ -323,7 +323,7 @@ def fault_obstacles(fault: Fault, mode: Mode) -> Iterator[str]:
         f"the target {target['function']} of a plugin" for _, target in targets_of(fault) if "function" in target
     )
     for name, trigger in fault.triggers.items():
-        if not (has_counterpart(trigger.point) or (is_of_load(trigger.point) and not fault.is_generated)):
+        if not has_counterpart(trigger.point):
             yield f"{name} {trigger.point}"
 
 

@@ -54,8 +54,8 @@ def test_seeds_have_points_and_held_messages_but_no_obstacle(mode: Mode, release
     assert not [name for spec in specs for one in spec.operations for name in operation_obstacles(one)]
 
 
-def test_a_generated_fault_does_not_wait_for_a_load() -> None:
-    points = "transaction.loading", "synced:log"
+def test_a_generated_fault_waits_only_for_a_point_that_kafka_shows() -> None:
+    points = "transaction.log-read", "transaction.loading", "synced:log"
     kill = {"kind": "kill", "target": "here", "duration": "1s"}
     faults = [parse_fault({**kill, "at_point": {"point": point}}, "the test") for point in points]
     assert fitted_faults(faults, spec_in("kraft", 1, "4.4.0")) == faults[1:]
