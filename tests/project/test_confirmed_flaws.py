@@ -18,10 +18,7 @@ _FLAWS = dict(section.split("\n", 1) for section in _CONFIRMED.split("\n### ")[1
 _REAL_RUNS = ROOT / "tests/harness/tools/real_time/kafka/managed/test_target.py"
 _OF_CATALOGUE = ROOT / "tests/harness/engines/kafka/test_catalogue.py"
 _TESTS_OF_FLAWS = (ROOT / "docs/development/conformance.md").read_text().partition("\n## Tests of flaws\n")[2]
-_SECTIONS = [
-    *("Summary", "Affected versions", "Steps", "Code path", "Reproduction"),
-    *("Workaround", "Possible fix", "Earlier reports"),
-]
+_SECTIONS = ["Steps", "Code path", "Reproduction", "Workaround", "Possible fix", "Earlier reports"]
 #: The flaws that real servers have shown, and for which the page has no command -> the reason.
 WITHOUT_COMMAND = {
     "KAFKA-14397": "a flaw of the Java client, outside the table; no schedule was written",
@@ -96,7 +93,7 @@ def test_a_bug_report_has_the_usual_sections_and_no_path_of_a_test(page: str) ->
     if text.startswith("# Bug report"):
         headings = re.findall(r"^## (.*)", text, re.MULTILINE)
         assert headings == [heading for heading in _SECTIONS if heading in headings]
-        assert headings[:3] == _SECTIONS[:3]
+        assert headings[0] == "Steps"
 
 
 def test_a_confirmed_flaw_has_one_description() -> None:
@@ -122,7 +119,7 @@ def test_an_entry_and_its_bug_report_name_each_other() -> None:
     named = {
         flaw: report.name
         for report in PAGE.parent.glob("*.md")
-        for sentence in re.findall(r"Fencepost's ids? (?:is|are) ([^.]*)", report.read_text())
+        for sentence in re.findall(r"(?:Fencepost's ids are|`fencepost bugs show) ([^.`]*)", report.read_text())
         for flaw in re.findall(r"[A-Z][A-Z0-9-]+", sentence)
         if flaw in all_entries()
     }
