@@ -24,7 +24,7 @@ from fencepost.histories.vocabulary.declaration import Declared, Field
 _JSON_TYPES = {NoneType: "null", Any: "any", int: "integer", str: "string", bool: "boolean"}
 _HEADER = """\
 - `format`; `mode`, `seed`, `profile` as in the spec.
-- `claims`: the kind and the subject of each [claim](../results/verdicts.md#what-valid-means). A header that has them
+- `claims`: the kind and the subject of each [claim](output.md#claims). A header that has them
   must have every field for its kind of run.
 - `controllers`, `brokers`, `voters`, `clients`, `zookeepers`: node ids.
 - `properties`, `topic_config`: the configuration in Kafka's names and units.

@@ -48,7 +48,7 @@ or something new |
 which is named |
 
 They are options of `run`, `campaign` and `soak`; the marker `fencepost` takes `as_released=True`.
-The `simulated` or `model` line of a
+The `engine` or `model` line of a
 result says which was tested. `exec`, `client`, `advise` and `compare` use the repaired model.
 
 - No setting changes, so a flaw that your settings rule out stays idle. Bugs of clients stay off.

@@ -64,7 +64,7 @@ def render() -> str:
         "- *mechanism*: it describes how today's Kafka works. Every other rule, also one of yours, is a "
         "[guarantee](../results/verdicts.md#guarantees-and-mechanisms).",
         "## The rules of each claim",
-        "A line of a valid result is a [claim](../results/verdicts.md#what-valid-means), and is violated "
+        "A line of a valid result is a [claim](output.md#claims), and is violated "
         "if one of these rules is. [The four invariants](../results/invariants.md) has their statements. "
         "The rules of applications and client libraries count for the pipeline or role that they check.",
         "\n".join(f"- **{kind.words}**: {', '.join(names)}" for kind in ClaimKind if (names := _rules_of(kind))),
@@ -83,7 +83,7 @@ def render() -> str:
         " and a check that it prevents is counted as not checked. "
         "The known reasons are these. Kafka accepts those with \\* by design.",
         "\n".join(f"- `{reason.name}`{'*' if reason.is_by_design else ''}: {reason.description}" for reason in REASONS),
-        "These reasons only waive a [claim](../results/verdicts.md#what-valid-means) or a part of it:",
+        "These reasons only waive a [claim](output.md#claims) or a part of it:",
         "\n".join(f"- `{reason.name}`: {reason.description}" for reason in WAIVERS),
         "### What follows from a loss or a missing node",
         _TOLERANCES.read_text(encoding="utf-8").rstrip(),
