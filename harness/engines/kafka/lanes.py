@@ -23,6 +23,9 @@ from fencepost.histories.workload import Op
 from fencepost.model.protocol import errors
 
 _LEAST_BACKOFF_US = 10_000
+#: Retention can overtake a final read, and a new leader must first load its remote segments. A leader that still denies
+#: its own log start after this time goes on doing so, and each further attempt would only prolong the run.
+_OUT_OF_RANGE, _OUT_OF_RANGE_US = "OffsetOutOfRangeException", 5_000_000
 _TRANSACTIONAL = ("txn", "init-transactions")
 
 
@@ -130,7 +133,11 @@ class Lane:
             return None if is_refusal(error) or self.may_fail(operation) else again
         if error is None or (operation.retry and is_decided(error)):
             return None
+        if operation.insist and error == _OUT_OF_RANGE:
+            until_us = operation.repeat_until_us or now_us + _OUT_OF_RANGE_US
+            return again | Op(repeat_until_us=until_us) if now_us < until_us else None
         if operation.insist:
+            again = again.without("repeat_until_us")
             return None if is_hopeless(operation, error) or self.may_fail(operation) else again
         if not operation.retry:
             return None
