@@ -89,7 +89,7 @@ def of_whole_kafka(mode: Mode, has_share_groups: bool, is_upgrade: bool) -> Abil
         ),
         lacked_features=(
             *ONLY_IN_MODEL,
-            *((Feature.VOTER_CHANGES, Feature.BROKER_REMOVALS) if is_upgrade else ()),
+            *((Feature.VOTER_CHANGES, Feature.BROKER_REMOVALS, Feature.TIERED_STORAGE) if is_upgrade else ()),
             *(() if has_share_groups else (Feature.SHARE_GROUPS,)),
         ),
         keeps_nodes_down=not is_upgrade,

@@ -65,8 +65,8 @@ class Feature(Enum):
     RARE_MESSAGES = auto()
 
 
-#: Whole Kafka has no such store, clients or setting, and its work takes no time.
-ONLY_IN_MODEL = (Feature.TIERED_STORAGE, Feature.OFFSETS_IN_ZOOKEEPER, Feature.OLD_FETCHERS, Feature.SLOW_WORK)
+#: Whole Kafka has no such clients or setting, and its work takes no time.
+ONLY_IN_MODEL = (Feature.OFFSETS_IN_ZOOKEEPER, Feature.OLD_FETCHERS, Feature.SLOW_WORK)
 _IN_EVERY_MODE = {
     Feature.RARE_MESSAGES: 2,
     Feature.PARTIAL_FAILURES: 6,
