@@ -107,6 +107,13 @@ class ReplicaState(EventRouter):
         committed = ((log.name, entry.offset) for log, entry in places if log.is_committed(entry))
         return any(self.compacted.get(place, NEVER) < before for place in committed)
 
+    def is_offset_compacted(self, key: str, offset: int, before: int) -> bool:
+        """Like `is_compacted`, for the committed record at an offset of the newest partition with this key."""
+        partition = self.named.get(key)
+        if partition is None or self.compacted.get((partition.name, offset), NEVER) >= before:
+            return False
+        return any(entry.offset == offset and record_key(entry.record) for entry in partition.committed)
+
     # --- processes and disks --------------------------------------------------------------------------------------
 
     @handles()

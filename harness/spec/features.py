@@ -63,6 +63,10 @@ class Feature(Enum):
     REGEX_SUBSCRIPTIONS = auto()
     #: Messages are reset, held or dropped because their purpose is rare.
     RARE_MESSAGES = auto()
+    #: Records have repeated keys, tombstones, timestamps out of order, or sizes near the limit.
+    USER_RECORDS = auto()
+    #: Servers start, and coordinators load, on disks that are slow or fail.
+    BAD_DISKS = auto()
 
 
 #: Whole Kafka has no such clients or setting, and its work takes no time.
@@ -81,6 +85,8 @@ _IN_EVERY_MODE = {
     Feature.MOVES_DURING_OUTAGE: 10,
     Feature.LARGE_QUORUM: 6,
     Feature.UNEVEN_RETURNS: 8,
+    Feature.USER_RECORDS: 6,
+    Feature.BAD_DISKS: 8,
 }
 _WITHOUT_RESTARTS = {Feature.FRAGILE_SETTINGS: 12}
 #: By mode, one in how many seeds has each feature.

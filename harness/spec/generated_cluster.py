@@ -31,6 +31,7 @@ from fencepost.harness.spec.features import Feature, features_of, kinds_of_featu
 from fencepost.harness.spec.plugins.plugin import functions_in
 from fencepost.harness.spec.run_spec import ON_ZOOKEEPER, RunSpec
 from fencepost.harness.spec.setting_ranges import (
+    CLEANER_RANGES,
     COARSE_VALUES,
     COMPACTION_RANGES,
     CONSUMER_RANGES,
@@ -243,6 +244,11 @@ def expires_offsets(spec: RunSpec) -> bool:
     return Feature.OFFSET_EXPIRY in features_in(spec) and not _asks_for_transactions(spec)
 
 
+def has_user_records(spec: RunSpec) -> bool:
+    """Return whether the seed's records look like those of applications. With fragile settings, tombstones expire."""
+    return not {Feature.USER_RECORDS, Feature.FRAGILE_SETTINGS}.isdisjoint(features_in(spec))
+
+
 def _is_fragile(spec: RunSpec) -> bool:
     # These may cause an outage, which Kafka does not survive with such settings.
     if functions_in(spec.plugins, "fault") or theme_in(spec) or has_role_episodes(spec):
@@ -382,6 +388,8 @@ def _feature_settings(spec: RunSpec, needed: dict[str, str]) -> dict[str, str]:
     }
     if Feature.SMALL_LIMITS in features:
         servers |= random_settings(Stream(spec.seed, "limits"), SMALL_RANGES, 1, needed)
+    if has_user_records(spec):
+        servers |= random_settings(Stream(spec.seed, "cleaner"), CLEANER_RANGES, 1, needed)
     if uses_tiered_topics(spec):
         servers |= random_values(Stream(spec.seed, "tiering"), TIERING_VALUES, 2) | {TIERED_BROKERS: "true"}
     if Feature.SLOW_WORK in features:

@@ -75,8 +75,10 @@ THEME_SETTINGS = (
     *("group.initial.", "group.coordinator.rebalance.", "zookeeper.session.", "fencepost.zookeeper.client."),
     *("tickTime", "minSessionTimeout", "maxSessionTimeout"),
 )
-#: Segments so short, and a cleaner so busy, that the internal topics are compacted many times in a run.
-COMPACTION_RANGES: Ranges = {"log.roll.ms": (20, 1000), "log.cleaner.backoff.ms": (30, 1000)}
+#: A cleaner that looks for work many times in a run.
+CLEANER_RANGES: Ranges = {"log.cleaner.backoff.ms": (30, 1000)}
+#: With segments so short, the internal topics are compacted too.
+COMPACTION_RANGES: Ranges = {"log.roll.ms": (20, 1000), **CLEANER_RANGES}
 #: Small segments, and a broker that looks for expired ones often.
 SEGMENT_RANGES: Ranges = {
     "log.roll.ms": (50, 2000),

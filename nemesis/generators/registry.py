@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from fencepost.histories.modes import Mode
 from fencepost.nemesis.core.fault_timing import Stressed
-from fencepost.nemesis.generators import bursts, groups, returns
+from fencepost.nemesis.generators import bursts, disk_episodes, groups, returns
 from fencepost.nemesis.generators.generator import Generator, chain, during, mix, repeat, scripted, sometimes
 from fencepost.nemesis.generators.groups import GroupOf
 from fencepost.nemesis.generators.steps import (
@@ -305,6 +305,18 @@ AT_ELECTIONS = (
 )
 #: The further episode of a seed with moves during an outage.
 MOVES_DURING_OUTAGE = ((GeneratorEntry("moves-during-outage", 1, returns.moves_during_outage), groups.replicas),)
+_BAD_START = GeneratorEntry(
+    "start-on-bad-disk", 1, chain(disk_episodes.start_on_bad_disk, sometimes(disk_episodes.crash_in_recovery, 1, 3))
+)
+_SLOW_LOAD = chain(disk_episodes.slow_loads, mix((hand_over, 2), (depose, 1)), sometimes(interrupt_load, 1, 2))
+_BAD_ACCESS = mix((disk_episodes.fail_access, 2), (disk_episodes.power_loss_while_down, 1))
+#: Those of a seed with bad disks.
+BAD_DISKS = (
+    (_BAD_START, groups.replicas),
+    (_BAD_START, groups.quorum),
+    (GeneratorEntry("slow-load", 1, _SLOW_LOAD), groups.consumers),
+    (GeneratorEntry("bad-access", 1, _BAD_ACCESS), groups.replicas),
+)
 #: The additional groups of a run with transactions.
 TRANSACTION_GROUPS: tuple[tuple[GroupOf, int], ...] = (
     (groups.producers, 9),

@@ -19,7 +19,7 @@ count too. After a loss, only findings about the lost offsets are tolerated, and
 commit of that partition. These are counted as not checked:
 
 - A skipped record below an offset that a client may have set without having read up to it.
-- A skipped record that some replica had deleted by retention before.
+- A skipped record that some replica had deleted by retention before, or compacted away for its key.
 - A skipped record of a real cluster that retention may have removed first, or that may have replaced a marker after a
   requested unclean election.
 - A skipped record in a partition with transactions whose topic was deleted. The group may keep its position in the next
@@ -376,7 +376,7 @@ class Delivery(ConsumerChecker):
     def _may_skip(self, rule: Rule, group: str, key: str, offset: int, event: Event) -> bool:
         """Whether the group had a reason to pass the offset unread. If so, count the check as skipped."""
         reason = self._moved.why_skipped(group, key, offset, event.index)
-        if offset < self._log_starts.get(key, 0):
+        if offset < self._log_starts.get(key, 0) or self.state.ledger.is_offset_compacted(key, offset, event.index):
             reason = NOT_OBSERVED
         elif self._is_real and self.header.has_transactions:
             elections = unclean_elections(self.state.timeline, key)

@@ -85,13 +85,18 @@ class CompactedTopics(BaseChecker):
             key = read.asked.key
             if read.is_ok and self.state.lives.of(topic_of(key))[-1].has(read.asked):
                 checked.update(key for versions in self._versions(key) if self._check(read, versions))
+        if self.header.asked_operations:  # a seed's keys are no promise that compaction is tested
+            self._require_tested(checked)
+        return super().finish()
+
+    def _require_tested(self, checked: set[str]) -> None:
+        """Leave the claim open if the written keys met no read, or no compaction, in these partitions."""
         if not checked:
             self.gap("no final-read covers an acknowledged record with a key, so the keys were not tested")
         for key in sorted(checked):
             if self._is_compacted(key) and not self.state.timeline.all(ev.LogCompacted, key=key):
                 advice = "lower segment.ms and log.cleaner.backoff.ms, or write a key more often"
                 self.gap(f"no replica of {key} removed a record, so compaction was not tested; {advice}", about=[key])
-        return super().finish()
 
     def _writes(self, partition: str) -> Iterator[tuple[str, Event, Event | None]]:
         """Yield each record that may be committed, with its invocation and its promise."""

@@ -15,7 +15,7 @@ from fencepost.harness.spec.further_settings import FurtherSettings
 from fencepost.harness.spec.generated_cluster import GENERATED, with_generated_cluster
 from fencepost.harness.spec.obstacles.virtual_obstacles import settings_of_model, within_range, without_settings
 from fencepost.harness.spec.run_spec import RunSpec, default_duration_us
-from fencepost.harness.spec.setting_ranges import CONSUMER_RANGES, Ranges, random_settings
+from fencepost.harness.spec.setting_ranges import CLEANER_RANGES, CONSUMER_RANGES, Ranges, random_settings
 from fencepost.model.configuration.effective import KAFKA_TIMEOUTS, SHORTENED_BY
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.kernel.randomness import Stream
@@ -41,6 +41,8 @@ _TASK_RANGES: Ranges = {
 }
 #: A lost JoinGroup keeps its consumer waiting for this long. With the default, that would triple many recoveries.
 _MAX_POLL = "max.poll.interval.ms"
+#: The cleaner's offset map then holds 8 to 170 keys, so that a cleaning ends in the middle of a log.
+_LOAD_FACTOR, _SMALL_FACTORS = "log.cleaner.io.buffer.load.factor", ("0.0001", "0.0002", "0.0005", "0.002")
 #: Once a minute, each node deletes the segments of the metadata log that a snapshot covers.
 _SHORT_METADATA_LOG = {"metadata.log.segment.ms": "3000", "metadata.max.retention.ms": "1"}
 
@@ -68,6 +70,8 @@ def with_cluster_of_seed(spec: RunSpec) -> RunSpec:
     rng = Stream(spec.seed, "servers")
     tasks = random_settings(rng, _TASK_RANGES, 2) | (_SHORT_METADATA_LOG if rng.chance(1, 2) else {})
     tasks = {name: text for name, text in tasks.items() if spec.mode == "kraft" or name not in _SHORT_METADATA_LOG}
+    if CLEANER_RANGES.keys() <= set(generated) and rng.chance(1, 3):
+        tasks[_LOAD_FACTOR] = rng.choice(_SMALL_FACTORS)
     return with_default_settings(replace(chosen, properties=chosen.properties | fitted), tasks)
 
 

@@ -23,7 +23,12 @@ from fencepost.harness.spec.contents import (
     uses_transactions,
 )
 from fencepost.harness.spec.features import Feature, stressed_by
-from fencepost.harness.spec.generated_cluster import GENERATED, expires_offsets, given_producer_properties
+from fencepost.harness.spec.generated_cluster import (
+    GENERATED,
+    expires_offsets,
+    given_producer_properties,
+    has_user_records,
+)
 from fencepost.harness.spec.generators.careful_clients import with_epoch_per_transaction, without_idempotence
 from fencepost.harness.spec.generators.changed_settings import SettingChanges
 from fencepost.harness.spec.generators.clients import (
@@ -52,7 +57,8 @@ from fencepost.harness.spec.generators.quiet_end import falling_quiet
 from fencepost.harness.spec.generators.share_groups import SHARE_GROUPS, ShareOperations
 from fencepost.harness.spec.generators.themes import opening_of, with_opening
 from fencepost.harness.spec.generators.tiered_storage import TieredOperations
-from fencepost.harness.spec.generators.transactions import PIPELINE, with_transactions
+from fencepost.harness.spec.generators.transactions import INPUT, PIPELINE, with_transactions
+from fencepost.harness.spec.generators.user_records import with_user_records
 from fencepost.harness.spec.generators.writer import during, rounds_us, steady_writes
 from fencepost.harness.spec.run_spec import SHARE, TRANSACTIONS, RunSpec, default_duration_us, names_own_workload
 from fencepost.harness.spec.schedule_checks import plain_schedule
@@ -67,7 +73,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.events import GROUP_MESSAGES
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, schedule_data
-from fencepost.nemesis.generators.registry import IN_LARGE_QUORUM, MOVES_DURING_OUTAGE, UNEVEN_RETURNS
+from fencepost.nemesis.generators.registry import BAD_DISKS, IN_LARGE_QUORUM, MOVES_DURING_OUTAGE, UNEVEN_RETURNS
 from fencepost.nemesis.generators.selection import (
     ALL,
     generate_at_rare_messages,
@@ -101,6 +107,7 @@ _EPISODES = {
     Feature.MOVES_DURING_OUTAGE: MOVES_DURING_OUTAGE,
     Feature.LARGE_QUORUM: IN_LARGE_QUORUM,
     Feature.UNEVEN_RETURNS: UNEVEN_RETURNS,
+    Feature.BAD_DISKS: BAD_DISKS,
 }
 #: The messages that only members with group.protocol=classic send and receive.
 _CLASSIC_MESSAGES = tuple(name for name in GROUP_MESSAGES if not name.startswith(("FindCoordinator", "Offset")))
@@ -259,6 +266,9 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
         replicas, is_real = _replication_factor(spec, config), spec.abilities.has_real_servers
         tiering = TieredOperations(stream("tiered"), spec.shape, replicas, times, is_real)
         workload = tiering.added_to(workload)
+    if has_random_faults and has_random_cluster and has_user_records(spec):
+        has_sizes = spec.abilities.has_java_clients
+        workload = with_user_records(workload, stream("user records"), _compactable_topics(spec), has_sizes)
     written = [] if has_random_faults or spec.procedure else [fault for fault in spec.schedule if fault.is_required]
     if written:
         rounds = rounds_us(config.kafka, times, times.heal_us)
@@ -273,6 +283,13 @@ def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases, f
     if may_use_regex and Feature.REGEX_SUBSCRIPTIONS in features_in(spec):
         workload = with_regex(workload, stream("regex"), may_have_several=not has_kafkas_coordinator(spec))
     return fitted_operations(suited_to_settings(workload, spec, config), spec)
+
+
+def _compactable_topics(spec: RunSpec) -> list[str]:
+    """A tiered topic cannot be compacted, and a pipeline must see each record of its input."""
+    if uses_tiered_topics(spec) or "cleanup.policy" in spec.topic_config:
+        return []
+    return [topic for topic in TOPICS if topic != INPUT or not uses_transactions(spec)]
 
 
 def _setting_changes(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Operations:

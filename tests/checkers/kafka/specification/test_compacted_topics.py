@@ -78,6 +78,22 @@ def test_final_read_of_compacted_topic_has_last_value_of_each_key(
     assert {violation.rule for violation in result.violations} == broken
 
 
+def test_a_late_consumer_may_pass_only_the_records_that_were_compacted_away(fencepost: Command) -> None:
+    member = {"client": 2, "group": "g", "topics": ["orders"], "auto_commit": True, "isolation_level": "read_committed"}
+    polls = member | {"f": "poll", "at": "3s", "times": 4, "every": "200ms"}
+    commit = member | {"f": "commit-offsets", "at": "3900ms"}
+    offsets = {"at": "5s", "client": 2, "f": "final-offsets", "group": "g", "partitions": [["orders", 0]]}
+    report = json.loads(run(fencepost, *WRITES, polls, commit, FINAL_READ, offsets)[1])
+    assert report["verdict"] == "valid", report["gaps"]
+    history = read_history(Path(report["run_directory"], "history.jsonl"))
+    uncompacted = [
+        event._replace(value={**event.value, "removed": []}) if isinstance(event, ev.LogCompacted) else event
+        for event in history.events
+    ]
+    (result,) = (result for result in run_checkers(history.header, uncompacted) if result.checker == "delivery")
+    assert {violation.rule for violation in result.violations} == {"AutoCommitNotAhead"}
+
+
 @pytest.mark.parametrize(
     ("operations", "gap"),
     [(WRITES, "no final-read covers"), ([WRITES[0], FINAL_READ], "so compaction was not tested")],

@@ -37,7 +37,7 @@ def test_every_operation_and_field_is_generated(generated):
     fields = {field.name for name, kind in KINDS.items() if name not in by_faults for field in kind.may}
     # The run's settings decide about automatic commits, and about retries that may write twice.
     of_settings = {"asked", "retries"}
-    only_written = {"asynchronous", "by_pattern", "membership", "skew_us", "tombstone", "wakeup_us"}
+    only_written = {"asynchronous", "by_pattern", "membership", "wakeup_us"}
     assert fields.difference(*map(Op.to_data, generated)) == of_settings | only_written
 
 
