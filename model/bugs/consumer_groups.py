@@ -461,9 +461,9 @@ BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "UNREPORTED-ASSIGNMENT",
         "kraft",
-        "A Java consumer's heartbeat omits the partitions whose assignment waits for the next poll. After a failed "
-        "heartbeat it sends that list, so the coordinator can give such a partition to another member. The next poll "
-        "still assigns the partition.",
+        "A Java consumer's heartbeat omits the partitions whose assignment waits for the next poll. It sends that "
+        "list after a failed heartbeat, or after it has taken only the topics whose names it knew. So the coordinator "
+        "can give such a partition to another member. The next poll still assigns the partition.",
         "ConsumerHeartbeatRequestManager.buildRequestData; no fix was found in Kafka's history",
         (),
         (),
@@ -472,8 +472,8 @@ BUGS: tuple[KnownBug, ...] = (
         condition=Condition.CONSUMER_PROTOCOL,
         harm="two consumers own one partition until the first polls again",
         stake=Stake.DELIVERY,
-        trigger="A member gets a partition, omits it from a heartbeat, and loses it, all before its next callback. It "
-        "concerns that callback, which assigns the partition.",
+        trigger="A member gets a partition, omits it from a heartbeat, and loses it, all before the callback that "
+        "assigns the partition. It concerns that callback.",
         found_by=Origin.CAMPAIGN,
     ),
     KnownBug(

@@ -130,9 +130,10 @@ class ExactlyOnce(TransactionChecker):
                 self._check_uncommitted_inputs(group, partition, outputs, final.completion)
                 self._check_skipped_inputs(group, partition, outputs, final.completion, transactions)
         elif outputs:
-            self._untested(
-                f"the offsets and the outputs of group {group} were not all read after its last transaction", [group]
-            )
+            written = sorted({partition for transaction in transactions for partition in transaction.partitions})
+            unread = [partition for partition in written if partition not in self.state.transactions.final_reads]
+            reason = f"the offsets and the outputs of group {group} were not all read after its last transaction"
+            self._untested(reason, unread if unread and final is not None else [group])
         return len(outputs)
 
     def _report_repeated(self, group: str, partition: str, offset: int, first: _Output, second: _Output) -> None:

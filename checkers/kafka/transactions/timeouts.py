@@ -32,6 +32,7 @@ from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MESSAGES_AND_FILES, Layer, Rule
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
+from fencepost.checkers.kafka.recovery.rivals import CONFLICTS, has_rival
 from fencepost.checkers.kafka.transactions.base import CHANGES, ENDS, HANGING, INTACT_RECORDS_AND_CLOCKS, is_in_memory
 from fencepost.checkers.kafka.transactions.disturbances import expiry_behind, has_lost_id, refused_commit
 from fencepost.checkers.kafka.transactions.progress import CLEANUP_INTERVAL, OWN_ERRORS, STATE_ERRORS, AfterFaults
@@ -153,6 +154,8 @@ class TransactionTimeouts(AfterFaults):
         # Java's producer also gives up for good after a timeout of its commit.
         is_state_error = event.error in STATE_ERRORS or (event.fatal and self.header.shows_server_state)
         is_of_client = event.error in (*OWN_ERRORS, "DISCONNECTED", "CRASHED")  # a workload can end its own process
+        if event.error in CONFLICTS and event.error == event.poll_error:
+            is_of_client = has_rival(self.state.timeline, event.group, event)
         if not is_state_error and (is_of_client or self.state.timeline.faults):
             return
         calls = (call.completion for call in reversed(self.state.transactions.initialised))

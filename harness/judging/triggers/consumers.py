@@ -102,8 +102,10 @@ def _was_given_up_before(history: History, callback: ev.ConsumerRebalanced, part
         return False
     if (granted := next((told for told in assignments if name in (told.assignment or ())), None)) is None:
         return False
+    # A consumer first takes only the partitions of topics whose names it knows, so other callbacks may come between.
     changes = history.later(granted.index, ev.ConsumerRebalanced, key=group)
-    if next(change for change in changes if change.consumer == callback.consumer).index != callback.index:
+    own = (change for change in changes if change.consumer == callback.consumer and partition in change.partitions)
+    if next(own).index != callback.index:
         return False
     return any(
         sent.index < latest.index and sent.member == member and sent.owned is not None and name not in sent.owned

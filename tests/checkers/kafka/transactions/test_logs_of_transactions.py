@@ -7,6 +7,7 @@ from small_runs.stored_specs import spec_named
 from small_runs.transactional_run import transactional_run
 from written.checked_history import broken_rules, result_of
 from written.producer_history import KEY, ProducerHistory
+from written.written_history import WrittenHistory
 
 from fencepost.checkers.kafka.transactions.markers import Markers
 from fencepost.checkers.kafka.transactions.offsets import TransactionalOffsets
@@ -187,3 +188,19 @@ def test_offsets_that_only_a_deposed_leader_has_acknowledged_are_not_missing() -
     result = simulate(spec_named("deposed-coordinator"))
     assert any(event.f == "txn-offsets-accepted" and event.key == "manual" for event in result.events)
     assert result.verdict == "valid"
+
+
+@pytest.mark.parametrize(("holder", "broken"), [("worker", []), ("other", ["NoSpuriousFatalError"])])
+def test_a_worker_is_refused_its_instance_id_only_if_another_member_holds_it(holder: str, broken: list[str]) -> None:
+    history, error = WrittenHistory(transactions=True), "UNRELEASED_INSTANCE_ID"
+    for type_ in ("invoke", "ok"):
+        history.client(type_, "init-transactions", "app", {"producer": "p"})
+    txn = {"producer": "p", "group": "g"}
+    history.client("invoke", "txn", "app", txn)
+    for request, instance in enumerate((holder, "worker")):
+        join = {"api": "consumer-heartbeat", "member": f"m{request}", "instance": instance, "request": request}
+        history.observe("group-request", 1, join, "g")
+    history.observe("group-response", 1, {"request": 1}, "g", error=error)
+    history.client("fail", "txn", "app", txn | {"sends": [], "end": "abort", "poll_error": error}, error=error)
+    result = result_of(history.header, history.recorder.events, TransactionTimeouts)
+    assert [violation.rule for violation in result.violations] == broken

@@ -232,10 +232,11 @@ def _unreported_assignment(has_trigger: bool) -> Failure:
     cluster, member = Cluster(), {"member": "m", "request": 1}
     cluster.observe("consumer-group-changed", 1, {"why": "write", "members": {}, "topics": {}}, "g", group_epoch=2)
     cluster.observe("group-response", 1, {**member, "assignment": ["t-0"]}, "g")
-    owned = [] if has_trigger else ["t-0"]
-    cluster.observe("group-request", 1, {**member, "api": "consumer-heartbeat", "owned": owned}, "g")
-    cluster.observe("group-response", 1, {**member, "assignment": []}, "g")
     callback = {"consumer": "c", "member": "m", "partitions": ["t-0"], "how": "assigned"}
+    # Without the trigger, the consumer has had the partition before it omits it.
+    cluster.observe("consumer-rebalanced", 1001, callback | {"partitions": [] if has_trigger else ["t-0"]}, "g")
+    cluster.observe("group-request", 1, {**member, "api": "consumer-heartbeat", "owned": []}, "g")
+    cluster.observe("group-response", 1, {**member, "assignment": []}, "g")
     return cluster, at(cluster.observe("consumer-rebalanced", 1001, callback, "g"), "NoDoubleClientAssignment", "g")
 
 
