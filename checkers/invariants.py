@@ -156,7 +156,7 @@ def committed_offsets(header: Header, events: Sequence[Event]) -> Iterator[Count
     Without requireStable, only the commits count that were below its high watermark when the fetch began, and that
     compaction has not replaced by one above it.
     """
-    if header.is_tapped and header.consumer_properties.get("enable.auto.commit") == "true":
+    if header.is_tapped and header.has_implicit_commits:
         return  # Those commits are not in the history.
     commits: list[tuple[Event, Event, str | None, str, int]] = []
     for call, answer in _calls(events, ev.CommitOffsets):

@@ -238,6 +238,8 @@ class Header(_TypedObject):
     has_record_keys: bool = False
     #: Those of `workload.JAVA_CALLS` that it uses.
     java_calls: Sequence[str] = ()
+    #: A seed has chosen them, so the verdict does not depend on whether each takes place.
+    has_generated_calls: bool = False
     #: The number of operations that were added to hand-written ones, by purpose.
     service_operations: Mapping[str, int] = _NOTHING
     #: Every produce may fail.
@@ -323,6 +325,11 @@ class Header(_TypedObject):
     def shows_server_state(self) -> bool:
         """Whether servers report their own state when it changes. Real ones show it only by what they send or write."""
         return self.target is None
+
+    @property
+    def has_implicit_commits(self) -> bool:
+        """Whether consumers commit automatically or in a callback. Real clients record no operation for that."""
+        return self.consumer_properties.get("enable.auto.commit") == "true" or "commit_on_revoke" in self.java_calls
 
     @property
     def has_transactions(self) -> bool:

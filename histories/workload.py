@@ -19,8 +19,11 @@ _OF_CONSUMERS = frozenset(
     {"poll", "subscribe", "unsubscribe", "fetch-offsets", "final-offsets"}
     | {"share-poll", "share-acknowledge", "share-close"}
 )
-#: These fields choose methods that only Java's consumer has.
-JAVA_CALLS = ("by_pattern", "wakeup_us", "membership", "asynchronous")
+#: These fields choose methods that only Java's clients have.
+JAVA_CALLS = (
+    *("by_pattern", "wakeup_us", "membership", "asynchronous"),
+    *("paused", "seek", "commit_on_revoke", "current_lag", "unbatched"),
+)
 
 
 @dataclass_transform(frozen_default=True)
@@ -91,6 +94,7 @@ class Op(_GivenFields):
     idempotent: bool = False
     batches: int = 1
     linger_us: int = 0
+    unbatched: bool = False
     retries: bool = False
     tombstone: bool = False
     skew_us: int = 0
@@ -111,6 +115,10 @@ class Op(_GivenFields):
     wakeup_us: int | None = None
     membership: str | None = None
     asynchronous: bool = False
+    paused: Sequence[tuple[str, int]] = ()
+    seek: str | None = None
+    commit_on_revoke: bool = False
+    current_lag: bool = False
     offsets: Sequence[tuple[str, int, int]] = ()
     offset: int | None = None
     generation: int | None = None
@@ -178,7 +186,7 @@ class Op(_GivenFields):
     @property
     def java_calls(self) -> list[str]:
         """Those of `JAVA_CALLS` that it uses."""
-        return [name for name in JAVA_CALLS if getattr(self, name) is not getattr(Op, name)]
+        return [name for name in JAVA_CALLS if getattr(self, name) not in (getattr(Op, name), [])]
 
     @property
     def has_record_keys(self) -> bool:
@@ -198,7 +206,7 @@ class Op(_GivenFields):
         fields = dict(data)
         if isinstance(data.get("partitions"), int):
             fields["partition_count"] = fields.pop("partitions")
-        for name in ("partitions", "offsets"):
+        for name in ("partitions", "offsets", "paused"):
             if name in fields:
                 fields[name] = list(map(tuple, fields[name]))
         if "steps" in fields:
@@ -209,7 +217,7 @@ class Op(_GivenFields):
         """Return the given fields, in the form of `spec.json`."""
         fields = vars(self)
         data = {name: fields[name] for name in ("at_us", "client", "f") if name in fields} | fields
-        for name in ("partitions", "offsets"):
+        for name in ("partitions", "offsets", "paused"):
             if name in data:
                 data[name] = list(map(list, data[name]))
         if "steps" in data:

@@ -302,6 +302,15 @@ class ConsumerRebalanced(ConsumerEvent, f="consumer-rebalanced"):
     generation: Epoch = -1
 
 
+class ConsumerSought(ConsumerEvent, f="consumer-sought"):
+    """At the start of a poll, Java's consumer moved its position in a partition from `former` to `offset`."""
+
+    partition: str
+    where: Literal["beginning", "end", "back"]
+    former: int
+    offset: int
+
+
 class OffsetsAccepted(KeyedObservation, section=Section.GROUPS, key="group"):
     """A coordinator or ZooKeeper has written a group's offsets, inside a transaction or not."""
 

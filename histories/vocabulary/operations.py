@@ -89,7 +89,8 @@ class Poll(Read, f="poll"):
     where the poll has moved on without a record, such as over markers. Only real clients set `instance`.
     A simulated consumer may wait for its `unlisted` topics, which no broker has told it of. One without a rebalance
     listener names its partitions only if it got no record, in `assigned`; another member may have them by then.
-    `is_woken` says that `wakeup` has ended the poll of Java's consumer.
+    `is_woken` says that `wakeup` has ended the poll of Java's consumer, which keeps the partitions in `paused`
+    paused. `lags` has what `currentLag` returned afterwards for each assigned partition.
     """
 
     group: str | None = None
@@ -103,6 +104,8 @@ class Poll(Read, f="poll"):
     advanced: Mapping[str, int] = EMPTY
     busy_us: int = 0
     is_woken: bool = False
+    paused: Sequence[str] = ()
+    lags: Mapping[str, int | None] = EMPTY
 
 
 class OffsetWrite(KeyedOperation, key="group"):

@@ -18,14 +18,14 @@ the response. The next owner returns that record again (KAFKA-14196).
 count too. After a loss, only findings about the lost offsets are tolerated, and a repetition if the group has lost a
 commit of that partition. These are counted as not checked:
 
-- A skipped record below an offset that a client may have set without having read up to it.
+- A skipped record below an offset that a client may have set without having read up to it, or that a seek has passed.
 - A skipped record that some replica had deleted by retention before, or compacted away for its key.
 - A skipped record of a real cluster that retention may have removed first, or that may have replaced a marker after a
   requested unclean election.
 - A skipped record in a partition with transactions whose topic was deleted. The group may keep its position in the next
   topic of that name, and the old one may have had a marker there.
-- A repetition, if the topic or the offset may have been deleted, or the offset set in a transaction or from outside the
-  group, since the former owner got the partition. An indeterminate request can take effect at any later time.
+- A repetition, if the topic or the offset may have been deleted, or the offset set in a transaction, by a seek or from
+  outside the group, since the former owner got the partition. An indeterminate request can take effect at any time.
 - A hand-over while the owner's commit is indeterminate, or if another member tries to commit an earlier offset.
 """
 
@@ -158,6 +158,10 @@ class Delivery(ConsumerChecker):
     def _on_deleted(self, event: ev.OffsetDeleted) -> None:
         if event.why == "topic" and event.error is None:
             self._moved.note_tombstone(event)
+
+    @handles()
+    def _on_seek(self, event: ev.ConsumerSought) -> None:
+        self._moved.note_seek(event)
 
     @handles()
     def _on_transaction(self, event: ev.Txn) -> None:

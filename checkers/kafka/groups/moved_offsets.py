@@ -4,8 +4,8 @@ Example: an administrator sets the offset of orders-0 to 7. The group may then s
 that got the partition before that commit had ended may hand over another offset. Nothing else is tolerated.
 
 The check of skipped and repeated records asks here before it reports one. A returned `Reason` makes it count the check
-as skipped. The moves are commits without a member id, commits in transactions, and the deletion of a topic. Moments are
-indexes of events, and `NOW` is above every index and offset.
+as skipped. The moves are commits without a member id, commits in transactions, seeks, and the deletion of a topic.
+Moments are indexes of events, and `NOW` is above every index and offset.
 """
 
 from collections import defaultdict
@@ -24,11 +24,12 @@ _Write = ev.CommitOffsets | ev.Txn
 class _Move(NamedTuple):
     """A change of a group's committed offset from outside the group, which took effect between two events.
 
-    skips_to: the group need not have read the records below it.
+    skips_from, skips_to: the group need not have read the records in this range.
     """
 
     since: int
     until: int
+    skips_from: int = 0
     skips_to: int = 0
     reason: Reason = NOT_OBSERVED
 
@@ -67,6 +68,10 @@ class MovedOffsets:
         """
         self._moves[event.key, event.of or ""].append(_Move(event.index, event.index, reason=DELETED_TOPIC))
 
+    def note_seek(self, seek: ev.ConsumerSought) -> None:
+        """Note that a member has moved its position, which its next commit makes the group's offset."""
+        self._moves[seek.key, seek.partition].append(_Move(seek.index, seek.index, seek.former, seek.offset))
+
     def finish(self) -> None:
         """Take the writes that are still open as indeterminate."""
         for invocation in self._open.values():
@@ -103,7 +108,7 @@ class MovedOffsets:
 
     def why_skipped(self, group: str, key: str, offset: int, until: int) -> Reason | None:
         """Return why the group may have passed this offset before that event, although no poll returned it."""
-        if any(move.skips_to > offset for move in self._before(group, key, until)):
+        if any(move.skips_from <= offset < move.skips_to for move in self._before(group, key, until)):
             return NOT_OBSERVED
         if self._state.expiry_of(key, offset, until) is not None:
             return EXPIRED

@@ -21,8 +21,9 @@ partitions of its last SyncGroup response, while it sends heartbeats. A finding 
 partition of __consumer_offsets has lost a membership record of a member that has got no new state or assignment since.
 
 *GroupEventuallyConverges.* In a classic group, the leader notices a new partition only when its metadata expires.
-After a static member was replaced, or the group was downgraded, Kafka starts no rebalance (KIP-345, KIP-848). A
-partition that the last assignment lacks then needs no owner until the next generation.
+So does a consumer that matches a pattern itself. After a static member was replaced, or the group was downgraded, Kafka
+starts no rebalance (KIP-345, KIP-848). A partition that the last assignment lacks then needs no owner until the next
+generation.
 """
 
 from collections import defaultdict
@@ -242,7 +243,8 @@ class Convergence(BaseChecker):
             before = [change for change in changes if change.time_us <= span.until_us]
             is_watched = bool(before) and not before[-1].is_dropped and not any(map(_is_downgrade, changes))
             has_leader = any(event.time_us < span.until_us for event in timeline.all(ev.GroupGeneration, key=name))
-            yield span.extended(self.state.limits.metadata_age_us if has_leader and not is_watched else 0)
+            is_polled = (has_leader and not is_watched) or "by_pattern" in self.header.java_calls
+            yield span.extended(self.state.limits.metadata_age_us if is_polled else 0)
         removals = timeline.all(ev.GroupMemberRemoved, key=name)
         for event in (*filter(_is_downgrade, changes), *(gone for gone in removals if gone.why == "replaced")):
             if self._may_be_left_out(partition, event):

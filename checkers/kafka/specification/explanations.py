@@ -104,7 +104,7 @@ class Explanations:
         elif isinstance(asked, ev.FinalRead) and is_read_committed(asked):
             yield from self._pending(self.open_transactions(asked.key))
         if isinstance(asked, ev.Txn) and (groups := dict.fromkeys(filter(None, map(group_of, calls)))):
-            yield from self._pending(self.open_transactions(OFFSETS_TOPIC))  # Its consumer waits for pending commits.
+            yield from self.of_offset_fetches()
             yield from (span for group in groups for span in self.rebalances.of(group))
         elif service is Service.MEMBER:
             yield from self.rebalances.of(key_of(asked) or "")
@@ -123,6 +123,10 @@ class Explanations:
         yield from self._pending(self.open_transactions(own.key)) if is_read_committed(poll.asked) else ()
         if poll.answer.consumer is None:  # This consumer does not report its assignment, which may have changed.
             yield from (span.extended(self.rebalances.limit_us(own.group)) for span in self.rebalances.of(own.group))
+
+    def of_offset_fetches(self) -> Iterator[Span]:
+        """Yield when a consumer may wait for the offsets that a transaction has sent."""
+        yield from self._pending(self.open_transactions(OFFSETS_TOPIC))
 
     def awaited_by(self, group: str) -> Iterator[Span]:
         """Yield when a topic may not exist for which a consumer of the group has waited."""

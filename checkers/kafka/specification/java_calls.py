@@ -1,19 +1,32 @@
-"""Checks how Java's consumer closes, and that the wakeups and asynchronous commits of a workload took place.
+"""Checks how Java's consumer pauses, reports its lag and closes, and that a written workload's calls took place.
 
-The rules about polls and commits check the results of the last two: a poll after `wakeup` continues at the consumer's
-position, and an asynchronous commit counts like any other once its callback has run.
+The rules about polls, commits and logs check the results of the other calls. A poll after `wakeup`, `resume` or a seek
+continues at the consumer's position. A seek finds the log's start or end. An asynchronous commit counts like any other
+once its callback has run, and so does a commit in a rebalance callback.
+
+*PauseHoldsBackRecords.* Example: a consumer pauses orders-0, a rebalance assigns it again, and a poll returns a record.
+
+*LagBecomesKnown.* Example: a consumer has paused orders-0. Its request for the end offset fails once, and `currentLag`
+stays empty from then on (KAFKA-20131). The deadline is the time in which a request must succeed, and starts again after
+each rebalance and each cause of empty polls.
 
 *ConsumerClosesAsAsked.* Example: a consumer closes with REMAIN_IN_GROUP, and its coordinator gets a request to leave. A
 close is not checked during a disturbance. A classic member may wait behind its own JoinGroup until the close times out.
 """
 
+from collections import defaultdict
+from functools import cached_property
+
 from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.rule import Layer, Rule
+from fencepost.checkers.core.rule import Assumption, Layer, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
+from fencepost.checkers.kafka.specification.denials import denials
+from fencepost.checkers.kafka.specification.explanations import Explanations
+from fencepost.checkers.kafka.specification.objects import Offset
 from fencepost.checkers.policy.causes import NOT_OBSERVED
 from fencepost.checkers.state.client_calls import ClientCall
-from fencepost.checkers.state.spans import overlapping
+from fencepost.checkers.state.spans import Span, merged, outside, overlapping
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -26,7 +39,17 @@ CLOSES = Rule(
     "KIP-1092",
     layer=Layer.CLIENTS,
 )
+PAUSES = Rule("PauseHoldsBackRecords", "A poll returns no record of a paused partition.", "manual", layer=Layer.CLIENTS)
+LAG = Rule(
+    "LagBecomesKnown",
+    "A consumer that keeps asking learns the lag of each of its partitions.",
+    "KIP-695",
+    assumes=(Assumption.TIME,),
+    layer=Layer.CLIENTS,
+)
 
+#: The first `currentLag` only sends a request. The next poll gets the response, or may have to open the connection.
+_LAG_CALLS = 4
 #: The timeout of a close with a membership option, as in `Member.java`.
 _CLOSE_US = 5_000_000
 #: The member epoch with which a KIP-848 member leaves for good.
@@ -34,13 +57,13 @@ _LEAVE_EPOCH = -1
 
 
 class JavaCalls(BaseChecker):
-    """Checks each close that has a `membership`, at the end of the history."""
+    """Checks each pause, lag, and close that has a `membership`, at the end of the history."""
 
     name = "java-calls"
     claim = ClaimKind.CONSUMER_GROUPS
-    rules = (CLOSES,)
+    rules = (CLOSES, PAUSES, LAG)
     targets = (HistorySource.REAL_KAFKA,)
-    consumes = frozenset({ev.Unsubscribe.F})
+    consumes = frozenset({ev.Unsubscribe.F, ev.Poll.F})
 
     @classmethod
     def is_wanted(cls, header: Header) -> bool:
@@ -52,26 +75,90 @@ class JavaCalls(BaseChecker):
     def finish(self) -> Result:
         calls = self.state.calls
         closes = [self._check(call) for call in calls.of(ev.Unsubscribe) if call.asked.membership and call.is_ok]
+        polls, timeline = [poll for poll in calls.of(ev.Poll) if poll.is_ok], self.state.timeline
+        for poll in polls:
+            self._check_pause(poll)
+        self._check_lags(polls)
         untested = {
+            "paused": not any(self._has_paused(poll) for poll in polls) and "no poll paused an assigned partition",
+            "seek": not timeline.all(ev.ConsumerSought) and "no seek took place; poll a record first",
+            "current_lag": not any(poll.answer.lags for poll in polls) and "no lag was asked of an assigned partition",
+            "commit_on_revoke": not any(callback.committed for callback in timeline.all(ev.ConsumerRebalanced))
+            and "no commit in a rebalance callback succeeded; poll a record before the rebalance",
             "membership": not any(closes) and "no consumer was closed with a membership outside of a disturbance",
             "wakeup_us": not any(poll.answer.is_woken for poll in calls.of(ev.Poll))
             and "no wakeup interrupted a poll; poll while no record waits, or lower wakeup",
             "asynchronous": not any(commit.is_ok and commit.asked.asynchronous for commit in calls.of(ev.CommitOffsets))
             and "no asynchronous commit succeeded; poll a record first",
         }
-        for name in self.header.java_calls:
+        for name in () if self.header.has_generated_calls else self.header.java_calls:
             if why := untested.get(name):
                 self.gap(why)
         return super().finish()
+
+    def _has_paused(self, poll: ClientCall[ev.Poll]) -> bool:
+        consumer = self.state.timeline.consumers.at(poll.answer.index).get(poll.answer.consumer or "")
+        return consumer is not None and not consumer.owned.keys().isdisjoint(poll.asked.paused)
+
+    def _check_pause(self, poll: ClientCall[ev.Poll]) -> None:
+        answer = poll.answer
+        self.compared(PAUSES, int(self._has_paused(poll)))
+        for partition in poll.asked.paused:
+            if records := answer.records.get(partition):
+                message = (
+                    f"At {seconds(answer.time_us)} a poll of consumer {answer.consumer} in group {answer.group} "
+                    f"returned offset {records[0][0]} of {partition}, although that partition was paused"
+                )
+                self.report(PAUSES, message, answer, (poll.asked.index,), key=partition)
+
+    def _check_lags(self, polls: list[ClientCall[ev.Poll]]) -> None:
+        #: The polls after which a lag was unknown, since it was last known.
+        unknown: dict[Offset, list[ClientCall[ev.Poll]]] = defaultdict(list)
+        for poll in polls:
+            for partition, lag in poll.answer.lags.items():
+                self.compared(LAG)
+                own = Offset(poll.asked.group or "", partition, poll.answer.consumer)
+                if lag is None:
+                    unknown[own].append(poll)
+                elif own in unknown:
+                    self._check_unknown_lag(own, unknown.pop(own))
+        for own, series in unknown.items():
+            self._check_unknown_lag(own, series)
+
+    def _check_unknown_lag(self, own: Offset, polls: list[ClientCall[ev.Poll]]) -> None:
+        if len(polls) < _LAG_CALLS:
+            return
+        callbacks = self.state.timeline.all(ev.ConsumerRebalanced, key=own.group)
+        causes = [
+            Span(callback.time_us, callback.time_us) for callback in callbacks if callback.consumer == own.consumer
+        ]
+        causes += self._explanations.of_empty_polls(own, polls[-1])
+        # A consumer has no lag before it has fetched the group's offset, which waits for open transactions.
+        causes += self._explanations.of_offset_fetches()
+        limits = self.state.limits
+        for calm in outside(Span(polls[0].answer.time_us, polls[-1].answer.time_us), merged(causes)):
+            within = [poll.answer for poll in polls if calm.has(poll.answer.time_us)]
+            silence_us = limits.silence_us if overlapping(calm, self.state.disturbances.silences) else 0
+            if len(within) >= _LAG_CALLS and within[-1].time_us - within[0].time_us > limits.response_us + silence_us:
+                message = (
+                    f"Consumer {own.consumer} of group {own.group} asked for its lag in {own.key} {len(within)} times "
+                    f"from {seconds(within[0].time_us)} to {seconds(within[-1].time_us)}, and got none, although no "
+                    "fault was active"
+                )
+                self.report(LAG, message, within[-1], (within[0].index,), key=own.key)
+                return
+
+    @cached_property
+    def _explanations(self) -> Explanations:
+        return Explanations(self.header, self.state)
 
     def _check(self, close: ClientCall[ev.Unsubscribe]) -> bool:
         """Check one close, and return whether that was possible."""
         timeline, disturbances, group = self.state.timeline, self.state.disturbances, close.asked.key
         closed = timeline.last(close.answer.index, ev.ConsumerState, node=close.client, key=group)
         coordinator = disturbances.of_servers([self.state.metadata.home(OFFSETS_TOPIC, group)])
-        is_disturbed = overlapping(close.span, coordinator) or overlapping(
-            close.span, disturbances.of_client(close.client)
-        )
+        refusals = denials(self.header, self.state, f"group:{group}")
+        is_disturbed = overlapping(close.span, merged([*coordinator, *disturbances.of_client(close.client), *refusals]))
         has_timed_out = close.span.until_us - close.span.from_us >= _CLOSE_US
         if closed is None or not closed.member or is_disturbed or (has_timed_out and closed.protocol == "classic"):
             self.skip(CLOSES, NOT_OBSERVED)

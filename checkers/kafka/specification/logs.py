@@ -1,4 +1,4 @@
-"""Checks the start and the end of each partition, as ListOffsets returns them.
+"""Checks the start and the end of each partition, as ListOffsets returns them, also to a consumer that seeks there.
 
 *LatestOffsetCommitted.* Example: a former leader still returns the end offset 7, long after a write at offset 9 was
 acknowledged. Or the earliest offset is 3, although no client has deleted a record and none can have expired.
@@ -74,17 +74,31 @@ class KeptLogs(ObjectChecker):
             if not call.is_ok or (log := self._log_of(call.asked.key, call)) is None:
                 continue
             if _is_of_limit(call.asked):
-                self.reads[log].append(self._read(log, call))
+                self.reads[log].append(
+                    self._read(log, call.asked.timestamp, call.answer.offset, call.asked, call.answer)
+                )
             elif call.asked.ago_us is not None:
                 self._take_search(log, call, call.asked.ago_us)
             elif call.asked.timestamp == "max-timestamp":
                 self._take_newest(log, call)
+        for seek in self.state.timeline.all(ev.ConsumerSought):
+            poll = None if seek.where == "back" else self._poll_of(seek)
+            if poll is not None and (log := self._log_of(seek.partition, poll)) is not None:
+                limit = "latest" if seek.where == "end" else "earliest"
+                self.reads[log].append(self._read(log, limit, seek.offset, poll.asked, seek))
         for log, reads in self.reads.items():
             for _, last, write in self._appends[log]:
                 words = f"a record at offset {last} was acknowledged"
                 self.writes[log].append(Write("append", last + 1, write.asked, write.answer, words))
             if any(read.f != "latest" for read in reads):
                 self.writes[log] += self._changes_of_start(log)
+
+    def _poll_of(self, seek: ev.ConsumerSought) -> ClientCall[ev.Poll] | None:
+        """Return the poll operation that began with a seek."""
+        polls = (
+            poll for poll in self.state.calls.of(ev.Poll) if (poll.client, poll.asked.group) == (seek.node, seek.key)
+        )
+        return next((poll for poll in polls if poll.asked < seek < poll.answer), None)
 
     def _log_of(self, key: str, call: ClientCall[ev.KafkaOperation]) -> Log | None:
         """Return the log that an operation has used, or None if that may be one of another topic of the same name."""
@@ -101,17 +115,15 @@ class KeptLogs(ObjectChecker):
         disturbance = overlapping(spreading, self.state.disturbances.of_copies()) or spreading
         return max(spreading.until_us, disturbance.until_us)
 
-    def _read(self, log: Log, call: ClientCall[ev.ListOffsets]) -> Sighting:
-        asked, offset = call.asked, call.answer.offset
-        words = f"the {asked.timestamp} offset of {log.key} was {offset}"
-        stale = self._stale(call)
-        if asked.timestamp == "earliest":
-            return Sighting("earliest", offset, asked, call.answer, LISTED, words, stale)
-        later = (last for _, last, write in self._appends[log] if write.asked > call.answer)
+    def _read(self, log: Log, limit: str, offset: int, asked: Event, answer: Event) -> Sighting:
+        words = f"the {limit} offset of {log.key} was {offset}"
+        if limit == "earliest":
+            return Sighting(limit, offset, asked, answer, LISTED, words, self.state.disturbances.of_leader(log.key))
+        later = (last for _, last, write in self._appends[log] if write.asked > answer)
         end = ListedEnd(offset, min(later, default=NEVER))
         if offset > end.next_written:
             words += f", although a record that was sent later got offset {end.next_written}"
-        return Sighting("latest", end, asked, call.answer, LISTED, words, stale)
+        return Sighting("latest", end, asked, answer, LISTED, words, self._stale(log, asked, answer))
 
     def _take_search(self, log: Log, call: ClientCall[ev.ListOffsets], ago_us: int) -> None:
         """Check that a search by time has returned no record from before that time, and has skipped no later one."""
@@ -158,14 +170,15 @@ class KeptLogs(ObjectChecker):
         if passed:
             offset, sent_us = max(passed)
             words = f"{searched}, although offset {offset} was sent at {seconds(sent_us)}"
-            self.reads[log].append(Sighting("skip", offset, asked, call.answer, LISTED, words, self._stale(call)))
+            stale = self._stale(log, asked, call.answer)
+            self.reads[log].append(Sighting("skip", offset, asked, call.answer, LISTED, words, stale))
 
-    def _stale(self, call: ClientCall[ev.ListOffsets]) -> list[Span]:
+    def _stale(self, log: Log, asked: Event, answer: Event) -> list[Span]:
         """Return when the end that a client may see can be an old one."""
-        asked, stale = call.asked, self.state.disturbances.of_leader(call.asked.key)
-        if asked.timestamp == "earliest" or not is_read_committed(asked):
+        stale = self.state.disturbances.of_leader(log.key)
+        if not is_read_committed(asked):
             return stale
-        return merged([*stale, *self._explanations.open_transactions(asked.key, call.answer.time_us)])
+        return merged([*stale, *self._explanations.open_transactions(log.key, answer.time_us)])
 
     @cached_property
     def _explanations(self) -> Explanations:
@@ -201,7 +214,8 @@ class KeptLogs(ObjectChecker):
         """Whether any setting that the topic has had lets records go during the run. Other rules check which."""
         calls = self.state.calls
         settings = settings_of(self.header, calls, topic)
-        oldest_us = calls.of(ev.ListOffsets)[-1].answer.time_us + self.state.disturbances.clock_error_us
+        reads = self.state.timeline.all(ev.ListOffsets, ev.ConsumerSought)
+        oldest_us = max(read.time_us for read in reads) + self.state.disturbances.clock_error_us
         oldest_us += self.state.clocks.largest_skew_us
         for name, value in ((name.removeprefix("log."), value) for name, value in settings):
             is_limit = value.replace(".", "", 1).isdecimal()

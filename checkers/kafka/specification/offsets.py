@@ -10,8 +10,8 @@ Examples of violations:
 *CommittedOffsetReadable.* A transaction writes its offsets, unless it has asked to abort. A fetch without requireStable
 reads a copy, and so does a consumer of librdkafka unless it is at `read_committed`. On a real cluster, a final fetch is
 never stale, and the position after each poll is an indeterminate write of auto-commit. On whole Kafka, the requests of
-auto-commit and their responses are known from the messages. So is each further attempt that a Java consumer makes
-within one commit, which is an indeterminate write from its arrival.
+auto-commit and of rebalance callbacks are known from the messages, with their responses. So is each further attempt
+that a Java consumer makes within one commit, which is an indeterminate write from its arrival.
 
 *CommittedOffsetReadable.* The verdict on a real cluster is UNKNOWN if a fetch omits a written offset. So it is if a
 final fetch shows an offset that may have expired without a recorded tombstone, or may come from a commit whose offsets
@@ -54,7 +54,7 @@ from fencepost.histories.text.durations import seconds
 
 CONTINUES = Rule(
     "PollContinuesAtPosition",
-    "While a consumer keeps a partition, each poll continues after the last record that it has returned.",
+    "While a consumer keeps a partition, each poll continues after its last record, or where it has sought.",
     "manual",
     assumes=INTACT_RECORDS,
     layer=Layer.CLIENTS,
@@ -82,7 +82,7 @@ class KeptOffsets(ObjectChecker):
         super().__init__(header, state)
         #: In a simulation, `CommittedOffsets` accounts for the commits.
         self._balance = CommitBalance(header, state)
-        self._has_auto_commit = header.is_real_kafka and header.consumer_properties.get("enable.auto.commit") == "true"
+        self._has_auto_commit = header.is_real_kafka and header.has_implicit_commits
         self._commits_unseen = self._has_auto_commit and not (header.is_tapped and header.offers(ev.GroupRequest.F))
         #: By group, the index of the first commit whose offsets the history lacks.
         self._unrecorded: dict[str | None, int] = {}
@@ -253,14 +253,19 @@ class KeptOffsets(ObjectChecker):
     def _take_start(self, start: Start) -> None:
         subject, poll, position = start.subject, start.poll.answer, start.position
         words = f"a consumer of group {subject.group} began to read {subject.key} at offset {start.resumed.first}"
-        if position is not None:
+        if position is not None and position.record is None:
+            words += f", although it had sought offset {position.offset}"
+        elif position is not None:
             words += f", although its last record was at offset {position.offset - 1}"
         if subject.consumer is not None and position is not None:
             # Only a poll that does not continue needs the search.
             if start.resumed.lowest <= position.offset <= start.resumed.first:
                 self.compared(CONTINUES)
             else:
-                self.add_write(subject, "set", Stored(position.offset), position.poll, "that record was returned")
+                moved = "that seek ended" if position.record is None else "that record was returned"
+                self.writes[subject].append(
+                    Write("set", Stored(position.offset), position.began, position.ended, moved)
+                )
                 self.reads[subject].append(Sighting("poll", start.resumed, start.since, poll, CONTINUES, words))
         elif self._commits_unseen:
             self.skip(READABLE, NOT_OBSERVED)

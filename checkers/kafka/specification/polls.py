@@ -19,11 +19,12 @@ from fencepost.histories.partition_names import topic_of
 
 
 class Position(NamedTuple):
-    """The offset after the last record that a consumer has returned, and that poll."""
+    """The offset after a consumer's last record, which it got between two events. After a seek there is no record."""
 
     offset: int
-    record: str
-    poll: ClientCall[ev.Poll | ev.Txn]
+    record: str | None
+    began: Event
+    ended: Event
 
 
 class Start(NamedTuple):
@@ -97,10 +98,14 @@ class Polls:
 
     def _follow(self) -> None:
         calls = self._state.calls.of(ev.Produce, ev.Poll, ev.Txn, ev.Subscribe, ev.CreateTopic)
-        rebalances = list(reversed(self._state.timeline.all(ev.ConsumerRebalanced)))
+        changes = sorted(self._state.timeline.all(ev.ConsumerRebalanced, ev.ConsumerSought), reverse=True)
         for call in calls:
-            while rebalances and rebalances[-1].index < call.answer.index:
-                self._take_rebalance(rebalances.pop())
+            while changes and changes[-1].index < call.answer.index:
+                match changes.pop():
+                    case ev.ConsumerRebalanced() as rebalance:
+                        self._take_rebalance(rebalance)
+                    case ev.ConsumerSought() as seek:
+                        self._take_seek(seek)
             match call.answer:
                 case ev.Produce() as write if call.is_ok and write.acks == ev.ACKS_ALL:
                     self._note_end(write.key, write.offset_at(len(write.records) - 1), write)
@@ -129,6 +134,12 @@ class Polls:
             self._assignments[own] = event if event.how == "assigned" else None
             self._owners[event.node, Offset(event.key, partition)] = event.consumer
 
+    def _take_seek(self, seek: ev.ConsumerSought) -> None:
+        of_group, own = Offset(seek.key, seek.partition), Offset(seek.key, seek.partition, seek.consumer)
+        self._polled[of_group] = max(self._polled.get(of_group, 0), seek.offset)
+        if own in self._positions:
+            self._positions[own] = Position(seek.offset, None, seek, seek)
+
     def _take_polls(self, call: ClientCall[ev.Poll | ev.Txn], group: str) -> None:
         answer = call.answer
         polled = {key: records for poll in polls_of(answer) for key, records in poll.items() if records}
@@ -142,7 +153,7 @@ class Polls:
             if isinstance(answer, ev.Poll):
                 own = Offset(group, partition, answer.consumer or str(call.client))
                 self._note_start(own, records[0], call)
-                self._positions[own] = Position(records[-1][0] + 1, records[-1][1], call)
+                self._positions[own] = Position(records[-1][0] + 1, records[-1][1], call.asked, answer)
                 self._unknown.discard(own)
             else:
                 # A transaction does not say when it has polled, and goes back if it aborts. A worker polls once.
@@ -166,12 +177,12 @@ class Polls:
         subject = Offset(own.group, partition)
         if position is None:
             since = assignment if own in self._assignments else self._first[call.client, own.group]
-        elif self._is_lost(partition, position.offset - 1, position.record):
+        elif position.record is not None and self._is_lost(partition, position.offset - 1, position.record):
             since = None  # The consumer goes back to where the logs diverge (KIP-320).
         elif own in self._assignments or lowest <= position.offset <= first:
-            subject, since = own, call.asked
+            subject, since = own, call.asked if position.ended < call.asked else call.answer
         else:  # A consumer that does not report its rebalances may have had one.
-            since = position.poll.asked
+            since = position.began
         if since is None or life is None or own in self._unknown:
             return
         if subject == own or not self._may_know_former_topic(own, life):
@@ -240,7 +251,7 @@ class Polls:
             waiting = visible[following : following + 1]
             # A new member may first have to pass aborted records, one fetch at a time.
             has_moved = has_records or (own not in self._positions and bool(call.answer.advanced))
-            is_own = own.key in named or not names_all
+            is_own = (own.key in named or not names_all) and own.key not in call.asked.paused
             is_behind = (
                 is_own and not has_moved and any(offset < self._end_before(own.key, call.asked) for offset in waiting)
             )

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from operator import attrgetter
 
+from fencepost.harness.engines.kafka.generated_calls import with_java_calls
 from fencepost.harness.engines.kafka.generated_settings import with_cluster_of_seed, with_default_settings
 from fencepost.harness.engines.kafka.principals import IS_OPEN, denial, principals_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
@@ -49,6 +50,7 @@ def completed(spec: RunSpec) -> RunSpec:
             operation for operation in spec.operations if spec.mode != "migration" or _suits_migration(operation, given)
         ]
         spec = spec.with_operations(sorted([*kept, *added], key=attrgetter("at_us")))
+        spec = with_java_calls(spec, config, times, may_mix=given.draws_cluster and not given.consumer_properties)
     return replace(spec, whole_kafka=kafka)
 
 

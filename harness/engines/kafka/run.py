@@ -47,7 +47,7 @@ from fencepost.nemesis.generators.selection import named_kinds
 
 _OF_POLLS_AND_CLIENTS = (
     *("leader-seen", "broker-polled", "stale-request", "node-started"),
-    *("consumer-rebalanced", "consumer-state"),
+    *("consumer-rebalanced", "consumer-sought", "consumer-state"),
 )
 
 
@@ -223,7 +223,7 @@ def _header_of_clients(setup: VirtualSetup) -> Header:
     if written.has_record_keys:
         header.has_record_keys = True
     if calls := sorted({name for operation in operations for name in operation.java_calls}):
-        header.java_calls = calls
+        header.java_calls, header.has_generated_calls = calls, setup.kafka.has_generated_load
     header.largest_record_bytes = max((size for operation in operations for size in operation.sizes or ()), default=0)
     return header
 

@@ -54,6 +54,7 @@ _SENTENCES = {
     "consumer-group-changed": "{who} changed group {key}",
     "consumer-state": "{who} changed its membership of group {key}",
     "consumer-rebalanced": "{who} changed its partitions in group {key}",
+    "consumer-sought": "{who} moved its position in {partition} to offset {offset}",
     "share-group-changed": "{who} changed share group {key} ({why}), in epoch {group_epoch}",
     "share-initializing": "{who} asked for the first state of {topic_id} {partitions} for share group {key}",
     "share-session-ended": "{who} ended the session of {member} of share group {key}",

@@ -70,16 +70,19 @@ _MOST = {"num.partitions": 10_000, ".threads": 1_000, ".fetchers": 1_000, ".thre
 _LEAST = re.compile(r"\[(\d+),\.\.\.")
 #: More names would make a refusal hard to read. All operations are kept in memory, so a mistyped rate could fill it.
 _MOST_NAMED, _MOST_OPERATIONS = 4, 1_000_000
-_FIRST_WITH_CLOSE_OPTIONS = "4.1"
+FIRST_WITH_CLOSE_OPTIONS = "4.1"
 _VOTER = ("key", "directory", "describe_first")
 #: The operations of Java's clients, with the fields that they obey beside `_OF_ALL_OPERATIONS`.
 _FIELDS = {
     "produce": (
         *("topic", "partition", "count", "acks", "idempotent", "retries", "batches", "linger_us", "restart"),
-        *("key", "tombstone", "skew_us"),
+        *("key", "tombstone", "skew_us", "unbatched"),
     ),
-    "poll": (*_MEMBER, "restart", "busy_us", "by_pattern", "wakeup_us"),
-    "subscribe": (*_MEMBER, "restart", "by_pattern"),
+    "poll": (
+        *(*_MEMBER, "restart", "busy_us", "by_pattern", "wakeup_us"),
+        *("paused", "seek", "commit_on_revoke", "current_lag"),
+    ),
+    "subscribe": (*_MEMBER, "restart", "by_pattern", "commit_on_revoke"),
     "unsubscribe": (*_MEMBER, "keep", "membership"),
     "commit-offsets": (*_MEMBER, "offsets", "asynchronous"),
     "fetch-offsets": ("group", "partitions", "require_stable"),
@@ -137,7 +140,7 @@ def virtual_obstacles(spec: RunSpec) -> list[str]:
         *(["a procedure"] if spec.procedure is not None else []),
         *(f"the change {name} of a plugin" for name in change_names(spec.plugins)),
         *([f"share groups before Kafka {FIRST_WITH_SHARE_GROUPS}"] if _lacks_share_groups(spec) else []),
-        *([f"the field membership before Kafka {_FIRST_WITH_CLOSE_OPTIONS}"] if _lacks_close_options(spec) else []),
+        *([f"the field membership before Kafka {FIRST_WITH_CLOSE_OPTIONS}"] if _lacks_close_options(spec) else []),
         *(["consumers before Kafka 0.9"] if spec.consumer_config else []),
         *([f"--faults {CATASTROPHIC}"] if spec.faults is None and CATASTROPHIC in spec.draw_from.split(",") else []),
         *(f"the fault {kind}" for kind in kinds if kind in unsupported_in(spec.mode)),
@@ -154,7 +157,7 @@ def _lacks_share_groups(spec: RunSpec) -> bool:
 
 
 def _lacks_close_options(spec: RunSpec) -> bool:
-    is_old = spec.whole_kafka is not None and is_before(spec.whole_kafka.release, _FIRST_WITH_CLOSE_OPTIONS)
+    is_old = spec.whole_kafka is not None and is_before(spec.whole_kafka.release, FIRST_WITH_CLOSE_OPTIONS)
     return is_old and any(operation.membership for operation in spec.operations)
 
 

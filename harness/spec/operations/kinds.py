@@ -137,7 +137,8 @@ _BY_REGEX = OperationField(
     "by_regex", FLAG, "If it subscribes, a KIP-848 member sends `topics` as a regular expression."
 )
 _BY_PATTERN = OperationField("by_pattern", FLAG, "Whole Kafka only: the consumer matches `topics` as a `Pattern`.")
-_CONSUMER = (*_MEMBER, _AUTO_COMMIT, _BY_REGEX, _BY_PATTERN, _SECOND)
+_ON_REVOKE = OperationField("commit_on_revoke", FLAG, "Whole Kafka only: commit in `onPartitionsRevoked`.")
+_CONSUMER = (*_MEMBER, _AUTO_COMMIT, _BY_REGEX, _BY_PATTERN, _ON_REVOKE, _SECOND)
 #: Tests pass the same consumer settings to all of a consumer's operations, so those that need none ignore them.
 #: The slice leaves out `restart`, which is an action and not a setting.
 _OF_CONSUMER = (_TOPICS, *_MEMBER[:3], _AUTO_COMMIT, _BY_REGEX, _ISOLATION)
@@ -239,6 +240,7 @@ KINDS: dict[str, OperationKind] = {
                 "If idempotent: send this many batches without waiting for answers.",
             ),
             OperationField("linger_us", time_from(0), "The time between these batches."),
+            OperationField("unbatched", FLAG, "Whole Kafka only: send each record as a batch of its own."),
             OperationField("retries", FLAG, "Retry without idempotence, which may write a batch twice."),
             OperationField("restart", any_case("close", "bump"), "First get a new producer id, or a new epoch."),
             OperationField("key", values.RECORD_KEY, "The key of all its records. By default each has its own."),
@@ -257,6 +259,13 @@ KINDS: dict[str, OperationKind] = {
             OperationField("max_bytes", plain_int(1, 2**31 - 1), "`max.partition.fetch.bytes`; 1 MiB by default."),
             OperationField("busy_us", time_from(0), "The client does nothing for this long afterwards."),
             OperationField("wakeup_us", time_from(0), "Whole Kafka only: call `wakeup` this long into the poll."),
+            OperationField("paused", values.PARTITION_LIST, "Whole Kafka only: pause these until the next poll."),
+            OperationField(
+                "seek",
+                any_case("beginning", "end", "back"),
+                "Whole Kafka only: first seek in each partition that it has read. `back` repeats the last records.",
+            ),
+            OperationField("current_lag", FLAG, "Whole Kafka only: call `currentLag` afterwards."),
             ASKED,
         ),
         conflict=_subscription_conflict,

@@ -53,7 +53,8 @@ def invocation_of(operation: Op, isolation_level: str, is_stable: bool) -> tuple
             instance = {"instance": operation.instance} if operation.instance else {}
             level = _isolation(operation.isolation_level or isolation_level)
             busy = {"busy_us": operation.busy_us} if operation.busy_us else {}
-            return None, {"group": operation.group, **instance, **level, **busy}
+            paused = {"paused": [f"{topic}-{index}" for topic, index in operation.paused]} if operation.paused else {}
+            return None, {"group": operation.group, **instance, **level, **busy, **paused}
         case "unsubscribe" | "commit-offsets":
             return operation.group, operation.only(*operation.java_calls).to_data()
         case "subscribe":

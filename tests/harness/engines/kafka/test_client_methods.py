@@ -30,7 +30,9 @@ LEFT_OUT = {
         METRICS: OF_METRICS,
         LOCAL: ("subscription",),
         SAME_REQUEST: ("committed", "listTopics"),
-        NO_CLAUSE: ("currentLag", "enforceRebalance", "seekToBeginning", "seekToEnd"),
+        "KIP-848 ignores it. A classic member sends the JoinGroup that a new subscription sends.": (
+            "enforceRebalance",
+        ),
         NO_OPERATION: ("offsetsForTimes",),
     },
     "consumer.ShareConsumer": {

@@ -180,6 +180,15 @@ def test_consumers_close_as_asked_after_wakeups_and_asynchronous_commits(fencepo
         assert violations_in(history, ev.Unsubscribe, membership=membership) == ["ConsumerClosesAsAsked"]
 
 
+def test_consumers_pause_seek_and_commit_in_callbacks(fencepost: Command) -> None:
+    report, history = run_of_file(fencepost, "java-seeks")
+    assert report["verdict"] == "valid", (report["gaps"], report["violations"][:1])
+    assert "PauseHoldsBackRecords" in violations_in(history, ev.Poll, paused=["orders-0"])
+    assert {"LatestOffsetCommitted", "PollContinuesAtPosition"} <= {
+        *violations_in(history, ev.ConsumerSought, offset=7)
+    }
+
+
 def test_calls_of_javas_consumer_that_never_take_place_are_unknown(fencepost: Command) -> None:
     member = {"at": "4500ms", "client": 0, "group": "g"}
     workload = [

@@ -34,7 +34,7 @@ from fencepost.harness.spec.timing import recovery_period_us
 from fencepost.harness.spec.validation import check_spec
 from fencepost.harness.spec.whole_kafka import WholeKafka
 from fencepost.histories.modes import Mode
-from fencepost.histories.workload import Op
+from fencepost.histories.workload import JAVA_CALLS, Op
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.generators.themes import Theme
 from fencepost.nemesis.schedule.reading import parse_fault
@@ -54,6 +54,20 @@ def test_seeds_have_points_and_held_messages_but_no_obstacle(mode: Mode, release
     assert not [name for spec in specs for one in spec.operations for name in operation_obstacles(one)]
 
 
+def test_a_third_of_the_seeds_have_a_few_calls_that_only_javas_clients_have() -> None:
+    specs = [completed(spec_in("kraft", seed, "4.4.0")) for seed in range(21)]
+    calls = [{name for operation in spec.operations for name in operation.java_calls} for spec in specs]
+    assert set().union(*calls) == set(JAVA_CALLS)
+    assert 5 <= sum(map(bool, calls)) <= 7
+    assert max(map(len, calls)) <= 5
+    pausing = next(spec for spec, names in zip(specs, calls, strict=True) if "paused" in names)
+    stored = spec_from_data(json.loads(json.dumps(pausing.to_data(), default=list)), "spec.json")
+    assert [operation.paused for operation in stored.operations] == [
+        operation.paused for operation in pausing.operations
+    ]
+    assert not any(operation.membership for operation in completed(spec_in("kraft", 11, "4.0.0")).operations)
+
+
 def test_a_generated_fault_waits_only_for_a_point_that_kafka_shows() -> None:
     points = "transaction.log-read", "transaction.loading", "synced:log"
     kill = {"kind": "kill", "target": "here", "duration": "1s"}
@@ -65,6 +79,7 @@ def test_a_generated_fault_waits_only_for_a_point_that_kafka_shows() -> None:
 def _at_the_models_pace(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(generated_settings, "with_slow_polls", lambda chosen, _: chosen)
     monkeypatch.setattr(generated_settings, "_ROUNDS", 1)
+    monkeypatch.setattr(generation, "with_java_calls", lambda spec, *_, **__: spec)
 
 
 @pytest.mark.usefixtures("_at_the_models_pace")

@@ -14,7 +14,7 @@ from fencepost.harness.spec.operations.kinds import KINDS
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.histories.transaction_steps import Pause, SendOffset
-from fencepost.histories.workload import Op
+from fencepost.histories.workload import JAVA_CALLS, Op
 from fencepost.model.broker import record_deletion
 from fencepost.model.broker.authorizer import Authorizer
 from fencepost.model.broker.partition import Partition
@@ -37,8 +37,7 @@ def test_every_operation_and_field_is_generated(generated):
     fields = {field.name for name, kind in KINDS.items() if name not in by_faults for field in kind.may}
     # The run's settings decide about automatic commits, and about retries that may write twice.
     of_settings = {"asked", "retries"}
-    only_written = {"asynchronous", "by_pattern", "membership", "wakeup_us"}
-    assert fields.difference(*map(Op.to_data, generated)) == of_settings | only_written
+    assert fields.difference(*map(Op.to_data, generated)) == of_settings | {*JAVA_CALLS}
 
 
 def test_reassignments_of_one_partition_overlap(generated):

@@ -12,7 +12,7 @@ from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.validation import check_spec, in_stored_form
 from fencepost.histories.errors import InputError
 from fencepost.histories.vocabulary import OPERATIONS
-from fencepost.histories.workload import Op
+from fencepost.histories.workload import JAVA_CALLS, Op
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis import kinds as fault_kinds
 from fencepost.nemesis.core.fields import FIELDS
@@ -180,7 +180,7 @@ def test_a_wrong_value_of_a_fault_is_refused_with_its_field(name):
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_no_value_that_is_accepted_crashes_a_run(mode):
     rng, workload = random.Random(mode), []
-    of_java = {"asynchronous", "by_pattern", "membership", "wakeup_us"}  # the model refuses these
+    of_java = set(JAVA_CALLS)  # the model refuses these
     for f, kind in KINDS.items():
         if f in OF_SHARE_GROUPS and mode == "zk":  # the spec is refused
             continue

@@ -10,6 +10,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -25,6 +26,7 @@ import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.RetriableException;
+import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.errors.TopicAuthorizationException;
 import org.apache.kafka.common.errors.WakeupException;
 
@@ -36,12 +38,15 @@ final class Member implements ConsumerRebalanceListener {
     private static final Duration POLL = Duration.ofMillis(500);
     private static final Duration JOIN_POLL = Duration.ofMillis(20);
     private static final Duration CLOSE = Duration.ofSeconds(1);
+    private static final Duration CALLBACK_COMMIT = Duration.ofSeconds(1);
     /** The timeout of a close with options, as in `specification/java_calls.py`. */
     private static final Duration CHECKED_CLOSE = Duration.ofSeconds(5);
 
     private final Client client;
     /** The next offset of each partition that was polled since it was assigned. */
     private final Map<String, Long> positions = new TreeMap<>();
+    /** Where the last records of each of these partitions began. */
+    private final Map<String, Long> lastStarts = new HashMap<>();
     private KafkaConsumer<byte[], byte[]> consumer;
     private Map<String, Object> identity;
     private List<String> topics;
@@ -55,6 +60,9 @@ final class Member implements ConsumerRebalanceListener {
     /** Whether it has got an assignment since it last changed its subscription. */
     private boolean isAssigned;
     private boolean wantsRecords;
+    /** The partitions that stay paused although it wants records. */
+    private List<TopicPartition> heldBack = List.of();
+    private boolean commitsOnRevoke;
     /** Whether `wakeup` has ended a call of `poll` since the last `poll` operation began. */
     private boolean isWoken;
     /** An exception without an error code that was thrown between two operations. The next one reports it. */
@@ -83,6 +91,7 @@ final class Member implements ConsumerRebalanceListener {
             name = client.newName();
             member = "";
         }
+        commitsOnRevoke = operation.flag("commit_on_revoke");
         boolean wantsPattern = operation.flag("by_pattern");
         if (!operation.topics().equals(topics) || wantsPattern && !hasPattern) {
             boolean wantsRegex = operation.flag("by_regex") && usesConsumerProtocol(operation);
@@ -188,30 +197,45 @@ final class Member implements ConsumerRebalanceListener {
 
     @Override
     public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
-        if (!wantsRecords) setPaused(true);
+        if (!wantsRecords || !heldBack.isEmpty()) pauseUnwanted();
         isAssigned = true;
-        report("assigned", partitions);
+        report("assigned", partitions, Map.of());
         if (!hasJoined) reportState("joined");
         hasJoined = true;
     }
 
     @Override
     public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
-        report("revoked", partitions);
+        Map<String, Long> offsets = new TreeMap<>(positions);
+        offsets.keySet().retainAll(namesOf(partitions));
+        report("revoked", partitions, commitsOnRevoke && !offsets.isEmpty() ? Map.of("committed", commitInCallback(offsets)) : Map.of());
+    }
+
+    /** Returns whether the commit has succeeded. It is no operation of the history, which has its requests. */
+    private boolean commitInCallback(Map<String, Long> offsets) {
+        try {
+            consumer.commitSync(withOffsets(offsets), CALLBACK_COMMIT);
+            return true;
+        } catch (KafkaException failure) {
+            isWoken |= failure instanceof WakeupException;
+            return false;
+        }
     }
 
     @Override
     public void onPartitionsLost(Collection<TopicPartition> partitions) {
         hasJoined = isAssigned = false;
-        report("lost", partitions);
+        report("lost", partitions, Map.of());
         reportState("joining");
     }
 
-    private void report(String how, Collection<TopicPartition> partitions) {
+    private void report(String how, Collection<TopicPartition> partitions, Map<String, Object> further) {
         List<String> names = namesOf(partitions);
         names.forEach(positions::remove);
         member = membership().memberId();
-        observe("consumer-rebalanced", Messages.fields("consumer", name, "member", member, "how", how, "partitions", names));
+        Map<String, Object> value = Messages.fields("consumer", name, "member", member, "how", how, "partitions", names);
+        value.putAll(further);
+        observe("consumer-rebalanced", value);
     }
 
     private void reportState(String state) {
@@ -240,7 +264,7 @@ final class Member implements ConsumerRebalanceListener {
 
     private ConsumerRecords<byte[], byte[]> fetch(Duration time) throws Failure {
         try {
-            setPaused(!wantsRecords);
+            pauseUnwanted();
             ConsumerRecords<byte[], byte[]> records;
             try {
                 records = consumer.poll(time);
@@ -258,10 +282,17 @@ final class Member implements ConsumerRebalanceListener {
         }
     }
 
+    private void pauseUnwanted() {
+        setPaused(true);
+        if (wantsRecords) setPaused(false);
+    }
+
+    /** Pauses the partitions whose records it does not want, or resumes the others. */
     private void setPaused(boolean isPaused) {
         while (true) {
             Set<TopicPartition> paused = consumer.paused();
-            List<TopicPartition> others = consumer.assignment().stream().filter(one -> paused.contains(one) != isPaused).toList();
+            List<TopicPartition> others = consumer.assignment().stream()
+                .filter(partition -> paused.contains(partition) != isPaused && (!wantsRecords || heldBack.contains(partition)) == isPaused).toList();
             try {
                 if (others.isEmpty()) return;
                 if (isPaused) {
@@ -313,7 +344,60 @@ final class Member implements ConsumerRebalanceListener {
         Map<String, List<List<Object>>> records = records(operation);
         Map<String, Object> completion = Messages.fields("records", records, "consumer", name);
         if (isWoken) completion.put("is_woken", true);
+        if (operation.flag("current_lag")) completion.put("lags", lags());
         return completion;
+    }
+
+    /** Returns the lag of each assigned partition, or null where the consumer does not know it. */
+    private Map<String, Long> lags() {
+        Map<String, Long> lags = new TreeMap<>();
+        for (String partition : namesOf(consumer.assignment())) {
+            try {
+                OptionalLong lag = consumer.currentLag(Operation.partitionNamed(partition));
+                lags.put(partition, lag.isPresent() ? lag.getAsLong() : null);
+            } catch (IllegalStateException failure) {
+                requireUnassigned(List.of(Operation.partitionNamed(partition)), failure);
+            } catch (KafkaException _) { // The poll's records must reach the history all the same.
+                lags.put(partition, null);
+            }
+        }
+        return lags;
+    }
+
+    /** Moves the position in each partition that it has read since the assignment, until a leader does not answer. */
+    private void seek(String to) throws Failure {
+        for (String partition : List.copyOf(positions.keySet())) {
+            try {
+                if (!seek(partition, to)) return;
+            } catch (IllegalStateException failure) {
+                requireUnassigned(List.of(Operation.partitionNamed(partition)), failure);
+            } catch (KafkaException failure) { // The position is unknown, so the consumer cannot go on.
+                close();
+                throw new Failure(failure, Certainty.IN_DOUBT);
+            }
+        }
+    }
+
+    /** Returns whether the new position is known. Otherwise the consumer returns to its old one, so that the history has each. */
+    private boolean seek(String partition, String to) {
+        TopicPartition sought = Operation.partitionNamed(partition);
+        long former = positions.get(partition);
+        switch (to) {
+            case "beginning" -> consumer.seekToBeginning(List.of(sought));
+            case "end" -> consumer.seekToEnd(List.of(sought));
+            default -> consumer.seek(sought, lastStarts.get(partition));
+        }
+        try {
+            // For a seek back, the offset is the one that was asked for, so that the next poll checks the call.
+            long offset = to.equals("back") ? lastStarts.get(partition) : consumer.position(sought, POLL);
+            positions.put(partition, offset);
+            observe("consumer-sought", Messages.fields(
+                "consumer", name, "member", member, "partition", partition, "where", to, "former", former, "offset", offset));
+            return true;
+        } catch (TimeoutException _) {
+            consumer.seek(sought, former);
+            return false;
+        }
     }
 
     /**
@@ -343,8 +427,10 @@ final class Member implements ConsumerRebalanceListener {
     Map<String, List<List<Object>>> records(Operation operation) throws Failure {
         open(operation);
         if (operation.has("awaited")) await(() -> hasJoined);
+        if (operation.has("seek")) seek(operation.text("seek"));
         ConsumerRecords<byte[], byte[]> polled;
         try {
+            heldBack = operation.partitions("paused");
             wantsRecords = true;
             polled = operation.has("wakeup_us") ? fetchUntilWoken(operation.number("wakeup_us", 0)) : fetch(POLL);
         } finally {
@@ -354,6 +440,7 @@ final class Member implements ConsumerRebalanceListener {
         for (TopicPartition partition : polled.partitions()) {
             records.put(partition.toString(), polled.records(partition).stream().map(Values::entryOf).toList());
             positions.put(partition.toString(), polled.records(partition).getLast().offset() + 1);
+            lastStarts.put(partition.toString(), polled.records(partition).getFirst().offset());
         }
         return records;
     }

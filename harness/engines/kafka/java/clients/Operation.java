@@ -50,7 +50,11 @@ record Operation(JsonNode fields) {
     }
 
     List<TopicPartition> partitions() {
-        return list("partitions").stream().map(pair -> new TopicPartition(pair.get(0).asText(), pair.get(1).asInt())).toList();
+        return partitions("partitions");
+    }
+
+    List<TopicPartition> partitions(String name) {
+        return list(name).stream().map(pair -> new TopicPartition(pair.get(0).asText(), pair.get(1).asInt())).toList();
     }
 
     static List<JsonNode> items(JsonNode array) {

@@ -33,6 +33,7 @@ final class Writes {
             "acks", String.valueOf(operation.number("acks", -1)), "enable.idempotence", operation.flag("idempotent"));
         if (!mayRetry) settings.put("retries", 0);
         if (operation.text("codec") != null) settings.put("compression.type", operation.text("codec"));
+        if (operation.flag("unbatched")) settings.put("batch.size", 0);
         if (operation.has("restart")) client.replaceProducer(settings);
         KafkaProducer<byte[], byte[]> producer = client.sharedProducer(settings);
         TopicPartition partition = operation.partition();

@@ -1,0 +1,96 @@
+"""Java's consumer pauses, seeks, commits in callbacks and reports its lag as its documentation says."""
+
+import pytest
+from written.real_history import KEY, ClientHistory
+from written.served_history import ServedHistory
+
+from fencepost.checkers.kafka.specification.java_calls import JavaCalls
+from fencepost.histories.event import INVOKE, OK
+
+RECORDS = "abcde"
+
+
+def with_owner(*calls: str, **header: object) -> ServedHistory:
+    return ServedHistory(target="kafka", virtual_time=True, java_calls=calls, **header).at(5).joins("a", KEY).at(10)
+
+
+def poll(history: ServedHistory, **fields: object) -> ServedHistory:
+    return history.asks("poll", None, {"group": "billing", "consumer": "a", "records": {}, **fields})
+
+
+@pytest.mark.parametrize(("paused", "is_wrong"), [(KEY, True), ("orders-1", False)])
+def test_a_poll_returns_no_record_of_a_paused_partition(paused: str, is_wrong: bool) -> None:
+    history = poll(with_owner("paused"), paused=[paused], records={KEY: [[0, "x"]]})
+    assert history.broken(JavaCalls) == ["PauseHoldsBackRecords"] * is_wrong
+
+
+@pytest.mark.parametrize("between", [None, "lag", "fault", "rebalance"])
+def test_a_lag_stays_unknown_only_with_a_cause(between: str | None) -> None:
+    history = with_owner("current_lag")
+    for second in range(10, 19):
+        poll(history.at(second), lags={KEY: 3 if (second, between) == (14, "lag") else None})
+        if (second, between) == (14, "fault"):
+            history.suffers("pause", 1001, 0.5)
+        if (second, between) == (14, "rebalance"):
+            history.rebalances("a", "assigned", KEY)
+    assert history.broken(JavaCalls) == ["LagBecomesKnown"] * (between is None)
+
+
+@pytest.mark.parametrize("is_generated", [False, True])
+@pytest.mark.parametrize("call", ["paused", "seek", "current_lag", "commit_on_revoke", "wakeup_us"])
+def test_only_a_written_call_must_take_place(call: str, is_generated: bool) -> None:
+    (result,) = poll(with_owner(call, has_generated_calls=is_generated)).checked(JavaCalls)
+    assert len(result.gaps) == (not is_generated)
+
+
+def reading(**header: object) -> ClientHistory:
+    """Return a history in which a consumer has read the first two of five records."""
+    history = ClientHistory(virtual_time=True, clients=[1001], observations=None, **header)
+    for offset, record in enumerate(RECORDS):
+        history.produce(record, offset)
+    observe(history, "consumer-rebalanced", how="assigned", partitions=[KEY])
+    read(history, 0, 1)
+    return history
+
+
+def observe(history: ClientHistory, f: str, **fields: object) -> None:
+    history.recorder.observe(history.now_us, f, 1001, "g", {"consumer": "c", "member": "m", **fields}, None, None)
+
+
+def read(history: ClientHistory, *offsets: int, seek: tuple[str, int] | None = None) -> None:
+    history.write(INVOKE, "poll", None, {"group": "g"})
+    if seek:
+        observe(history, "consumer-sought", partition=KEY, where=seek[0], former=2, offset=seek[1])
+    records = {KEY: [[offset, RECORDS[offset]] for offset in offsets]}
+    history.write(OK, "poll", None, {"group": "g", "consumer": "c", "records": records})
+
+
+def rules(history: ClientHistory, checker: str) -> list[str]:
+    history.final(*RECORDS)
+    result = history.results()[checker]
+    assert not result.crashed, result.notes
+    return [violation.rule for violation in result.violations]
+
+
+@pytest.mark.parametrize(("first", "is_wrong"), [(0, True), (1, False), (2, True)])
+def test_a_poll_continues_where_its_consumer_has_sought(first: int, is_wrong: bool) -> None:
+    history = reading()
+    read(history, first, seek=("back", 1))
+    assert rules(history, "kept-offsets") == ["PollContinuesAtPosition"] * is_wrong
+
+
+@pytest.mark.parametrize(
+    ("seek", "is_wrong"), [(("beginning", 0), False), (("beginning", 1), True), (("end", 5), False), (("end", 4), True)]
+)
+def test_a_seek_finds_the_start_or_the_end_of_the_log(seek: tuple[str, int], is_wrong: bool) -> None:
+    history = reading()
+    read(history, seek=seek)
+    assert rules(history, "kept-logs") == ["LatestOffsetCommitted"] * is_wrong
+
+
+@pytest.mark.parametrize(("sought", "is_wrong"), [(5, False), (4, True)])
+def test_a_commit_passes_only_the_unread_records_that_a_seek_has_passed(sought: int, is_wrong: bool) -> None:
+    history = reading()
+    read(history, seek=("end", sought))
+    history.ask("commit-offsets", "g", {"offsets": {KEY: 5}, "member": "m"}, {})
+    assert rules(history, "delivery") == ["AutoCommitNotAhead"] * is_wrong
