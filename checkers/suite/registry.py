@@ -13,6 +13,7 @@ from fencepost.checkers.kafka.black_box.returns import Returns
 from fencepost.checkers.kafka.black_box.services import Services
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.client_library.checker import ClientLibrary
+from fencepost.checkers.kafka.clients.busy_loops import BusyLoops
 from fencepost.checkers.kafka.clients.consistent_read import ConsistentRead
 from fencepost.checkers.kafka.clients.consulted_acls import ConsultedAcls
 from fencepost.checkers.kafka.clients.latest_offsets import LatestOffsets
@@ -29,6 +30,7 @@ from fencepost.checkers.kafka.groups.classic_requests import ClassicRequests
 from fencepost.checkers.kafka.groups.consumer_requests import ConsumerRequests
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
 from fencepost.checkers.kafka.groups.delivery import Delivery
+from fencepost.checkers.kafka.groups.java_members import JavaMembers
 from fencepost.checkers.kafka.groups.leaves import Leaves
 from fencepost.checkers.kafka.groups.logged_groups import LoggedGroups
 from fencepost.checkers.kafka.groups.logged_sessions import LoggedSessions
@@ -228,6 +230,8 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     KeptLogs,
     CompactedTopics,
     JavaCalls,
+    JavaMembers,
+    BusyLoops,
     KeptMembers,
     ListedGroups,
     KeptMetadata,

@@ -250,6 +250,11 @@ class GroupRequest(Exchange, f="group-request", section=Section.GROUPS, key="gro
         """Whether it deletes offsets or the group. Such a request has no member."""
         return self.api in ("delete-offsets", "delete-group")
 
+    @property
+    def is_leave(self) -> bool:
+        """Whether its member leaves the group, for good or as a static member."""
+        return self.api == "leave" or (self.api == "consumer-heartbeat" and self.generation < JOIN_EPOCH)
+
 
 class GroupResponse(Exchange, f="group-response", section=Section.GROUPS, key="group"):
     """A broker answered a group-request.
@@ -278,14 +283,15 @@ class ConsumerEvent(KeyedObservation, section=Section.GROUPS, key="group"):
 class ConsumerState(ConsumerEvent, f="consumer-state"):
     """A consumer's membership changed.
 
-    With `by_regex`, it subscribes with a regular expression that matches `topics`. Java's consumer is `joining`
-    only after it has lost its partitions, and never `leaving`.
+    With `by_regex`, it subscribes with a regular expression that matches `topics`. With `by_pattern`, Java's consumer
+    matches that itself. It is `joining` only after it has lost its partitions, and never `leaving`.
     """
 
     protocol: str
     topics: Sequence[str]
     state: Literal["subscribed", "joining", "joined", "leaving", "left", "closed"]
     by_regex: bool | None = None
+    by_pattern: bool = False
 
 
 class ConsumerRebalanced(ConsumerEvent, f="consumer-rebalanced"):

@@ -253,6 +253,13 @@ class ServerExamined(Observation, f="server-examined", section=Section.REAL_CLUS
     place: str = ""
 
 
+class ClientSpun(Observation, f="client-spun", section=Section.REAL_CLUSTERS):
+    """In virtual time, a thread of a Java client has polled its connections for `lasted_us` without blocking."""
+
+    thread: str
+    lasted_us: int
+
+
 class UpgradePhase(Declared, f="upgrade-phase", section=Section.REAL_CLUSTERS):
     """A phase of an upgrade began. In `protocol`, ZooKeeper-mode brokers restart with the new protocol version."""
 

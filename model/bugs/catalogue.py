@@ -42,6 +42,7 @@ AREAS = (
     "transactions",
     "coordinator_loads",
     "consumer_groups",
+    "java_clients",
     "behaviours",
     "listed_fixes",
     "listed_flaws",

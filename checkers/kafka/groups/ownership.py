@@ -67,8 +67,7 @@ class Ownership(ConsumerChecker):
 
     @handles()
     def _on_request(self, request: ev.GroupRequest) -> None:
-        is_heartbeat = request.api == "consumer-heartbeat"
-        if request.api == "leave" or (is_heartbeat and request.generation < ev.JOIN_EPOCH):
+        if request.is_leave:
             self._removals[request.key, request.member] = request
 
     @handles()

@@ -38,6 +38,20 @@ LOST = Rule(
     layer=Layer.CLIENTS,
     evidence=MESSAGES_AND_FILES,
 )
+AFTER_UNSUBSCRIBE = Rule(
+    "NoCallbackAfterUnsubscribe",
+    "Once a consumer has unsubscribed, its listener is told of no partition.",
+    "manual",
+    assumes=(),
+    layer=Layer.CLIENTS,
+)
+STAYS = Rule(
+    "PollingMemberStays",
+    "A consumer that is polled within max.poll.interval.ms does not leave its group by itself.",
+    "KIP-62",
+    assumes=(Assumption.TIME,),
+    layer=Layer.CLIENTS,
+)
 ONE_OWNER = _of_coordinators("OneOwnerPerEpoch", "A partition's successive owners hold it in rising epochs.")
 MONOTONE = _of_coordinators(
     "EpochsMonotone", "Member, assignment and group epochs never fall, and none exceeds the next."

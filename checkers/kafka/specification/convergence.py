@@ -14,7 +14,8 @@ coordinator gets ten more seconds to resolve a regular expression.
 *GroupEventuallyConverges.* The deadline starts again after each cause: a disturbance of the coordinator or of a
 member's client, an ACL that denies the group, a consumer that comes, goes or changes its topics, and an application
 that does not poll. A classic consumer may then still wait for a lost JoinGroup response. A group has not converged
-either if a consumer's partitions are revoked three times after that deadline, without a change of a topic.
+either if a consumer's partitions are revoked three times after that deadline, or its epoch rises three times,
+without a change of a topic.
 
 *GroupEventuallyConverges.* A consumer owns what its rebalance callbacks say. A consumer without a listener owns the
 partitions of its last SyncGroup response, while it sends heartbeats. A finding is a loss by design if the group's
@@ -29,6 +30,7 @@ generation.
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from types import MappingProxyType
 
 from fencepost.checkers.core.claims import ClaimKind
@@ -97,6 +99,8 @@ class Convergence(BaseChecker):
         self._creations_us: dict[str, list[int]] = defaultdict(list)
         #: When a partition was created or deleted.
         self._topic_changes_us: list[int] = []
+        #: When a partition got other replicas. Their racks are a part of what a coordinator assigns from.
+        self._moves_us: list[int] = []
         #: When the clients were stopped. Later differences do not count, because the consumers' sessions then expire.
         self._end_us = NEVER if header.clients_ended_us is None else header.clients_ended_us
 
@@ -149,6 +153,8 @@ class Convergence(BaseChecker):
                 self._partitions[topic_of(key)][key] = None
                 self._creations_us[key].append(event.time_us)
             else:
+                if change.before.replicas != change.after.replicas:
+                    self._moves_us.append(event.time_us)
                 continue
             self._topic_changes_us.append(event.time_us)
             for name in self._groups:
@@ -180,6 +186,7 @@ class Convergence(BaseChecker):
             unended = ((difference, since, end) for difference, since in group.open.items() if end)
             is_overdue = any(self._check(name, *period, explanations) for period in (*group.ended, *unended))
             self._check_revocations(name, explanations)
+            self._check_epochs(name, explanations)
             if group.open and not is_overdue:
                 self.withdraw(CONVERGES, NOT_YET_DUE)
         return super().finish()
@@ -210,25 +217,48 @@ class Convergence(BaseChecker):
 
     def _check_revocations(self, name: str, explained: Explanations) -> None:
         """Report a consumer that keeps giving up partitions, although the last rebalance should have ended."""
-        rebalances, limits = explained.rebalances, self.state.limits
         callbacks = self.state.timeline.all(ev.ConsumerRebalanced, key=name)
         revocations = [event for event in callbacks if event.how == "revoked" and event.partitions]
-        if len(revocations) < _NEEDLESS:
-            return
-        causes = merged(cause.extended(rebalances.limit_us(name)) for cause in rebalances.of(name))
-        needless: dict[tuple[str, int], list[ev.ConsumerRebalanced]] = defaultdict(list)
-        for event in revocations:
+        for consumer in dict.fromkeys(event.consumer for event in revocations):
+            own = [event for event in revocations if event.consumer == consumer]
+            if events := self._needless(own, self._topic_changes_us, explained):
+                self._report_needless(f"consumer {consumer} had its partitions revoked", events)
+                return
+
+    def _check_epochs(self, name: str, explained: Explanations) -> None:
+        """Report a group of the consumer protocol whose epoch keeps rising, although it has the same members."""
+        rises = [
+            after
+            for before, after in pairwise(self.state.timeline.all(ev.ConsumerGroupChanged, key=name))
+            if after.group_epoch > before.group_epoch and after.members.keys() == before.members.keys()
+        ]
+        if events := self._needless(rises, [*self._topic_changes_us, *self._moves_us], explained):
+            self._report_needless("the group epoch rose", events)
+
+    def _needless[E: ev.KeyedObservation](
+        self, events: list[E], news_us: list[int], explained: Explanations
+    ) -> list[E]:
+        """Return too many of a group's rebalances between two causes, or none. news_us: when a topic changed."""
+        if len(events) < _NEEDLESS:
+            return []
+        limit_us = explained.rebalances.limit_us(events[0].key)
+        causes = merged(cause.extended(limit_us) for cause in explained.rebalances.of(events[0].key))
+        needless: dict[int, list[E]] = defaultdict(list)
+        for event in events:
             # Each change of a topic can start a rebalance, as soon as the group's leader has learned of it.
-            known_us = event.time_us - limits.metadata_age_us - rebalances.limit_us(name)
-            has_news = any(known_us <= time_us <= event.time_us for time_us in self._topic_changes_us)
+            known_us = event.time_us - self.state.limits.metadata_age_us - limit_us
+            has_news = any(known_us <= time_us <= event.time_us for time_us in news_us)
             if not has_news and not any(cause.has(event.time_us) for cause in causes):
-                needless[event.consumer, sum(cause.from_us <= event.time_us for cause in causes)].append(event)
-        if events := next((events for events in needless.values() if len(events) >= _NEEDLESS), None):
-            message = (
-                f"In group {name}, consumer {events[0].consumer} had its partitions revoked {len(events)} times from "
-                f"{seconds(events[0].time_us)} to {seconds(events[-1].time_us)}. Nothing explains these rebalances"
-            )
-            self.report(CONVERGES, message, events[-1], (events[0].index,), key=name)
+                needless[sum(cause.from_us <= event.time_us for cause in causes)].append(event)
+        return next((between for between in needless.values() if len(between) >= _NEEDLESS), [])
+
+    def _report_needless(self, what: str, events: Sequence[ev.KeyedObservation]) -> None:
+        first, last = events[0], events[-1]
+        message = (
+            f"In group {first.key}, {what} {len(events)} times from {seconds(first.time_us)} to "
+            f"{seconds(last.time_us)}. Nothing explains these rebalances"
+        )
+        self.report(CONVERGES, message, last, (first.index,), key=first.key)
 
     def _of_partition(self, name: str, partition: str | None, explanations: Explanations) -> Iterator[Span]:
         """Yield when a group need not know of a partition."""

@@ -74,7 +74,7 @@ class JavaCalls(BaseChecker):
 
     def finish(self) -> Result:
         calls = self.state.calls
-        closes = [self._check(call) for call in calls.of(ev.Unsubscribe) if call.asked.membership and call.is_ok]
+        closes = [self._check(call) for call in calls.of(ev.Unsubscribe) if call.asked.membership]
         polls, timeline = [poll for poll in calls.of(ev.Poll) if poll.is_ok], self.state.timeline
         for poll in polls:
             self._check_pause(poll)
@@ -91,8 +91,8 @@ class JavaCalls(BaseChecker):
             "asynchronous": not any(commit.is_ok and commit.asked.asynchronous for commit in calls.of(ev.CommitOffsets))
             and "no asynchronous commit succeeded; poll a record first",
         }
-        for name in () if self.header.has_generated_calls else self.header.java_calls:
-            if why := untested.get(name):
+        for name in self.header.java_calls:
+            if (why := untested.get(name)) and not self.header.has_generated_calls:
                 self.gap(why)
         return super().finish()
 
@@ -160,7 +160,10 @@ class JavaCalls(BaseChecker):
         refusals = denials(self.header, self.state, f"group:{group}")
         is_disturbed = overlapping(close.span, merged([*coordinator, *disturbances.of_client(close.client), *refusals]))
         has_timed_out = close.span.until_us - close.span.from_us >= _CLOSE_US
-        if closed is None or not closed.member or is_disturbed or (has_timed_out and closed.protocol == "classic"):
+        is_open = (
+            closed is None or not closed.member or (closed.protocol == "classic" if has_timed_out else not close.is_ok)
+        )
+        if closed is None or is_open or is_disturbed:
             self.skip(CLOSES, NOT_OBSERVED)
             return False
         self.compared(CLOSES)
@@ -171,7 +174,7 @@ class JavaCalls(BaseChecker):
         ]
         removals = timeline.all(ev.GroupMemberRemoved, key=group)
         if has_timed_out:
-            self._report(close, f"waited for its timeout of {seconds(_CLOSE_US)}")
+            self._report(close, f"did not end within its timeout of {seconds(_CLOSE_US)}")
         elif close.asked.membership == "remain" and any(close.asked < leave for leave in leaves):
             self._report(close, "left its group")
         elif (

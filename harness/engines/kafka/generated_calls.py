@@ -133,7 +133,7 @@ class _Habits:
         return [operation]
 
     def _pauses_and_lags(self, operation: Op) -> Operations:
-        """Keep some partitions paused for several polls, and watch their lag, as an application with full queues does."""
+        """Keep some partitions paused for several polls, and watch their lag, as a busy application does."""
         if not self._is_chosen(operation, "poll", 1):
             return [operation]
         until_us, paused = self._pauses.get(operation.client, (0, []))

@@ -47,7 +47,7 @@ from fencepost.nemesis.generators.selection import named_kinds
 
 _OF_POLLS_AND_CLIENTS = (
     *("leader-seen", "broker-polled", "stale-request", "node-started"),
-    *("consumer-rebalanced", "consumer-sought", "consumer-state"),
+    *("consumer-rebalanced", "consumer-sought", "consumer-state", "client-spun"),
 )
 
 

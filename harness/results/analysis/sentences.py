@@ -110,6 +110,7 @@ _SENTENCES = {
     "upgrade-restart": "{who} was shut down to start with Kafka {release}",
     "broker-polled": "{who} answered a request for metadata",
     "broker-polled refused": "{who} did not answer a request for metadata",
+    "client-spun": "thread {thread} of {who} was in a busy loop",
     "server-examined": "{who} was examined at the end of recovery",
     "leader-seen": "{who} was reported as the leader of {key} (leader epoch {leader_epoch}, ISR {isr}) by {told_by}",
     "leader-start": "{who} became the leader of {key} (leader epoch {leader_epoch}, ISR {isr}, "

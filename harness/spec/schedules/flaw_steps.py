@@ -55,8 +55,38 @@ _TWO_DIRECTORIES = (
     *("--broker-property", "fencepost.log.directories=2"),
     *("--broker-property", "fencepost.metadata.log.directory=-1"),
 )
+_WITHOUT_HOLD = r'.*"hold-message".*', ""
+_AS_CLASSIC = '"protocol": "consumer"', '"protocol": "classic"'
+
+
+def _of_consumers(*settings: str) -> tuple[str, ...]:
+    """Return the options of the smallest cluster, whose consumers have these settings."""
+    properties = (word for setting in settings for word in ("--consumer-property", setting))
+    return (*_ONE_CONTROLLER, "--brokers", "1", "--clients", "3", *properties)
+
+
+#: A busy loop ends when its request times out.
+_PATIENT_CONSUMERS = _of_consumers("request.timeout.ms=100000", "default.api.timeout.ms=100000")
+#: A topic's creation explains rebalances for this long.
+_FRESH_METADATA = _of_consumers("metadata.max.age.ms=10000")
 
 FLAW_STEPS = {
+    # Java's consumer
+    "JOIN-WITHOUT-TOPICS": FlawSteps(_KRAFT, ('"3505ms"', '"4500ms"'), _of_consumers()),
+    "KAFKA-19804": FlawSteps(_KRAFT, _WITHOUT_HOLD, _PATIENT_CONSUMERS),
+    "KAFKA-20131": FlawSteps("3.9.1", (r'.*"reset-at-message".*', ""), _of_consumers()),
+    "KAFKA-21031": FlawSteps(_KRAFT, _WITHOUT_HOLD, _PATIENT_CONSUMERS),
+    "KAFKA-21220": FlawSteps(
+        _KRAFT,
+        ('"remain"', '"leave"'),
+        _of_consumers("max.poll.interval.ms=20000", "retry.backoff.ms=5000", "retry.backoff.max.ms=5000"),
+    ),
+    "KAFKA-21455": FlawSteps(_KRAFT, _AS_CLASSIC, _of_consumers()),
+    "KAFKA-21566": FlawSteps(_KRAFT, ('"range"', '"uniform"'), _FRESH_METADATA),
+    "KAFKA-21606": FlawSteps(_KRAFT, ('"sticky"', '"range"'), _FRESH_METADATA),
+    "KAFKA-21648": FlawSteps(_KRAFT, (', "busy": "2s"', ""), _of_consumers()),
+    "KAFKA-21808": FlawSteps(_KRAFT, _AS_CLASSIC, _of_consumers("max.poll.interval.ms=20000", "max.poll.records=1")),
+    "PATTERN-KEEPS-TOPICS": FlawSteps(_KRAFT, (', "by_pattern": true', ""), _of_consumers("max.poll.records=1")),
     # KRaft
     "DELETION-BLOCKS-METADATA": FlawSteps(
         _KRAFT,
@@ -68,12 +98,12 @@ FLAW_STEPS = {
     "ERASED-CHECKPOINTS": FlawSteps(_KRAFT, (r', "isolate[^"]*"', "")),
     "GAP-AFTER-ROLL": FlawSteps(_KRAFT, ("syncing:log", "synced:log")),
     "JOIN-WITHOUT-SESSION": FlawSteps(_KRAFT, _WITHOUT_PAUSE),
-    "KAFKA-21468": FlawSteps(_KRAFT, (r'.*"hold-message".*', ""), _ONE_CONTROLLER),
+    "KAFKA-21468": FlawSteps(_KRAFT, _WITHOUT_HOLD, _ONE_CONTROLLER),
     "KAFKA-21629": FlawSteps(
         _KRAFT, None, remark="The disk must fill up within the log recovery, which takes only milliseconds."
     ),
     "KAFKA-21649": FlawSteps(_KRAFT, (r"(, \[1, 2, 3\]){3}", ""), _ONE_CONTROLLER),
-    "KAFKA-21684": FlawSteps(_KRAFT, (r'.*"hold-message".*', ""), _ONE_CONTROLLER),
+    "KAFKA-21684": FlawSteps(_KRAFT, _WITHOUT_HOLD, _ONE_CONTROLLER),
     "MID-BATCH-START": FlawSteps(_KRAFT, ('"offset": 4', '"offset": 1')),
     "MOVED-IN-SNAPSHOT": FlawSteps(_KRAFT, ('"12s"', '"8s"'), _CLEANED),
     "MOVED-LEADER-UNREACHED": FlawSteps(

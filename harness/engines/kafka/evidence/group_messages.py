@@ -89,6 +89,7 @@ class GroupMessages:
                     "topics": body["subscribedTopicNames"],
                     "regex": body.get("subscribedTopicRegex"),
                     "owned": None if partitions is None else self._by_id(partitions),
+                    **({"assignor": assignor} if (assignor := body.get("serverAssignor")) else {}),
                 }
             case "commit" | "txn-commit":
                 parts = self.parts(body)

@@ -157,6 +157,7 @@ class Body(TypedDict, total=False):
     assignment: str | MessageEntry | None
     subscribedTopicNames: list[str] | None
     subscribedTopicRegex: str | None
+    serverAssignor: str | None
     topicPartitions: list[TopicPartitions] | None
     retentionTimeMs: int
     requireStable: bool

@@ -20,11 +20,23 @@ def grown(history: ServedHistory) -> ServedHistory:
     return history
 
 
-def changed(history: ServedHistory, why: str = "write", state: str = "Stable", target=()) -> ServedHistory:
+def changed(
+    history: ServedHistory, why: str = "write", state: str = "Stable", target=(), epoch: int = 1
+) -> ServedHistory:
     members = {"a": {"epoch": 1, "target": target}}
     value = {"why": why, "state": state, "members": members, "topics": {}, "partition": HOME}
-    history.observe("consumer-group-changed", 11, value, "billing", coordinator_epoch=0)
+    history.observe("consumer-group-changed", 11, value, "billing", coordinator_epoch=0, group_epoch=epoch)
     return history
+
+
+@pytest.mark.parametrize(("rises", "is_moved", "expected"), [(3, False, BROKEN), (2, False, []), (3, True, [])])
+def test_a_groups_epoch_does_not_keep_rising_without_a_cause(rises, is_moved, expected):
+    history = changed(with_owner()).at(40)
+    if is_moved:
+        history.change(replicas=[11, 12])
+    for rise in range(rises):
+        changed(history.at(41 + rise), epoch=2 + rise)
+    assert history.broken(Convergence) == expected
 
 
 @pytest.mark.parametrize(("second", "expected"), [(14.1, []), (14.3, BROKEN)])

@@ -43,6 +43,17 @@ def test_only_a_written_call_must_take_place(call: str, is_generated: bool) -> N
     assert len(result.gaps) == (not is_generated)
 
 
+@pytest.mark.parametrize(
+    ("protocol", "seconds", "is_wrong"), [("consumer", 6, True), ("consumer", 1, False), ("classic", 6, False)]
+)
+def test_a_close_that_its_process_does_not_outlive_is_checked_by_its_duration(
+    protocol: str, seconds: int, is_wrong: bool
+) -> None:
+    history = with_owner("membership").reports("a", "joined", protocol)
+    history.asks("unsubscribe", "billing", {"membership": "remain"}, "CRASHED", seconds)
+    assert history.broken(JavaCalls) == ["ConsumerClosesAsAsked"] * is_wrong
+
+
 def reading(**header: object) -> ClientHistory:
     """Return a history in which a consumer has read the first two of five records."""
     history = ClientHistory(virtual_time=True, clients=[1001], observations=None, **header)

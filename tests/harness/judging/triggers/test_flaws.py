@@ -177,6 +177,124 @@ def _revoked_at_close(has_trigger: bool) -> Failure:
     return cluster, at(revoked, "LostIsNotRevoked", "g")
 
 
+def _state(cluster: Cluster, state: str, protocol: str = "consumer", **fields: Any) -> None:
+    value = {"consumer": "c", "member": "m", "protocol": protocol, "topics": ["t"], "state": state}
+    cluster.observe("consumer-state", 1001, value | fields, "g")
+
+
+def _callback(cluster: Cluster, how: str) -> Event:
+    value = {"consumer": "c", "member": "m", "how": how, "partitions": ["t-0"]}
+    return cluster.observe("consumer-rebalanced", 1001, value, "g")
+
+
+def _heartbeat(cluster: Cluster, member: str = "m", **fields: Any) -> None:
+    value = {"api": "consumer-heartbeat", "member": member, "instance": None}
+    cluster.observe("group-request", 1, value | fields, "g")
+
+
+def _spun(member: str, has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    _state(cluster, "subscribed", member=member)
+    cluster.now_us += 4_000_000
+    for _ in range(1 if has_trigger else 2):
+        _heartbeat(cluster)
+    loop = cluster.observe("client-spun", 1001, {"thread": "consumer_background_thread", "lasted_us": 5_000_000})
+    return cluster, at(loop, "NoBusyClient", node=1001)
+
+
+written("KAFKA-19804")(lambda has_trigger: _spun("", has_trigger))
+written("KAFKA-21031")(lambda has_trigger: _spun("m", has_trigger))
+
+
+@written("KAFKA-20131")
+def _unknown_lag(has_trigger: bool) -> Failure:
+    cluster, poll = Cluster(), {"group": "g", "consumer": "c", "records": {}, "paused": ["t-0"]}
+    _state(cluster, "joined", "classic")
+    cluster.client("ok", "poll", None, {**poll, "lags": {"t-0": None if has_trigger else 1}})
+    return cluster, at(cluster.client("ok", "poll", None, {**poll, "lags": {"t-0": None}}), "LagBecomesKnown", "t-0")
+
+
+@written("KAFKA-21220")
+def _close_that_remains(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.header.update(Header(clients=[1001]))
+    _state(cluster, "joined")
+    _heartbeat(cluster, instance=None if has_trigger else "i")
+    return cluster, at(
+        cluster.client("info", "unsubscribe", "g", {"membership": "remain"}), "ConsumerClosesAsAsked", "g"
+    )
+
+
+@written("KAFKA-21455")
+def _lost_after_unsubscribing(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    _callback(cluster, "revoked")
+    _state(cluster, "left")
+    lost = _callback(cluster, "lost")
+    _state(cluster, "joining")
+    _state(cluster, "closed" if has_trigger else "subscribed")
+    return cluster, at(lost, "NoCallbackAfterUnsubscribe", "g")
+
+
+@written("KAFKA-21566")
+def _tied_vote(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    _heartbeat(cluster, "a", assignor="range")
+    _heartbeat(cluster, "b", assignor="uniform" if has_trigger else "range")
+    members = {name: {"topics": ["t"], "target": []} for name in "ab"}
+    change = {"why": "write", "member": None, "members": members, "topics": {}}
+    cluster.observe("consumer-group-changed", 1, change, "g", group_epoch=8, assignment_epoch=8)
+    changed = cluster.observe("consumer-group-changed", 1, change, "g", group_epoch=9, assignment_epoch=9)
+    return cluster, at(changed, "GroupEventuallyConverges", "g")
+
+
+@written("KAFKA-21606")
+def _assigned_without_topics(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    join = {"api": "join", "member": "m", "instance": None, "topics": [] if has_trigger else ["u"]}
+    cluster.observe("group-request", 1, join | {"protocols": ["sticky"]}, "g")
+    cluster.observe("group-assignment", 1, {"assignment": {"m": ["t-0"]}}, "g")
+    return cluster, at(_callback(cluster, "revoked"), "GroupEventuallyConverges", "g")
+
+
+@written("KAFKA-21648")
+def _described_in_rebalance(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.observe("group-assignment", 1, {"assignment": {"m": ["t-0" if has_trigger else "t-1"]}}, "g")
+    cluster.observe("group-request", 1, {"api": "join", "member": "m", "instance": None}, "g")
+    described = cluster.client("ok", "describe-group", "g", {"members": {"m": ["t-0"]}})
+    return cluster, at(described, "GroupResponseIsTrue", "g")
+
+
+@written("KAFKA-21808")
+def _left_after_buffered_records(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.client("invoke", "poll", None, {"group": "g"})
+    cluster.now_us += 0 if has_trigger else 100_000
+    cluster.client("ok", "poll", None, {"group": "g", "consumer": "c", "records": {"t-0": [[0, "a"]]}})
+    _heartbeat(cluster, generation=-1)
+    return cluster, at(_callback(cluster, "lost"), "PollingMemberStays", "g")
+
+
+@written("JOIN-WITHOUT-TOPICS")
+def _joined_without_topics(has_trigger: bool) -> Failure:
+    cluster, members = Cluster(), {"a": {"topics": ["t"], "target": []}}
+    change = {"why": "write", "member": None, "topics": {}}
+    cluster.observe("consumer-group-changed", 1, change | {"members": members}, "g", group_epoch=4, assignment_epoch=3)
+    change |= {"members": members | {"b": {"topics": [] if has_trigger else ["u"], "target": []}}}
+    changed = cluster.observe("consumer-group-changed", 1, change, "g", group_epoch=4, assignment_epoch=4)
+    return cluster, at(changed, "GroupEventuallyConverges", "g")
+
+
+@written("PATTERN-KEEPS-TOPICS")
+def _polled_former_pattern(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    _callback(cluster, "assigned")
+    _state(cluster, "joined", topics=["u"], by_pattern=has_trigger)
+    poll = cluster.client("ok", "poll", None, {"group": "g", "consumer": "c", "records": {"t-0": [[0, "a"]]}})
+    return cluster, at(poll, "NoRecordAfterRevocation", "t-0")
+
+
 @written("KAFKA-21629")
 def _truncated_by_recovery(has_trigger: bool) -> Failure:
     cluster = Cluster()

@@ -52,6 +52,8 @@ public final class Client {
     private Client(JsonNode settings) {
         this.settings = settings;
         this.patience = Duration.ofMillis(settings.get("admin").get("default.api.timeout.ms").asLong());
+        process.onBusyLoop = lastedNs -> Messages.tell(host, Messages.fields("kind", "observed", "f", "client-spun", "group", null,
+            "value", Messages.fields("thread", Thread.currentThread().getName(), "lasted_us", lastedNs / 1_000)));
     }
 
     public static void main(String[] arguments) throws InterruptedException {

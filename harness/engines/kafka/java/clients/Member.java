@@ -41,6 +41,8 @@ final class Member implements ConsumerRebalanceListener {
     private static final Duration CALLBACK_COMMIT = Duration.ofSeconds(1);
     /** The timeout of a close with options, as in `specification/java_calls.py`. */
     private static final Duration CHECKED_CLOSE = Duration.ofSeconds(5);
+    /** A supervisor kills a process whose close has ignored that timeout. Otherwise its lane would never go on. */
+    private static final Duration HUNG_CLOSE = CHECKED_CLOSE.plusMillis(500);
 
     private final Client client;
     /** The next offset of each partition that was polled since it was assigned. */
@@ -177,6 +179,11 @@ final class Member implements ConsumerRebalanceListener {
 
     /** Releases before 4.1 lack CloseOptions, and the clients must compile with them. */
     private void closeWith(String membership) throws Failure {
+        AtomicBoolean isOver = new AtomicBoolean();
+        new Thread(() -> {
+            LockSupport.parkNanos(HUNG_CLOSE.toNanos());
+            if (!isOver.get()) client.crash();
+        }, "supervisor").start();
         try {
             Class<?> options = Class.forName("org.apache.kafka.clients.consumer.CloseOptions");
             Class<?> operations = Class.forName(options.getName() + "$GroupMembershipOperation");
@@ -189,6 +196,7 @@ final class Member implements ConsumerRebalanceListener {
         } catch (ReflectiveOperationException missing) {
             throw new IllegalStateException("this release has no CloseOptions", missing);
         } finally {
+            isOver.set(true);
             close();
         }
     }
@@ -241,7 +249,8 @@ final class Member implements ConsumerRebalanceListener {
     private void reportState(String state) {
         List<String> subscribed = isSubscribed() ? topics : List.of();
         observe("consumer-state", Messages.fields(
-            "consumer", name, "member", member, "protocol", protocol, "topics", subscribed, "by_regex", hasRegex, "state", state));
+            "consumer", name, "member", member, "protocol", protocol, "topics", subscribed, "by_regex", hasRegex,
+            "by_pattern", hasPattern, "state", state));
     }
 
     private void observe(String f, Map<String, Object> value) {

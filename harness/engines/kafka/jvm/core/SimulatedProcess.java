@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.IntConsumer;
+import java.util.function.LongConsumer;
 
 /** One life of a program on a host. Those without a `program` share the JVM's classes, and so their static fields. */
 public final class SimulatedProcess {
@@ -17,6 +18,8 @@ public final class SimulatedProcess {
     public final Host host;
     /** Null unless it is a process of a user's program. */
     public Program program;
+    /** A thread that has long selected without blocking calls this with that time, in nanoseconds. */
+    public LongConsumer onBusyLoop = _ -> { };
     /** How many processes the host has started, with this one. */
     final int life;
     final List<Thread> shutdownHooks = new ArrayList<>();

@@ -27,6 +27,10 @@ final class SimulatedSelector extends AbstractSelector {
     private static final long FIRST_CHARGE_NS = 10_000;
     private static final long HIGHEST_CHARGE_NS = 1_000_000;
     private static final long MILLISECOND_NS = 1_000_000;
+    /** A busy loop is reported when it has lasted this long, as `clients/busy_loops.py` says. */
+    private static final long REPORTED_LOOP_NS = 5_000 * MILLISECOND_NS;
+    /** After a longer pause between two selections, the thread has waited elsewhere. */
+    private static final long LOOP_PAUSE_NS = 5 * MILLISECOND_NS;
 
     private final List<Key> keys = new ArrayList<>();
     private final Set<SelectionKey> selected = new LinkedHashSet<>();
@@ -34,6 +38,8 @@ final class SimulatedSelector extends AbstractSelector {
     private boolean isWoken;
     private int busySelections;
     private long chargeNs;
+    private long loopBeganNs;
+    private long lastSelectionNs;
 
     SimulatedSelector(SelectorProvider provider) {
         super(provider);
@@ -88,8 +94,21 @@ final class SimulatedSelector extends AbstractSelector {
         }
         isWoken = false;
         Loop.end();
-        chargeBusyLoop(step != Simulation.steps());
+        boolean hasBlocked = step != Simulation.steps();
+        watchBusyLoop(hasBlocked);
+        chargeBusyLoop(hasBlocked);
         return ready;
+    }
+
+    private void watchBusyLoop(boolean hasBlocked) {
+        long nowNs = Simulation.nowNs();
+        if (hasBlocked || nowNs - lastSelectionNs > LOOP_PAUSE_NS) {
+            loopBeganNs = nowNs;
+        } else if (nowNs - loopBeganNs >= REPORTED_LOOP_NS) {
+            Simulation.process().onBusyLoop.accept(nowNs - loopBeganNs);
+            loopBeganNs = nowNs;
+        }
+        lastSelectionNs = nowNs;
     }
 
     /** A loop that selects without ever blocking must let time pass, and other threads run. */

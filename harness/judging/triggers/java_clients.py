@@ -1,0 +1,176 @@
+"""Finds the triggers of the flaws in `model/bugs/java_clients.py`."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from fencepost.checkers.state.roles import Consumers, consumers_after
+from fencepost.checkers.suite.damage import DamageKind
+from fencepost.harness.judging.triggers.history import History, Sign, finds, index_of, only, time_of
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.partition_names import topic_of
+
+_NETWORK_THREAD = "consumer_background_thread"
+#: A poll that lasts longer has asked the consumer's network thread for more records.
+_AT_ONCE_US = 20_000
+#: The request that a busy loop waits for can be answered this long after the loop has begun.
+_ANSWERED_US = 1_000_000
+
+
+def _consumers_at(history: History, event: Event) -> Consumers:
+    consumers: Consumers = {}
+    changes: Sequence[ev.ConsumerState | ev.ConsumerRebalanced | ev.NodeStopped]
+    changes = history.all(ev.ConsumerState, ev.ConsumerRebalanced, ev.NodeStopped)
+    for change in changes:
+        if change.index < event.index:
+            consumers = consumers_after(consumers, change)
+    return consumers
+
+
+def _state_of(history: History, consumer: str | None, event: Event) -> ev.ConsumerState | None:
+    return next((state for state in history.earlier(event.index, ev.ConsumerState) if state.consumer == consumer), None)
+
+
+@finds("JOIN-WITHOUT-TOPICS")
+def _targets_of_empty_members(history: History) -> Iterator[Sign]:
+    for change in history.all(ev.ConsumerGroupChanged):
+        before = history.last(change.index, ev.ConsumerGroupChanged, key=change.key)
+        if before is None or not before.assignment_epoch < change.assignment_epoch == before.group_epoch:
+            continue
+        joined = (member for name, member in change.members.items() if name not in before.members)
+        empty = [member for member in joined if not (member["topics"] or member.get("awaits_matches"))]
+        if empty and (empty[0]["target"] or not any(member["target"] for member in change.members.values())):
+            later = history.later(change.index, ev.ConsumerGroupChanged, key=change.key)
+            end = next((end for end in later if end.assignment_epoch != change.assignment_epoch), None)
+            yield Sign(change, "JOIN-WITHOUT-TOPICS", change.key, DamageKind.GROUP, time_of(end))
+
+
+@finds("PATTERN-KEEPS-TOPICS")
+def _polls_of_former_patterns(history: History) -> Iterator[Sign]:
+    for poll in (poll for poll in history.all(ev.Poll) if poll.type == OK):
+        state = _state_of(history, poll.consumer, poll)
+        if state is None or not state.by_pattern or state.protocol != "consumer":
+            continue
+        for key in (key for key in poll.records if topic_of(key) not in state.topics):
+            if key in _consumers_at(history, poll)[state.consumer].owned:
+                yield Sign(poll, "PATTERN-KEEPS-TOPICS", key, until_us=poll.time_us, events=only(poll))
+
+
+@finds("KAFKA-19804", "KAFKA-21031")
+def _loops_during_heartbeats(history: History) -> Iterator[Sign]:
+    for loop in (loop for loop in history.all(ev.ClientSpun) if loop.thread == _NETWORK_THREAD):
+        since_us, consumers = loop.time_us - loop.lasted_us + _ANSWERED_US, _consumers_at(history, loop).values()
+        requests = (sent for sent in history.earlier(loop.index, ev.GroupRequest) if sent.time_us > since_us)
+        # One heartbeat can have arrived late. A second one shows that its consumer was not waiting.
+        beats = Counter((sent.key, sent.member) for sent in requests if sent.api == "consumer-heartbeat")
+        known = {consumer.member for consumer in consumers}
+        for consumer in consumers:
+            if consumer.node != loop.node or consumer.state is None or consumer.state.protocol != "consumer":
+                continue
+            ids = [consumer.member] if consumer.member else [member for _, member in beats if member not in known]
+            if consumer.status != "left" and sum(beats[consumer.group, member] for member in ids) <= 1:
+                flaw = "KAFKA-21031" if consumer.member else "KAFKA-19804"
+                yield Sign(loop, flaw, f"broker {loop.node}", until_us=loop.time_us, events=only(loop))
+
+
+@finds("KAFKA-20131")
+def _lags_of_paused_partitions(history: History) -> Iterator[Sign]:
+    known: set[tuple[str | None, str]] = set()
+    changes: Sequence[ev.Poll | ev.ConsumerRebalanced] = history.all(ev.Poll, ev.ConsumerRebalanced)
+    for change in changes:
+        if isinstance(change, ev.ConsumerRebalanced):
+            known.difference_update((change.consumer, partition) for partition in change.partitions)
+            continue
+        known.update((change.consumer, partition) for partition, lag in change.lags.items() if lag is not None)
+        unknown = [key for key in change.paused if key in change.lags and (change.consumer, key) not in known]
+        if unknown and (state := _state_of(history, change.consumer, change)) and state.protocol == "classic":
+            yield from (
+                Sign(change, "KAFKA-20131", key, until_us=change.time_us, events=only(change)) for key in unknown
+            )
+
+
+@finds("KAFKA-21220")
+def _closes_that_remain(history: History) -> Iterator[Sign]:
+    for close in (
+        close for close in history.all(ev.Unsubscribe) if close.type != INVOKE and close.membership == "remain"
+    ):
+        client = history.header.clients[close.process % len(history.header.clients)]
+        state = history.last(close.index, ev.ConsumerState, node=client, key=close.key)
+        if state is None or state.protocol != "consumer":
+            continue
+        if not any(
+            sent.member == state.member and sent.instance for sent in history.all(ev.GroupRequest, key=close.key)
+        ):
+            yield Sign(close, "KAFKA-21220", close.key, until_us=close.time_us, events=only(close))
+
+
+@finds("KAFKA-21455")
+def _callbacks_after_unsubscribing(history: History) -> Iterator[Sign]:
+    last: dict[str, ev.ConsumerRebalanced] = {}
+    for callback in history.all(ev.ConsumerRebalanced):
+        former, last[callback.consumer] = last.get(callback.consumer), callback
+        if former is None or callback.how == "assigned" or not {*callback.partitions} <= {*former.partitions}:
+            continue
+        before = _state_of(history, callback.consumer, callback)
+        states = history.later(callback.index, ev.ConsumerState, key=callback.key)
+        # Each report of lost partitions is followed by the state `joining`.
+        after = next(
+            (state for state in states if state.consumer == callback.consumer and state.state != "joining"), None
+        )
+        if before and after and (before.state, after.state, after.protocol) == ("left", "closed", "consumer"):
+            yield Sign(callback, "KAFKA-21455", callback.key, until_us=callback.time_us, events=only(callback))
+
+
+@finds("KAFKA-21566")
+def _tied_votes(history: History) -> Iterator[Sign]:
+    named: dict[str, str] = {}
+    events: Sequence[ev.GroupRequest | ev.ConsumerGroupChanged] = history.all(ev.GroupRequest, ev.ConsumerGroupChanged)
+    for event in events:
+        if isinstance(event, ev.GroupRequest):
+            named.update({event.member: event.assignor} if event.assignor else {})
+            continue
+        votes = Counter(named[member] for member in event.members if member in named).most_common(2)
+        if len(votes) < 2 or votes[0][1] != votes[1][1]:
+            continue
+        before = history.last(event.index, ev.ConsumerGroupChanged, key=event.key)
+        if before and before.group_epoch < event.group_epoch and before.members.keys() == event.members.keys():
+            yield Sign(event, "KAFKA-21566", event.key, until_us=event.time_us, events=only(event))
+
+
+@finds("KAFKA-21606")
+def _assignments_without_topics(history: History) -> Iterator[Sign]:
+    for assigned in history.all(ev.GroupAssignment):
+        for member in (member for member, partitions in assigned.assignment.items() if partitions):
+            requests = history.earlier(assigned.index, ev.GroupRequest, key=assigned.key)
+            join = next((sent for sent in requests if (sent.api, sent.member) == ("join", member)), None)
+            if join and join.topics == [] and any("sticky" in name for name in join.protocols or ()):
+                end = next(history.later(assigned.index, ev.GroupAssignment, key=assigned.key), None)
+                events = range(assigned.index, index_of(end) + 1)
+                yield Sign(assigned, "KAFKA-21606", assigned.key, until_us=time_of(end), events=events)
+
+
+@finds("KAFKA-21648")
+def _descriptions_of_last_generations(history: History) -> Iterator[Sign]:
+    for described in (described for described in history.all(ev.DescribeGroup) if described.type == OK):
+        if (assigned := history.last(described.index, ev.GroupAssignment, key=described.key)) is None:
+            continue
+        requests = history.later(assigned.index, ev.GroupRequest, key=described.key)
+        shares = described.members.items()
+        is_former = all({*share} <= {*assigned.assignment.get(member, share)} for member, share in shares)
+        if is_former and any(sent.api == "join" and sent.index < described.index for sent in requests):
+            yield Sign(described, "KAFKA-21648", described.key, until_us=described.time_us, events=only(described))
+
+
+@finds("KAFKA-21808")
+def _losses_after_buffered_records(history: History) -> Iterator[Sign]:
+    for loss in (callback for callback in history.all(ev.ConsumerRebalanced) if callback.how == "lost"):
+        requests = history.earlier(loss.index, ev.GroupRequest, key=loss.key)
+        leave = next((sent for sent in requests if sent.member == loss.member and sent.is_leave), None)
+        if leave is None or leave.api != "consumer-heartbeat":
+            continue
+        polls = history.earlier(leave.index, ev.Poll)
+        if (poll := next((poll for poll in polls if poll.consumer == loss.consumer), None)) is None:
+            continue
+        began = next(began for began in polls if (began.type, began.process) == (INVOKE, poll.process))
+        if any(poll.records.values()) and poll.time_us - began.time_us < _AT_ONCE_US:
+            yield Sign(loss, "KAFKA-21808", loss.key, until_us=loss.time_us, events=only(loss))
