@@ -117,6 +117,7 @@ from fencepost.checkers.kafka.specification.logs import KeptLogs
 from fencepost.checkers.kafka.specification.members import KeptMembers
 from fencepost.checkers.kafka.specification.metadata import KeptMetadata
 from fencepost.checkers.kafka.specification.offsets import KeptOffsets
+from fencepost.checkers.kafka.specification.retries import Retries
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
 from fencepost.checkers.kafka.stability.timeouts import Timeouts
 from fencepost.checkers.kafka.tiered_storage.progress import TieringProgress
@@ -232,6 +233,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     JavaCalls,
     JavaMembers,
     BusyLoops,
+    Retries,
     KeptMembers,
     ListedGroups,
     KeptMetadata,

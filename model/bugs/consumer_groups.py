@@ -498,6 +498,27 @@ BUGS: tuple[KnownBug, ...] = (
         found_by=Origin.CAMPAIGN,
     ),
     KnownBug(
+        "KAFKA-21102",
+        "kraft",
+        "Compaction can remove the first tombstones of a member or a group, and keep the later ones. A coordinator "
+        "that loads such a log fails, and serves none of the partition's groups.",
+        "PR apache/kafka#23530; GroupMetadataManager.replay",
+        (),
+        (),
+        also=("NoServerFault", "NoLastingFailure", "CommitEventuallyReadable"),
+        releases=Affected(
+            first="4.0", seen=("4.4.0",), caveat="only in virtual time", is_reported=True, merged=("4.4", "trunk")
+        ),
+        condition=Condition.CONSUMER_PROTOCOL,
+        circumstances="a cleaner's offset map that gets full within one batch",
+        harm="a coordinator cannot load a compacted log, and its groups stay unavailable",
+        workaround="move the partition's leadership",
+        stake=Stake.SERVICE,
+        trigger="A load fails at a tombstone of a member or a group, and that replica has compacted away the record "
+        "before the tombstone. It concerns that partition until its next leader starts.",
+        found_by=Origin.REPORT,
+    ),
+    KnownBug(
         "KAFKA-21468",
         "kraft",
         "A coordinator that is loading refuses a SyncGroup with COORDINATOR_LOAD_IN_PROGRESS. A classic consumer does "

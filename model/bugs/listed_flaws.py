@@ -30,26 +30,6 @@ BUGS: tuple[KnownBug, ...] = (
         workaround="keep segment.bytes above the largest batch of the log",
     ),
     KnownBug(
-        "KAFKA-15591",
-        "any",
-        "A new partition accepts a producer's second batch before its first. The broker had refused the first because "
-        "it did not lead yet. Every retry of that batch then gets OUT_OF_ORDER_SEQUENCE_NUMBER.",
-        "PR apache/kafka#23234; ProducerAppendInfo.checkSequence",
-        (),
-        (),
-        releases=Affected(
-            first="3.9",
-            read=("4.4.0",),
-            merged=("trunk",),
-            is_reported=True,
-            is_always_on=True,
-            note="The fix covers only a partition that never had a record. The checkers tolerate the timeout, so such "
-            "a run can be VALID. Releases before 3.9 were not examined.",
-        ),
-        harm="an idempotent producer's first records to a new partition fail after delivery.timeout.ms",
-        workaround="max.in.flight.requests.per.connection=1",
-    ),
-    KnownBug(
         "KAFKA-20960",
         "migration",
         "A controller finalises the migration although brokers are still on ZooKeeper. It does so when it becomes "

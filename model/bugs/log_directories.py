@@ -117,7 +117,12 @@ BUGS: tuple[KnownBug, ...] = (
         "PR apache/kafka#24336; LogLoader.recoverLog",
         (),
         (),
-        also=("LeaderCandidateCompleteness", "LeaderCompleteness", "NoAckedRecordLost"),
+        also=(
+            "LeaderCandidateCompleteness",
+            "LeaderCompleteness",
+            "NoAckedRecordLost",
+            "NoTruncationBelowHighWatermark",
+        ),
         releases=Affected(
             first="4.0",
             seen=("4.4.0",),
@@ -132,8 +137,9 @@ BUGS: tuple[KnownBug, ...] = (
         harm="a failed write during log recovery erases synced records",
         workaround="free disk space before a crashed node starts again",
         stake=Stake.RECORDS,
-        trigger="A write fails while a broker loads its logs, and the broker then truncates a log that it has just "
-        "opened. It concerns the truncated offsets of that replica. A controller's loss is not recognised.",
+        trigger="A write fails while a server loads its logs, and the server then truncates a log that it has just "
+        "opened. It concerns the truncated offsets of that replica. "
+        "Of the metadata log, it concerns only the truncation.",
     ),
     KnownBug(
         "REPLICA-CREATED-TWICE",

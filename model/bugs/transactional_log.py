@@ -113,6 +113,55 @@ BUGS: tuple[KnownBug, ...] = (
         releases=Affected(note="Development versions of 0.11.0."),
     ),
     KnownBug(
+        "KAFKA-15591",
+        "any",
+        "A new partition accepts a producer's second batch before its first. The broker had refused the first because "
+        "it did not lead yet. Every retry of that batch then gets OUT_OF_ORDER_SEQUENCE_NUMBER.",
+        "PR apache/kafka#23234; ProducerAppendInfo.checkSequence",
+        (),
+        (),
+        also=("BatchCanBeRetried", "NoLastingFailure"),
+        releases=Affected(
+            first="2.5",
+            seen=("4.4.0",),
+            caveat="only in virtual time",
+            merged=("trunk",),
+            is_reported=True,
+            is_always_on=True,
+            note="The fix covers only a partition that never had a record. In other partitions, and in the model, the "
+            "checkers tolerate the timeout.",
+        ),
+        stake=Stake.SERVICE,
+        trigger="A partition's first batch is not the first of its write. It concerns the timeout of that write.",
+        found_by=Origin.REPORT,
+        harm="an idempotent producer's first records to a new partition fail after delivery.timeout.ms",
+        workaround="max.in.flight.requests.per.connection=1",
+    ),
+    KnownBug(
+        "KAFKA-18905",
+        "any",
+        "A producer sends five more batches to a new leader while the old one has not answered a batch. The new leader "
+        "then forgets that batch, and refuses its retries with OUT_OF_ORDER_SEQUENCE_NUMBER until it times out.",
+        "PR apache/kafka#23663; RecordAccumulator.shouldStopDrainBatchesForPartition",
+        (),
+        (),
+        also=("BatchCanBeRetried", "NoLastingFailure"),
+        releases=Affected(
+            first="1.0",
+            seen=("4.4.0",),
+            caveat="only in virtual time",
+            merged=("trunk",),
+            is_reported=True,
+            product=Product.CLIENT,
+        ),
+        harm="an idempotent write times out after a failover, although it is stored",
+        workaround="max.in.flight.requests.per.connection=1",
+        stake=Stake.SERVICE,
+        trigger="Five later batches of a producer are appended, some by another leader, before a write times out. It "
+        "concerns that timeout.",
+        found_by=Origin.REPORT,
+    ),
+    KnownBug(
         "KAFKA-9199",
         "any",
         "A restarted replica remembers only the last batch of each producer. The retry of an earlier batch gets "

@@ -25,6 +25,8 @@ _UNCAUGHT = "Exception in thread "
 _ENDED_THREAD = "Error due to"
 #: A coordinator logs this for an exception that it answers with UNKNOWN_SERVER_ERROR (handleOperationException).
 _OF_COORDINATOR = "hit an unexpected exception"
+#: A group or share coordinator logs this for a record of its own log that it cannot apply. It then serves nothing.
+_FAILED_REPLAY = "Replaying record "
 
 
 class ErrorLine(NamedTuple):
@@ -51,9 +53,13 @@ def server_faults(log: Sequence[tuple[int, str]]) -> Iterator[tuple[int, list[st
     """Yield the time of each uncaught exception and each reported fault, with its entry and the two lines after it."""
     for at, (time_us, line) in enumerate(log):
         error = _ERROR.fullmatch(line)
-        is_fault = error and (error[2] in _OF_FAULTS or error[1].endswith(_ENDED_THREAD) or _OF_COORDINATOR in error[1])
-        if is_fault or line.startswith(_UNCAUGHT):
+        if (error and _is_fault(error[1], error[2])) or line.startswith(_UNCAUGHT):
             yield time_us, [f"{text.strip():.300}" for later_us, text in log[at : at + 3] if later_us == time_us]
+
+
+def _is_fault(text: str, logger: str | None) -> bool:
+    is_of_coordinator = _OF_COORDINATOR in text or text.startswith(_FAILED_REPLAY)
+    return logger in _OF_FAULTS or text.endswith(_ENDED_THREAD) or is_of_coordinator
 
 
 def new_error_lines(own: Iterable[ErrorLine], usual: Iterable[ErrorLine]) -> Iterator[ErrorLine]:

@@ -1,10 +1,11 @@
 """Finds the triggers of the flaws of a broker with a failing disk, or with several log directories."""
 
 from collections.abc import Iterator
+from itertools import islice
 
 from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
-from fencepost.checkers.suite.damage import DamageKind
+from fencepost.checkers.suite.damage import QUORUM, DamageKind
 from fencepost.harness.judging.triggers.history import History, Sign, finds, missing_broker, name_of, only, time_of
 from fencepost.histories import vocabulary as ev
 
@@ -32,6 +33,15 @@ def _truncations_after_failed_writes(history: History) -> Iterator[Sign]:
         led = history.following(cut, ev.LeaderStart, ev.LogAppend, key=key)
         if isinstance(led, ev.LeaderStart) and (name_of(led), led.end_offset) == (name, cut.end_offset):
             yield Sign(led, _EMPTIED, name, DamageKind.RECORDS, offsets=lost)
+
+
+@finds(_EMPTIED)
+def _metadata_truncations_after_failed_writes(history: History) -> Iterator[Sign]:
+    """Find the same for the metadata log, before the node has a state in the quorum."""
+    for cut in history.all(ev.RaftTruncate):
+        steps = history.earlier(cut.index, ev.DiskFailed, ev.NodeStarted, ev.RaftState, ev.RaftAppend, node=cut.node)
+        if [type(step) for step in islice(steps, 2)] == [ev.DiskFailed, ev.NodeStarted]:
+            yield Sign(cut, _EMPTIED, QUORUM, node=cut.node, events=only(cut))
 
 
 @finds(_TWICE)

@@ -3,6 +3,7 @@
 Each sign is about one group, or one partition of __consumer_offsets. It ends when the flaw's harm must have ended.
 """
 
+import re
 from collections.abc import Iterator
 from itertools import islice
 from typing import NamedTuple
@@ -19,6 +20,7 @@ from fencepost.harness.judging.triggers.history import (
     Sign,
     finds,
     index_of,
+    name_of,
     only,
     time_of,
 )
@@ -27,6 +29,7 @@ from fencepost.histories.event import OK, Event
 from fencepost.histories.partition_names import key_of, topic_of
 from fencepost.model.protocol import errors
 
+_FAILED_TOMBSTONE = re.compile(r"MetadataKey\(.*value=null\) from (?P<partition>\S+) at offset (?P<offset>\d+) ")
 _JOIN = "consumer-heartbeat", ev.JOIN_EPOCH
 #: The logs of a test are short enough to be loaded within this time.
 _LOAD_US = 2_000_000
@@ -120,6 +123,22 @@ def _second_elections_of_whole_kafka(history: History) -> Iterator[Sign]:
             yield Sign(
                 first, "GROUP-ELECTED-TWICE", key, DamageKind.COORDINATOR, own[0].time_us + _LOAD_US, is_proof=False
             )
+
+
+@finds("KAFKA-21102")
+def _loads_of_partial_deletions(history: History) -> Iterator[Sign]:
+    """Only Kafka's logged exception shows at which record a load has failed."""
+    for fault in history.all(ev.ServerFault):
+        if (failed := _FAILED_TOMBSTONE.search(fault.lines[0])) is None:
+            continue
+        node, key, offset = fault.node, failed["partition"], int(failed["offset"])
+        compactions = (done for done in history.all(ev.LogCompacted, node=node, key=key) if done.time_us <= fault.at_us)
+        starts = history.all(ev.LeaderStart, node=node, key=key)
+        start = next((start for start in reversed(starts) if start.time_us <= fault.at_us), None)
+        if start is not None and any(offset - 1 in done.removed for done in compactions):
+            yield Sign(fault, "KAFKA-21102", WHOLE_CLUSTER, events=only(fault))
+            until_us = time_of(history.following(start, ev.LeaderStart, key=key))
+            yield Sign(start, "KAFKA-21102", name_of(start), DamageKind.PARTITION, until_us)
 
 
 @finds("KAFKA-19862")

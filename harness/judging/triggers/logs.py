@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 
 from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.kafka.specification.retries import REMEMBERED_BATCHES
 from fencepost.checkers.state.settings import FLUSH_MESSAGES, FLUSH_PERIOD, FLUSH_TIME, NO_FLUSH
 from fencepost.checkers.suite.damage import DamageKind
 from fencepost.harness.judging.triggers.history import (
@@ -268,6 +269,25 @@ def _resent_batches(history: History) -> Iterator[Sign]:
     for sign in (sign for sign in resent.values() if topic_of(sign.subject) not in others):
         yield sign
         yield sign._replace(kind=DamageKind.RECORDS, offsets=range(0))  # the order of the writes around it
+
+
+@finds("KAFKA-15591")
+def _overtaken_first_batches(history: History) -> Iterator[Sign]:
+    for write in (write for write in history.all(ev.Produce) if write.error == TIMED_OUT):
+        for append in history.earlier(write.index, ev.LogAppend, key=write.key):
+            if (append.role, append.base_offset) == ("leader", 0) and append.records[0] in write.records[1:]:
+                yield Sign(append, "KAFKA-15591", write.key, events=only(write))
+
+
+@finds("KAFKA-18905")
+def _forgotten_batches(history: History) -> Iterator[Sign]:
+    for write in (write for write in history.all(ev.Produce) if write.error == TIMED_OUT):
+        appends = [append for append in history.earlier(write.index, ev.LogAppend, key=write.key) if append.producer]
+        led = [append for append in appends if append.role == "leader"]
+        if (own := next((append for append in led if write.records[-1] in append.records), None)) is not None:
+            same = [append for append in led if own < append and _session_of(append) == _session_of(own)]
+            if len(same) >= REMEMBERED_BATCHES and any(append.node != own.node for append in same):
+                yield Sign(own, "KAFKA-18905", write.key, events=only(write))
 
 
 def _session_of(append: ev.LogAppend) -> _Session:

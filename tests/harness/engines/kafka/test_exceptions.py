@@ -13,6 +13,7 @@ from fencepost.harness.engines.kafka.exceptions import server_faults
         ("ERROR Uncaught exception in scheduled task 'isr-expiration' (KafkaScheduler)", True),
         ("ERROR [ReplicaFetcherThread-0-1]: Error due to (ReplicaFetcherThread)", True),
         ("ERROR [GroupCoordinator id=3] Operation x hit an unexpected exception: y. (GroupCoordinatorService)", True),
+        ("ERROR Replaying record x from __consumer_offsets-0 at offset 7 failed. (CoordinatorLoaderImpl)", True),
         ("ERROR [ReplicaManager broker=1] Error processing append operation (ReplicaManager)", False),
         ("INFO Starting (KafkaScheduler)", False),
     ],

@@ -104,6 +104,36 @@ def _sync_during_load(has_trigger: bool) -> Failure:
     return cluster, at(poll, "NoSpuriousFatalError", "g")
 
 
+@written("KAFKA-15591")
+def _overtaken_first_batch(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    append = {"base_offset": 0, "records": ["b" if has_trigger else "a"], "role": "leader", "topic_id": "t"}
+    cluster.observe("log-append", 1, append, "t-0", leader_epoch=0)
+    write = cluster.client("info", "produce", "t-0", {"records": ["a", "b"], "acks": -1}, 0, "TIMED_OUT")
+    return cluster, at(write, "BatchCanBeRetried", "t-0")
+
+
+@written("KAFKA-18905")
+def _forgotten_batch(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    for sequence in range(6):
+        append = {"base_offset": sequence, "records": [f"r{sequence}"], "role": "leader", "producer": [7, 0, sequence]}
+        leader = 2 if sequence and has_trigger else 1
+        cluster.observe("log-append", leader, append | {"topic_id": "t"}, "t-0", leader_epoch=leader)
+    write = cluster.client("info", "produce", "t-0", {"records": ["r0"], "acks": -1}, 0, "TIMED_OUT")
+    return cluster, at(write, "BatchCanBeRetried", "t-0")
+
+
+@written("KAFKA-21102")
+def _partial_deletion(has_trigger: bool) -> Failure:
+    cluster, key = Cluster(), "__consumer_offsets-0"
+    compaction = {"end_offset": 9, "removed": [6 if has_trigger else 2], "topic_id": "o"}
+    cluster.observe("log-compacted", 1, compaction, key)
+    start = cluster.observe("leader-start", 1, {"end_offset": 9, "topic_id": "o"}, key, leader_epoch=1)
+    line = f"ERROR Replaying record (key=ConsumerGroupMemberMetadataKey(), value=null) from {key} at offset 7 failed."
+    return cluster, at(cluster.observe("server-fault", 1, {"at_us": start.time_us, "lines": [line]}), "NoServerFault")
+
+
 @written("KAFKA-21649")
 def _upgrade_with_missing_partition(has_trigger: bool) -> Failure:
     cluster, error = Cluster(), "UNKNOWN_SERVER_ERROR"
@@ -304,6 +334,17 @@ def _truncated_by_recovery(has_trigger: bool) -> Failure:
     cluster.of_replica("log-truncate", 1, old_end_offset=3)
     lost = at(cluster.of_replica("leader-start", 1, epoch=1), "LeaderCompleteness", "t-0", 1)
     return cluster, replace(lost, offsets=Offsets(0, 2, 0))
+
+
+@pytest.mark.parametrize("is_loading", [True, False])
+def test_a_failed_write_explains_a_truncated_metadata_log_only_while_it_is_loaded(is_loading: bool) -> None:
+    cluster = Cluster()
+    cluster.observe("node-started", 101, {})
+    if not is_loading:
+        cluster.observe("raft-state", 101, {"state": "follower", "leader": 102, "voted": None}, leader_epoch=1)
+    cluster.observe("disk-failed", 101, {"failure": "full"}, "data/__cluster_metadata-0/3.snapshot")
+    cut = cluster.observe("raft-truncate", 101, {"end_offset": 0, "old_end_offset": 3})
+    assert is_accepted(cluster, at(cut, "NoTruncationBelowHighWatermark", None, 101)) == is_loading
 
 
 @written("REPLICA-CREATED-TWICE")
