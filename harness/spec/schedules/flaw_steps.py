@@ -98,7 +98,6 @@ FLAW_STEPS = {
     "ERASED-CHECKPOINTS": FlawSteps(_KRAFT, (r', "isolate[^"]*"', "")),
     "GAP-AFTER-ROLL": FlawSteps(_KRAFT, ("syncing:log", "synced:log")),
     "JOIN-WITHOUT-SESSION": FlawSteps(_KRAFT, _WITHOUT_PAUSE),
-    "KAFKA-21468": FlawSteps(_KRAFT, _WITHOUT_HOLD, _ONE_CONTROLLER),
     "KAFKA-15591": FlawSteps(_KRAFT, ('"batches": 2', '"batches": 1'), _ONE_CONTROLLER),
     "KAFKA-18905": FlawSteps(
         _KRAFT, ('"times": 6', '"times": 4'), (*_ONE_CONTROLLER, "--producer-property", "metadata.max.age.ms=1000")
@@ -108,7 +107,7 @@ FLAW_STEPS = {
         ('"3400ms"', '"4400ms"'),
         (*_ONE_CONTROLLER, "--brokers", "2", "--broker-property", "log.cleaner.io.buffer.load.factor=0.000015"),
     ),
-    "KAFKA-21468": FlawSteps(_KRAFT, (r'.*"hold-message".*', ""), _ONE_CONTROLLER),
+    "KAFKA-21468": FlawSteps(_KRAFT, _WITHOUT_HOLD, _ONE_CONTROLLER),
     "KAFKA-21629": FlawSteps(
         _KRAFT, None, remark="The disk must fill up within the log recovery, which takes only milliseconds."
     ),
