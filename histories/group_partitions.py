@@ -10,6 +10,11 @@ OFFSETS_TOPIC = "__consumer_offsets"
 TRANSACTIONS_TOPIC = "__transaction_state"
 SHARE_TOPIC = "__share_group_state"
 INTERNAL_TOPICS = (OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_TOPIC)
+#: In a history of whole Kafka, the id of a snapshot without any progress in __share_group_state ends with this.
+INITIAL_SHARE_STATE = " initial"
+#: How long a broker may wait for a share coordinator. No setting shortens this: it is a timeout of 30 s, and the
+#: backoffs of five attempts (PersisterStateManager).
+PERSISTER_US = 61_000_000
 #: In a history, the key of a share group's record in __consumer_offsets begins with this.
 SHARE_GROUP_PREFIX = "share:"
 

@@ -155,6 +155,17 @@ class Disturbances:
             )
         return self._of_clients[client]
 
+    def of_server_faults(self) -> list[Span]:
+        """Return the times of the faults that hit a server, without any time to settle."""
+        return [self._time_of(fault) for fault in self._faults if self._hits_server(fault)]
+
+    def cuts_of_client(self, client: int | None) -> list[tuple[Span, set[int]]] | None:
+        """Return when a client is cut off from which nodes, or None if it also suffers another kind of fault."""
+        own = [fault for fault in self._faults if not self._hits_server(fault) and client in _nodes_of(fault)]
+        if not all(fault.links and has_trait(fault.f, Trait.CUTS_LINKS) for fault in own):
+            return None
+        return [(self._time_of(fault).extended(self._after_us(fault)), set(_nodes_of(fault))) for fault in own]
+
     def of_absent_brokers(self) -> list[Span]:
         """Return when a request may fail that needs every broker, such as a deletion in ZooKeeper mode."""
         return [self._settled(span) for span in self._shortages.of_brokers()]

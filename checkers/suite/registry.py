@@ -37,6 +37,7 @@ from fencepost.checkers.kafka.groups.logged_sessions import LoggedSessions
 from fencepost.checkers.kafka.groups.ownership import Ownership
 from fencepost.checkers.kafka.groups.sessions import Sessions
 from fencepost.checkers.kafka.guarantees.checker import ClientGuarantees
+from fencepost.checkers.kafka.metadata.added_partitions import AddedPartitions
 from fencepost.checkers.kafka.metadata.authorisation import AclEnforced
 from fencepost.checkers.kafka.metadata.broker_admission import BrokerAdmission
 from fencepost.checkers.kafka.metadata.broker_epochs import BrokerEpochs
@@ -83,6 +84,7 @@ from fencepost.checkers.kafka.recovery.periodic_work import LaggingFollowers, Pr
 from fencepost.checkers.kafka.recovery.settings_arrival import SettingsArrival
 from fencepost.checkers.kafka.recovery.unfinished_work import UnfinishedWork
 from fencepost.checkers.kafka.refusals.checker import FalseRefusals
+from fencepost.checkers.kafka.refusals.unnamed_causes import UnnamedCauses
 from fencepost.checkers.kafka.registers.reads import MetadataReads, ZooKeeperReads
 from fencepost.checkers.kafka.registers.records import RequestedRecords
 from fencepost.checkers.kafka.registers.writes import MetadataEntries
@@ -112,14 +114,16 @@ from fencepost.checkers.kafka.specification.convergence import Convergence
 from fencepost.checkers.kafka.specification.failures import Failures
 from fencepost.checkers.kafka.specification.generations import KeptGenerations
 from fencepost.checkers.kafka.specification.java_calls import JavaCalls
-from fencepost.checkers.kafka.specification.listings import ListedGroups
+from fencepost.checkers.kafka.specification.listings import ListedGroups, ListedTransactions
 from fencepost.checkers.kafka.specification.logs import KeptLogs
 from fencepost.checkers.kafka.specification.members import KeptMembers
 from fencepost.checkers.kafka.specification.metadata import KeptMetadata
 from fencepost.checkers.kafka.specification.offsets import KeptOffsets
 from fencepost.checkers.kafka.specification.retries import Retries
+from fencepost.checkers.kafka.specification.share_members import ShareService
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
 from fencepost.checkers.kafka.stability.timeouts import Timeouts
+from fencepost.checkers.kafka.tiered_storage.local_retention import LocalRetention
 from fencepost.checkers.kafka.tiered_storage.progress import TieringProgress
 from fencepost.checkers.kafka.tiered_storage.segments import RemoteSegments
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
@@ -164,6 +168,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     MetadataConsistency,
     BrokerEpochs,
     TopicRecords,
+    AddedPartitions,
     ServedMetadata,
     MetadataReads,
     ZooKeeperReads,
@@ -213,6 +218,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ShareRecords,
     ShareCoordinators,
     ShareClients,
+    ShareService,
     Refusals,
     RemoteRecords,
     ReportedLeaders,
@@ -236,6 +242,8 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     Retries,
     KeptMembers,
     ListedGroups,
+    ListedTransactions,
+    UnnamedCauses,
     KeptMetadata,
     Access,
     Failures,
@@ -269,6 +277,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ProducerExpiry,
     RemoteSegments,
     TieringProgress,
+    LocalRetention,
     Images,
     ZkCaches,
     BrokerCaches,

@@ -17,7 +17,7 @@ from fencepost.harness.runtime.text.words import joined
 from fencepost.harness.search.results import Campaign
 from fencepost.harness.spec.features import kinds_of_features
 from fencepost.harness.spec.generators.procedure_faults import kinds_around_steps
-from fencepost.harness.spec.operations.kinds import KINDS, KRAFT_ONLY
+from fencepost.harness.spec.operations.kinds import KINDS, KRAFT_ONLY, ONLY_OF_JAVA
 from fencepost.histories.text.plurals import count
 from fencepost.nemesis.generators.selection import ALL, not_excluded, selected_kinds
 
@@ -71,5 +71,5 @@ def untested(campaign: Campaign) -> Untested:
         fencing_checks=sorted(name for name, refusals in campaign.refusals.items() if not refusals),
         faults=[kind for kind in possible_faults(campaign) if kind not in campaign.coverage.faults],
         rules=sorted(rules - {rule for rule, made in checks.items() if made.compared or made.violated}),
-        operations=[kind for kind in KINDS if kind not in ran and kind not in absent],
+        operations=[kind for kind in KINDS if kind not in ran and kind not in (*absent, *ONLY_OF_JAVA)],
     )

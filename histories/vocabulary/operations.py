@@ -193,9 +193,16 @@ class DescribeGroup(KeyedOperation, f="describe-group", key="group"):
 
 
 class ListGroups(KafkaOperation, f="list-groups"):
-    """Lists groups. `ok` has the state of each group that one broker coordinates."""
+    """Lists groups. `ok` has the state of each group that one broker coordinates, or that all do."""
 
     groups: Mapping[str, str] = SOME
+    of_all_brokers: bool = False
+
+
+class DescribeTransactions(KafkaOperation, f="describe-transactions", key="transactional id"):
+    """Reads the state of a transactional id, or of all if it has no key. `ok` has those that exist."""
+
+    states: Mapping[str, str] = SOME
 
 
 class DeleteRecords(KeyedOperation, f="delete-records", key="partition"):

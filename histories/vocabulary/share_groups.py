@@ -37,6 +37,7 @@ class ShareAcknowledge(KeyedOperation, f="share-acknowledge", key="share group")
     consumer: str
     offsets: Mapping[str, Sequence[tuple[int, str]]]
     errors: Mapping[str, str] = EMPTY
+    asynchronous: bool = False
 
 
 class ShareClose(KeyedOperation, f="share-close", key="share group"):
@@ -47,10 +48,14 @@ class ShareClose(KeyedOperation, f="share-close", key="share group"):
 
 
 class AlterShareOffsets(KeyedOperation, f="alter-share-offsets", key="share group"):
-    """Moves the start offsets of a topic's partitions. An offset of null deletes the group's state of the topic."""
+    """Moves the start offsets of a topic's partitions. An offset of null deletes the group's state of the topic.
+
+    On whole Kafka, `ok` adds how many partitions it has `changed`.
+    """
 
     topic: str
     offset: int | None
+    changed: int | None = None
     unanswered: int = 0
 
 

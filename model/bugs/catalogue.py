@@ -43,6 +43,7 @@ AREAS = (
     "coordinator_loads",
     "consumer_groups",
     "java_clients",
+    "merged_fixes",
     "behaviours",
     "listed_fixes",
     "listed_flaws",

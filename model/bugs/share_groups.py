@@ -142,9 +142,19 @@ BUGS = (
         "ShareCoordinatorShard.initializeState",
         (),
         (InitializesAgain,),
-        releases=Affected(first="4.1", read=("4.1.0", "4.3.1"), ticket="KAFKA-21516", merged=("trunk",)),
+        releases=Affected(
+            first="4.1",
+            seen=("4.4.0",),
+            caveat="only in virtual time",
+            read=("4.1.0", "4.3.1"),
+            ticket="KAFKA-21516",
+            merged=("trunk",),
+        ),
         harm="a share group skips records, or gets finished ones again",
         stake=Stake.DELIVERY,
+        also=("ShareAcknowledgementKept", "ShareRecordDelivered"),
+        trigger="A share-partition gets a state without any progress after a confirmed accept or reject, and no reset "
+        "is between them. It concerns that group and partition.",
     ),
     _bug(
         "SHARE-LATE-WRITE",
@@ -180,7 +190,7 @@ BUGS = (
         harm="retention deletes a share group's state, and after the next load the group gets no records",
         workaround="set retention.bytes=-1 on that topic",
         stake=Stake.DELIVERY,
-        also=("ShareRecordDelivered", "ShareAcknowledgementKept"),
+        also=("ShareRecordDelivered", "ShareAcknowledgementKept", "ShareMemberIsServed"),
         trigger="A replica of __share_group_state loses its start while it exceeds its broker's log.retention.bytes. "
         "It concerns the partitions whose state it stores.",
     ),

@@ -33,6 +33,7 @@ READS = (
     "describe-topics",
     "describe-group",
     "list-groups",
+    "describe-transactions",
     *FINAL_READS,
 )
 

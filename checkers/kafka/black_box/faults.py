@@ -1,7 +1,7 @@
 """Checks that the servers of whole Kafka have no uncaught exception, and report no fault to their fault handlers.
 
 *NoServerFault.* Example: a broker's metadata publisher throws, and the broker goes on with a part of that change. A
-coordinator's exception that becomes UNKNOWN_SERVER_ERROR counts too.
+coordinator's exception that becomes UNKNOWN_SERVER_ERROR counts too, and so does its NullPointerException.
 
 *NoServerFault.* It is counted as not checked from the failure of that server's disk or log directory until a minute
 after its repair, and while a fault, an upgrade or a migration shuts the server down. If the process exits within a

@@ -49,11 +49,13 @@ _OF_JAVA = (
     *("CRASHED", "NOT_AWAITED", "RECORD_TOO_LARGE", "INVALID_TIMESTAMP"),
     *("UNSTABLE_OFFSET_COMMIT", "CONCURRENT_TRANSACTIONS", "NOT_CONTROLLER"),
 )
+COMMIT_TOO_LARGE = "INVALID_COMMIT_OFFSET_SIZE"
 #: Whole Kafka may give each of these errors if the run has a setting whose name ends like that.
-_OF_SETTINGS = {
+_OF_SETTINGS: dict[str, str | tuple[str, ...]] = {
     "POLICY_VIOLATION": "policy.class.name",
     "THROTTLING_QUOTA_EXCEEDED": "controller_mutation_rate",
     "OFFSET_METADATA_TOO_LARGE": "offset.metadata.max.bytes",
+    COMMIT_TOO_LARGE: ("message.max.bytes", "max.message.bytes"),
     "UNSUPPORTED_FOR_MESSAGE_FORMAT": "message.format.version",
 }
 _OF_SIZES = ("message.max.bytes", "max.message.bytes", "max.request.size", "buffer.memory", "batch.size")
@@ -68,7 +70,7 @@ _OF_WRITES: dict[str, tuple[str, ...]] = {
 #: Kafka's default limits are at least 1 MiB. The rest is left for the key, the headers and a codec's overhead.
 _SMALL_BYTES = 1_000_000
 #: Exceptions that show a bug in the client, because no client of Kafka throws them on purpose.
-_OF_BUGS = (
+OF_BUGS = (
     *("NullPointerException", "ClassCastException", "ArithmeticException", "NoSuchElementException"),
     *("IndexOutOfBoundsException", "ArrayIndexOutOfBoundsException", "BufferUnderflowException"),
 )
@@ -128,7 +130,7 @@ def is_of_java(request: FailedRequest) -> bool:
     without an error code.
     """
     error = request.error
-    if not request.header.is_tapped or error in _OF_BUGS:
+    if not request.header.is_tapped or error in OF_BUGS:
         return False
     if error in _OF_WRITES and _is_small_write(request):
         return _has_setting(request, _OF_WRITES[error])

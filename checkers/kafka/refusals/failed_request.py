@@ -100,6 +100,8 @@ class FailedRequest:
                 return []
             case ev.ListGroups():
                 return self.partitions_of(OFFSETS_TOPIC)
+            case ev.DescribeTransactions():
+                return self.partitions_of(TRANSACTIONS_TOPIC)
             case ev.TransactionalOperation():
                 groups = [home(OFFSETS_TOPIC, self.group)] if self.group else []
                 return [home(TRANSACTIONS_TOPIC, self.key), *self.partitions, *groups]

@@ -13,7 +13,10 @@ faults and ended consumers in its time as it had attempts left. In virtual time 
 broker has written, so that explains only the last attempt. A loss of committed records explains a finding about one of
 their offsets. A loss in `__share_group_state` explains a further delivery, if the lost records go back to the
 acknowledgement. It explains a share-partition that is never served again only if it has taken all state records of that
-share-partition, because Kafka writes the initial state only once.
+share-partition, because Kafka writes the initial state only once. After a reset, only later deliveries count.
+
+*ShareResetSkipsRecords.* Example: the start offset is reset to 9, and the next member gets offset 3. A leader keeps its
+old state while a former member has a session. So this is checked only if all have closed, and no fault is recent.
 """
 
 from collections.abc import Iterable
@@ -24,15 +27,17 @@ from fencepost.checkers.core.claims import ClaimKind
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
+from fencepost.checkers.kafka.share_groups.resets import Resets
 from fencepost.checkers.kafka.share_groups.rules import (
     DELIVERED,
     ONLY_COMMITTED,
+    RESET_SKIPS,
     STAYS_FINISHED,
     UNSTORED_START,
     WITHIN_LIMIT,
     loss_of_whole_state,
 )
-from fencepost.checkers.policy.causes import DEPOSED_LEADER, NO_CAUSE, UNSEEN_ATTEMPTS, Cause
+from fencepost.checkers.policy.causes import DEPOSED_LEADER, NO_CAUSE, NOT_OBSERVED, UNSEEN_ATTEMPTS, Cause
 from fencepost.checkers.state.group_losses import loss_at
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.survivors import Survivors
@@ -56,16 +61,20 @@ class _SharePartition:
     delivered: dict[int, tuple[ev.SharePoll, int, str]] = field(default_factory=dict)
     #: The brokers' responses with each offset, if the history has them: the delivery count, and the event.
     fetched: dict[int, list[tuple[int, ev.ShareFetched]]] = field(default_factory=dict)
-    #: Accepted or rejected, with any outcome: even a failed acknowledgement may have taken effect.
-    answered: set[int] = field(default_factory=set)
+    #: The index of the last accept or reject, with any outcome: even a failed acknowledgement may have taken effect.
+    answered: dict[int, int] = field(default_factory=dict)
     confirmed: dict[int, ev.ShareAcknowledge] = field(default_factory=dict)
     #: The lowest offset of the first confirmed acknowledgement, which has stored a start offset.
     stored_from: int | None = None
 
-    def attempts(self, offset: int) -> tuple[ev.SharePoll | None, int]:
-        """Return the last poll with an offset, and its highest delivery count in any poll or response."""
+    def attempts(self, offset: int, since: int) -> tuple[ev.SharePoll | None, int]:
+        """Return the last poll with an offset, and its highest delivery count in a poll or response after an event."""
         poll, deliveries, _ = self.delivered.get(offset, (None, 0, ""))
-        return poll, max([deliveries, *(number for number, _ in self.fetched.get(offset, ()))])
+        if poll is not None and poll.index < since:
+            poll, deliveries = None, 0
+        return poll, max(
+            [deliveries, *(number for number, fetch in self.fetched.get(offset, ()) if fetch.index > since)]
+        )
 
 
 @dataclass(slots=True)
@@ -98,8 +107,10 @@ class ShareClients(BaseChecker):
 
     name = "share-clients"
     claim = ClaimKind.SHARE_GROUPS
-    rules = (STAYS_FINISHED, DELIVERED, WITHIN_LIMIT, ONLY_COMMITTED)
-    due = MappingProxyType(dict.fromkeys(rules, ev.ShareAcknowledge))
+    rules = (STAYS_FINISHED, DELIVERED, WITHIN_LIMIT, ONLY_COMMITTED, RESET_SKIPS)
+    due = MappingProxyType(
+        dict.fromkeys((STAYS_FINISHED, DELIVERED, WITHIN_LIMIT, ONLY_COMMITTED), ev.ShareAcknowledge)
+    )
     targets = (HistorySource.REAL_KAFKA,)
 
     def __init__(self, header: Header, state: SharedState) -> None:
@@ -111,6 +122,7 @@ class ShareClients(BaseChecker):
         self._written_us: dict[str, int] = {}
         self._faults: list[ev.Injected] = []
         self._has_topics = False
+        self._resets = Resets()
         #: The indexes of the responses of brokers that were no longer the leader.
         self._of_deposed: set[int] = set()
 
@@ -141,7 +153,35 @@ class ShareClients(BaseChecker):
         values[event.value_] = None
 
     @handles()
+    def _on_reset(self, event: ev.AlterShareOffsets | ev.DeleteGroup) -> None:
+        self._resets.take(event)
+
+    def _check_reset(self, fetch: ev.ShareFetched) -> None:
+        resets = self._resets.latest(fetch.group, fetch.key)
+        if (
+            len(resets) != 1
+            or not (reset := resets[0]).is_done
+            or not reset.offset
+            or fetch.asked <= reset.answer.index
+        ):
+            return
+        closes = self.state.timeline.earlier(reset.asked.index, ev.ShareClose, key=fetch.group)
+        closed = {close.consumer for close in closes if close.type == OK}
+        former = {consumer for consumer, first in self._group(fetch.group).first.items() if first < reset.answer}
+        if former - closed or self._faults_between(reset.asked.time_us, fetch.time_us) or self._is_recreated(fetch.key):
+            self.skip(RESET_SKIPS, NOT_OBSERVED)
+            return
+        self.compared(RESET_SKIPS)
+        if (lowest := min(first for first, _, _ in fetch.ranges)) < reset.offset and self.is_new(reset.answer.index):
+            message = (
+                f"At {seconds(fetch.time_us)} broker {fetch.node} gave offset {lowest} of {fetch.key} to share group "
+                f"{fetch.group}, whose start offset was reset to {reset.offset} at {seconds(reset.answer.time_us)}"
+            )
+            self.report(RESET_SKIPS, message, fetch, (reset.answer.index,))
+
+    @handles()
     def _on_fetched(self, event: ev.ShareFetched) -> None:
+        self._check_reset(event)
         fetched, metadata = self._group(event.group).partition(event.key).fetched, self.state.metadata
         for first, last, deliveries in event.ranges:
             for offset in range(first, last + 1):
@@ -174,7 +214,7 @@ class ShareClients(BaseChecker):
         for key, offsets in event.offsets.items():
             partition = self._group(event.key).partition(key)
             finished = [offset for offset, how in offsets if how in (ev.ACCEPT, ev.REJECT)]
-            partition.answered.update(finished)
+            partition.answered |= dict.fromkeys(finished, event.index)
             if event.type == OK and key not in event.errors:
                 for offset in finished:
                     partition.confirmed.setdefault(offset, event)
@@ -210,11 +250,19 @@ class ShareClients(BaseChecker):
                 if done is None or self._is_recreated(key):
                     continue
                 fetch = self._fetch_of(event, partition.fetched.get(offset, ()), deliveries)
-                if done.index < (fetch.asked if fetch else asked.index) and self.is_new(key, event.index):
+                if done.index >= (fetch.asked if fetch else asked.index):
+                    continue
+                if self._resets.explain_delivery(event.key, key, offset, self._invocation_of(done)):
+                    del partition.confirmed[offset]
+                elif self.is_new(key, event.index):
                     message = f"{words} again, although its acknowledgement was confirmed at {seconds(done.time_us)}"
                     cause = self._cause_of(fetch, done, offset) if fetch else self._deposed_leader(key, done, asked)
                     shown = (done.index, fetch.index) if fetch else (done.index,)
                     self.report(STAYS_FINISHED, message, event, shown, key=key, cause=cause)
+
+    def _invocation_of(self, done: ev.ShareAcknowledge) -> int:
+        earlier = self.state.timeline.earlier(done.index, ev.ShareAcknowledge, key=done.key)
+        return next((asked.index for asked in earlier if asked.process == done.process and asked < done), done.index)
 
     def _loss_at(self, key: str, offset: int) -> Cause:
         return loss_at(self.state, key, offset) if self.header.is_tapped else NO_CAUSE
@@ -316,7 +364,14 @@ class ShareClients(BaseChecker):
         unserved = self._unavailable(read.key, self.state.metadata.home(OFFSETS_TOPIC, name), SHARE_TOPIC)
         if unserved.reason is None and self.header.is_tapped:
             unserved = loss_of_whole_state(self.state, name, [topic_of(read.key)], group.idle[-1], index_of(read.key))
-        first = 0 if is_earliest else min(partition.delivered, default=None)
+        resets = self._resets.latest(name, read.key)
+        if resets and not is_earliest and not all(reset.is_done and reset.offset is not None for reset in resets):
+            self.gap(f"share group {name} may have started again in {read.key}; set share.auto.offset.reset=earliest")
+            return
+        done = [reset for reset in resets if reset.is_done]
+        since, has_known_start = min((reset.asked.index for reset in done), default=-1), is_earliest or bool(done)
+        starts = (reset.offset or 0 for reset in resets)
+        first = max(starts, default=0) if has_known_start else min(partition.delivered, default=None)
         # Retention goes on between the final read and the end of the drain.
         kept = max((start.log_start_offset for start in self.state.timeline.all(ev.LogStart, key=read.key)), default=0)
         missing: dict[Cause, list[int]] = {}
@@ -324,26 +379,29 @@ class ShareClients(BaseChecker):
             if first is None or offset < max(first, kept):
                 continue
             self.compared(DELIVERED)
-            poll, deliveries = partition.attempts(offset)
-            if offset in partition.answered or deliveries >= limit:
+            poll, deliveries = partition.attempts(offset, since)
+            if partition.answered.get(offset, since) > since or deliveries >= limit:
                 continue
             # A leader that has lost records reuses offsets which the group has finished.
             lost = self._loss_at(read.key, offset)
             if (explained := unserved if unserved.reason or lost is NO_CAUSE else lost) is not NO_CAUSE:
                 cause = explained
-            elif not is_earliest and (partition.stored_from is None or offset < partition.stored_from):
+            elif not has_known_start and (partition.stored_from is None or offset < partition.stored_from):
                 cause = Cause(explanation=UNSTORED_START, is_flaw=True)
             else:
-                since_us = self._written_us.get(record, 0) if poll is None else poll.time_us
+                owed_us = max([self._written_us.get(record, 0), *(reset.asked.time_us for reset in done)])
+                since_us = owed_us if poll is None else poll.time_us
                 cause = self._unseen_attempts(group, since_us, limit - deliveries)
             missing.setdefault(cause, []).append(offset)
         for cause, offsets in missing.items():
-            poll, deliveries = partition.attempts(offsets[0])
+            poll, deliveries = partition.attempts(offsets[0], since)
             message = (
                 f"Share group {name} never finished {count(len(offsets), 'record')} of {read.key}, and no longer gets "
                 f"them. The first, at offset {offsets[0]}, had used {deliveries} of {limit} attempts"
             )
-            self.report(DELIVERED, message, read, [poll.index] if poll else [], cause=cause)
+            message += f" since the reset at {seconds(done[-1].answer.time_us)}" if done else ""
+            shown = [*(reset.answer.index for reset in done), *([poll.index] if poll else [])]
+            self.report(DELIVERED, message, read, shown, cause=cause)
 
     def _unseen_attempts(self, group: _Group, since_us: int, left: int) -> Cause:
         if self.header.is_tapped and left > 1:

@@ -26,6 +26,9 @@ DELIVERED = share_rule(
     "ShareRecordDelivered",
     "A share group gets each record until it accepts or rejects it, or has used up its attempts.",
 )
+RESET_SKIPS = share_rule(
+    "ShareResetSkipsRecords", "After a reset of its start offset, a share group gets no record below that offset."
+)
 WITHIN_LIMIT = share_rule("ShareDeliveryLimit", "No delivery count exceeds the group's limit.")
 ONLY_COMMITTED = share_rule(
     "ShareReadsCommitted",

@@ -43,7 +43,7 @@ from fencepost.checkers.kafka.black_box.refusals import is_denied
 from fencepost.checkers.kafka.checker import BaseChecker, HistorySource
 from fencepost.checkers.kafka.deadlines import timed_rule
 from fencepost.checkers.kafka.recovery.remaining_faults import loss_of_id
-from fencepost.checkers.kafka.refusals.allowed import MOVED, OF_STALE_MEMBERS, RETRIABLE, SILENCE
+from fencepost.checkers.kafka.refusals.allowed import COMMIT_TOO_LARGE, MOVED, OF_STALE_MEMBERS, RETRIABLE, SILENCE
 from fencepost.checkers.kafka.share_groups.rules import loss_of_whole_state
 from fencepost.checkers.kafka.specification.checker import uses_specification
 from fencepost.checkers.kafka.specification.explanations import Call, Causes, Explanations
@@ -306,11 +306,12 @@ class Failures(BaseChecker):
     def _has_failed(self, call: Call) -> bool:
         """Whether a call got an error that needs a cause.
 
-        In a group that never has a member, that is any refusal of a commit without a generation, except by an ACL.
+        In a group that never has a member, that is any refusal of a commit without a generation, except by an ACL
+        or for its size.
         """
         asked, error = call.asked, call.answer.error
         if isinstance(asked, ev.CommitOffsets) and not asked.member and asked.key not in self._groups_with_members:
-            return error is not None and not is_denied(error) and (asked.generation or 0) <= 0
+            return error not in (None, COMMIT_TOO_LARGE) and not is_denied(error) and (asked.generation or 0) <= 0
         return error in _FAILURES
 
     @cached_property

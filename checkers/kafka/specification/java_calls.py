@@ -79,6 +79,8 @@ class JavaCalls(BaseChecker):
         for poll in polls:
             self._check_pause(poll)
         self._check_lags(polls)
+        commits: list[ClientCall[ev.CommitOffsets | ev.ShareAcknowledge]]
+        commits = calls.of(ev.CommitOffsets, ev.ShareAcknowledge)
         untested = {
             "paused": not any(self._has_paused(poll) for poll in polls) and "no poll paused an assigned partition",
             "seek": not timeline.all(ev.ConsumerSought) and "no seek took place; poll a record first",
@@ -88,7 +90,7 @@ class JavaCalls(BaseChecker):
             "membership": not any(closes) and "no consumer was closed with a membership outside of a disturbance",
             "wakeup_us": not any(poll.answer.is_woken for poll in calls.of(ev.Poll))
             and "no wakeup interrupted a poll; poll while no record waits, or lower wakeup",
-            "asynchronous": not any(commit.is_ok and commit.asked.asynchronous for commit in calls.of(ev.CommitOffsets))
+            "asynchronous": not any(commit.is_ok and commit.asked.asynchronous for commit in commits)
             and "no asynchronous commit succeeded; poll a record first",
         }
         for name in self.header.java_calls:

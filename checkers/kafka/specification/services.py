@@ -25,6 +25,8 @@ class Service(Enum):
     MEMBER = auto()
     #: The coordinator of its transactional id, and the partitions and the group that it uses.
     TRANSACTION = auto()
+    #: The coordinator of its transactional id, or all of them.
+    TRANSACTION_STATE = auto()
     #: The coordinators of its share group, and the partitions that it reads.
     SHARE_GROUP = auto()
     CONTROLLER = auto()
@@ -40,6 +42,7 @@ _OPERATIONS = {
     ),
     Service.MEMBER: (ev.Poll, ev.Subscribe, ev.Unsubscribe),
     Service.TRANSACTION: (ev.InitTransactions, ev.Txn),
+    Service.TRANSACTION_STATE: (ev.DescribeTransactions,),
     Service.SHARE_GROUP: (ev.SharePoll, ev.ShareAcknowledge, ev.ShareClose, ev.AlterShareOffsets),
     Service.CONTROLLER: (
         *(ev.CreateTopic, ev.CreatePartitions, ev.DeleteTopic, ev.ElectLeader, ev.Reassign, ev.CreateAcl, ev.DeleteAcl),
@@ -79,6 +82,8 @@ def needed_by(state: SharedState, call: ClientCall[ev.KafkaOperation]) -> Iterat
             first_uses = state.transaction_logs.first_uses.get(key, {})
             yield from (home(TRANSACTIONS_TOPIC, key), *state.needed_by(answer))
             yield from (partition for partition, index in first_uses.items() if index < answer.index)
+        case Service.TRANSACTION_STATE:
+            yield home(TRANSACTIONS_TOPIC, key) if key else TRANSACTIONS_TOPIC
         case Service.SHARE_GROUP:
             yield from (home(OFFSETS_TOPIC, key), SHARE_TOPIC)
             yield from asked.offsets if isinstance(asked, ev.ShareAcknowledge) else ()

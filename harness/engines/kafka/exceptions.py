@@ -27,6 +27,9 @@ _ENDED_THREAD = "Error due to"
 _OF_COORDINATOR = "hit an unexpected exception"
 #: A group or share coordinator logs this for a record of its own log that it cannot apply. It then serves nothing.
 _FAILED_REPLAY = "Replaying record "
+#: Work that a coordinator does after its response has no client, so its exceptions only reach these loggers.
+_OF_LATE_WORK = ("GroupCoordinatorService", "ShareCoordinatorService")
+_OF_BUGS = ("java.lang.NullPointerException", "java.lang.ClassCastException")
 
 
 class ErrorLine(NamedTuple):
@@ -53,7 +56,9 @@ def server_faults(log: Sequence[tuple[int, str]]) -> Iterator[tuple[int, list[st
     """Yield the time of each uncaught exception and each reported fault, with its entry and the two lines after it."""
     for at, (time_us, line) in enumerate(log):
         error = _ERROR.fullmatch(line)
-        if (error and _is_fault(error[1], error[2])) or line.startswith(_UNCAUGHT):
+        thrown = log[at + 1][1] if error and error[2] in _OF_LATE_WORK and at + 1 < len(log) else ""
+        is_fault = error and (_is_fault(error[1], error[2]) or any(name in thrown for name in _OF_BUGS))
+        if is_fault or line.startswith(_UNCAUGHT):
             yield time_us, [f"{text.strip():.300}" for later_us, text in log[at : at + 3] if later_us == time_us]
 
 

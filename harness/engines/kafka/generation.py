@@ -6,6 +6,7 @@ from operator import attrgetter
 
 from fencepost.harness.engines.kafka.generated_calls import with_java_calls
 from fencepost.harness.engines.kafka.generated_settings import with_cluster_of_seed, with_default_settings
+from fencepost.harness.engines.kafka.listings import listings
 from fencepost.harness.engines.kafka.principals import IS_OPEN, denial, principals_of
 from fencepost.harness.engines.kafka.setup import VirtualSetup
 from fencepost.harness.engines.servers.clients.workload import group_descriptions, sized_write
@@ -45,6 +46,7 @@ def completed(spec: RunSpec) -> RunSpec:
         kafka = replace(kafka, has_generated_load=True)
         added = suited_to_settings(list(_further_writes(VirtualSetup(drawn), times)), drawn, config)
         added += [group_description | Op(queue="descriptions") for group_description in group_descriptions(times)]
+        added += listings(spec, times)
         added += denial(times.faults_us, next(iter(TOPICS))) if principals_of(spec) else []
         kept = [
             operation for operation in spec.operations if spec.mode != "migration" or _suits_migration(operation, given)

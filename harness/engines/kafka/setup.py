@@ -6,7 +6,7 @@ from functools import cached_property
 
 from fencepost.checkers.state.time_limits import TimeLimits
 from fencepost.harness.engines.kafka.model_settings import TIME_UNITS, feature_levels, server_settings
-from fencepost.harness.engines.kafka.share_groups import PERSISTER_US, share_settings
+from fencepost.harness.engines.kafka.share_groups import share_settings
 from fencepost.harness.engines.kafka.tiered_storage import store_settings
 from fencepost.harness.engines.servers.connection.consumer_settings import FETCH_BYTES, SUPPORTED
 from fencepost.harness.engines.servers.kafka_servers import known
@@ -19,6 +19,7 @@ from fencepost.harness.spec.obstacles.virtual_obstacles import OF_STORAGE
 from fencepost.harness.spec.run_spec import RunSpec, has_own_files
 from fencepost.harness.spec.timing import recovery_period_us, recovery_us, steps_us
 from fencepost.harness.spec.whole_kafka import WholeKafka
+from fencepost.histories.group_partitions import PERSISTER_US
 from fencepost.histories.header import Header, RecoveryPart
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED, EffectiveConfig
 from fencepost.model.configuration.known import client_fields, server_fields

@@ -9,13 +9,12 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
+from fencepost.histories.group_partitions import PERSISTER_US
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.workload import Op
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import definitions
 
-#: No setting shortens this: a timeout of 30 s, and the backoffs of five attempts (PersisterStateManager).
-PERSISTER_US = 61_000_000
 _RETRY = "group.share.initialize.retry.interval.ms"
 _SESSION, _LOCK, _LIMIT = "share.session.timeout.ms", "share.record.lock.duration.ms", "share.delivery.count.limit"
 #: Kafka keeps these times between limits, which the model does not have.
@@ -79,6 +78,7 @@ class ShareEnding:
     def _is_unfinished(self, drain: Op, events: Sequence[Event]) -> bool:
         """Whether a record of the final reads has neither an answer nor its last attempt. The rules decide later."""
         limit, finished, read = self._values(drain.group, _LIMIT, 5)[-1], set[tuple[str, int]](), {}
+        starts: dict[str, int] = {}
         for event in events:
             if isinstance(event, ev.ShareAcknowledge) and event.key == drain.group:
                 for key, answers in event.offsets.items():
@@ -86,6 +86,10 @@ class ShareEnding:
             elif isinstance(event, ev.ShareFetched) and event.group == drain.group:
                 for first, last, _ in (delivered for delivered in event.ranges if delivered[2] >= limit):
                     finished.update((event.key, offset) for offset in range(first, last + 1))
+            elif isinstance(event, ev.AlterShareOffsets) and event.key == drain.group and event.changed:
+                finished = {(key, offset) for key, offset in finished if topic_of(key) != event.topic}
+                starts[event.topic] = event.offset or 0
             elif isinstance(event, ev.FinalRead) and event.type == OK and topic_of(event.key) in drain.topics:
                 read[event.key] = event.records
-        return any((key, offset) not in finished for key, records in read.items() for offset, _ in records)
+        owed = ((key, offset) for key, records in read.items() for offset, _ in records)
+        return any((key, offset) not in finished and offset >= starts.get(topic_of(key), 0) for key, offset in owed)

@@ -9,6 +9,7 @@ from collections.abc import Collection
 
 from fencepost.harness.java.kafka_code.choice import KafkaCode, Part
 from fencepost.harness.judging.triggers import (
+    administration,
     consumers,
     controller,
     deletions,
@@ -21,6 +22,7 @@ from fencepost.harness.judging.triggers import (
     raft,
     settings,
     share_groups,
+    tiered_storage,
     transactions,
     upgrades,
     zookeeper,
@@ -34,6 +36,7 @@ from fencepost.model.bugs.released import client_flaws_of, flaws_of
 
 #: Importing these registers their finders.
 _MODULES = (
+    administration,
     consumers,
     controller,
     deletions,
@@ -46,6 +49,7 @@ _MODULES = (
     raft,
     settings,
     share_groups,
+    tiered_storage,
     transactions,
     upgrades,
     zookeeper,

@@ -1,19 +1,28 @@
 """Finds the triggers of the flaws of share groups that whole Kafka shows."""
 
 from collections.abc import Iterator
+from itertools import groupby, pairwise
+from operator import attrgetter
 
+from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.policy.exemptions import WHOLE_CLUSTER
 from fencepost.checkers.suite.damage import DamageKind
 from fencepost.harness.judging.triggers.history import (
     HANDLING_US,
     History,
     Sign,
     finds,
+    only,
 )
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.group_partitions import SHARE_TOPIC, share_partition_key
+from fencepost.histories.event import INFO, OK
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.group_partitions import INITIAL_SHARE_STATE, SHARE_TOPIC, escaped, share_partition_key
 from fencepost.histories.partition_names import index_of, key_of, topic_id_of, topic_of
 
 _LIMIT = "log.retention.bytes"
+#: With so many responses in a row for other partitions, the order of a share session has stopped rotating.
+_STARVING_FETCHES = 20
 
 
 @finds("SHARE-STATE-RETENTION")
@@ -49,3 +58,83 @@ def _limit_of(history: History, broker: int, time_us: int) -> str:
         and (record.fields["resource_type"], record.fields["name"]) == ("broker", _LIMIT)
     }
     return str(values.get(str(broker)) or values.get("") or history.header.properties.get(_LIMIT))
+
+
+@finds("KAFKA-20910")
+def _writes_across_resets(history: History) -> Iterator[Sign]:
+    """A consumer that outlasts a successful reset is no member, so it does not raise the group's epoch either."""
+    resets = [reset for reset in history.all(ev.AlterShareOffsets) if reset.type == OK and reset.offset is not None]
+    for group, topic in dict.fromkeys((reset.key, reset.topic) for reset in resets):
+        for first, second in pairwise(reset for reset in resets if (reset.key, reset.topic) == (group, topic)):
+            polls = history.all(ev.SharePoll, key=group)
+            removed = {poll.consumer for poll in polls if poll < first}
+            loaded = {
+                (poll.consumer, key)
+                for poll in polls
+                if poll.type == OK and first < poll < second and poll.consumer in removed
+                for key in poll.records
+            }
+            for done in history.later(second.index, ev.ShareAcknowledge, key=group):
+                for key in done.offsets if done.type == OK else ():
+                    if (done.consumer, key) in loaded and topic_of(key) == topic and key not in done.errors:
+                        yield Sign(done, "KAFKA-20910", key, events=only(second), group=group)
+
+
+@finds("KAFKA-21344")
+def _fetches_without_rotation(history: History) -> Iterator[Sign]:
+    session_of = attrgetter("group", "client", "node")
+    for (group, _, broker), session in groupby(sorted(history.all(ev.ShareFetched), key=session_of), session_of):
+        fetches = list(session)
+        for key in dict.fromkeys(start.key for start in history.all(ev.LeaderStart, node=broker)):
+            served = [-1, *(place for place, fetch in enumerate(fetches) if fetch.key == key), len(fetches)]
+            for others in (fetches[before + 1 : after] for before, after in pairwise(served)):
+                leader = history.last(others[-1].index, ev.LeaderStart, key=key) if others else None
+                if len(others) >= _STARVING_FETCHES and leader and leader.node == broker:
+                    yield Sign(others[0], "KAFKA-21344", key, until_us=others[-1].time_us + HANDLING_US, group=group)
+
+
+@finds("KAFKA-21558")
+def _unreachable_former_leaders(history: History) -> Iterator[Sign]:
+    cuts = [fault for fault in history.all(ev.Injected) if fault.error is None and has_trait(fault.f, Trait.CUTS_LINKS)]
+    readers = dict.fromkeys(
+        (fetch.group, fetch.key, fetch.client, fetch.node) for fetch in history.all(ev.ShareFetched)
+    )
+    for group, key, client, broker in readers:
+        for former, start in pairwise(history.all(ev.LeaderStart, key=key)):
+            for cut in cuts if former.node == broker != start.node else ():
+                end_us = NEVER if cut.remains else cut.time_us + cut.duration_us
+                if cut < start and start.time_us < end_us and {client, broker} in map(set, cut.links or ()):
+                    yield Sign(start, "KAFKA-21558", key, until_us=end_us, group=group)
+
+
+@finds("SHARE-INIT-AFTER-DELETION")
+def _initialisations_of_deleted_groups(history: History) -> Iterator[Sign]:
+    """Only the coordinator's log shows an initialisation."""
+    for deletion in history.all(ev.DeleteGroup):
+        words = f"Unable to initialize share group state partition metadata for {deletion.key}."
+        for fault in history.all(ev.ServerFault):
+            if words in fault.lines[0] and fault.at_us >= deletion.time_us:
+                yield Sign(fault, "SHARE-INIT-AFTER-DELETION", WHOLE_CLUSTER, events=only(fault))
+
+
+@finds("SHARE-LATE-INIT")
+def _initialisations_after_progress(history: History) -> Iterator[Sign]:
+    appends = (append for append in history.all(ev.LogAppend) if topic_of(append.key) == SHARE_TOPIC)
+    for append in (append for append in appends if append.role == "leader"):
+        owners = {record.partition("=")[0] for record in append.records if record.endswith(INITIAL_SHARE_STATE)}
+        for group, name in _with_progress(history, append) if owners else ():
+            if f"{escaped(group)}:{topic_id_of(name)}:{index_of(key_of(name))}" in owners:
+                yield Sign(append, "SHARE-LATE-INIT", key_of(name), group=group)
+
+
+def _with_progress(history: History, append: ev.LogAppend) -> Iterator[tuple[str, str]]:
+    """Yield each group and partition with a confirmed accept or reject since its last reset."""
+    confirmed: dict[tuple[str, str], None] = {}
+    for event in history.events[: append.index]:
+        if isinstance(event, ev.ShareAcknowledge) and event.type == OK:
+            for key, answers in event.offsets.items():
+                if key not in event.errors and any(how in (ev.ACCEPT, ev.REJECT) for _, how in answers):
+                    confirmed[event.key, key] = None
+        elif isinstance(event, ev.AlterShareOffsets | ev.DeleteGroup) and event.type in (OK, INFO):
+            confirmed = {(group, key): None for group, key in confirmed if group != event.key}
+    return ((group, name) for group, key in confirmed for name in list(history.metadata.updates) if key_of(name) == key)

@@ -24,7 +24,7 @@ def in_queues(workload: Operations, open_writes: int = 1) -> Operations:
     writes = Counter[tuple[int, str]]()
 
     def queue_of(operation: Op) -> str | None:
-        if operation.quiet == "service" or operation.uses_consumer:
+        if operation.quiet == "service" or operation.uses_consumer or operation.queue:
             return None
         if operation.f in TRANSACTIONAL:
             return None if (operation.client, operation.key) in polling else f"transactions {operation.key}"

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from operator import attrgetter
 
 from fencepost.harness.spec.generators.clients import Operations, new_topic, services_us
+from fencepost.harness.spec.operations.kinds import OF_SHARE_GROUPS
 from fencepost.harness.spec.timing import Phases
 from fencepost.harness.spec.topics import TOPICS
 from fencepost.histories.vocabulary import ACCEPT, READ_COMMITTED, REJECT, RELEASE, RENEW
@@ -69,11 +70,17 @@ class ShareOperations:
         final = Op(topics=self._topics, answers=[ACCEPT], max_records=500, final=True, quiet="service")
         if self._is_steady:
             # A Java consumer of the same queue would wait for these polls. The run drains each group by itself.
-            added = [operation | Op(queue="share") if operation.uses_consumer else operation for operation in added]
+            added = list(map(self._of_java, added))
         else:
             for group, client in {group: client for client, group in enumerate(groups)}.items():
                 added.append(Op("share-poll", at_us=services_us(self._times), client=client, group=group) | final)
         return sorted([*plain, *added], key=attrgetter("at_us"))
+
+    def _of_java(self, operation: Op) -> Op:
+        """Return an operation for Java's share consumer. A reset waits for the close before it."""
+        if operation.f == "share-acknowledge" and self._rng.chance(1, 3):
+            operation |= Op(asynchronous=True)
+        return operation | Op(queue="share") if operation.f in OF_SHARE_GROUPS else operation
 
     def _settings(self, at_us: int) -> Iterator[Op]:
         for group in SHARE_GROUPS:

@@ -1,8 +1,9 @@
 """Refuses the faults and the clients' calls that only whole Kafka has."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from fencepost.harness.spec.abilities import OF_MODEL
+from fencepost.harness.spec.operations.kinds import ONLY_OF_JAVA
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.workload import Op
@@ -16,8 +17,9 @@ def refuse_for_model(spec: RunSpec) -> None:
     refuse_java_calls(spec.operations)
 
 
-def refuse_java_calls(operations: Iterable[Op]) -> None:
+def refuse_java_calls(operations: Sequence[Op]) -> None:
     """Raise InputError for an operation that only Java's clients can perform."""
+    _refuse(f"the operation {operation.f}" for operation in operations if operation.f in ONLY_OF_JAVA)
     _refuse(
         f"the field {name.removesuffix('_us')} of {operation.f}"
         for operation in operations

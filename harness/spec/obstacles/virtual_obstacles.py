@@ -114,8 +114,11 @@ _FIELDS = {
     "add-controller": _VOTER,
     "remove-controller": _VOTER,
     "share-poll": ("group", "topics", "answers", "max_records", "strict", "final"),
-    "share-acknowledge": ("group", "answers"),
+    "share-acknowledge": ("group", "answers", "asynchronous"),
     "share-close": ("group", "crash"),
+    "alter-share-offsets": ("group", "topic", "offset"),
+    "list-groups": (),
+    "describe-transactions": ("key",),
 }
 #: These say when and how often an operation runs, and what only Java's clients have.
 _OF_ALL_OPERATIONS = (

@@ -31,6 +31,8 @@ from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
 TRANSACTIONAL = ("txn", "init-transactions")
 OF_SHARE_GROUPS = ("share-poll", "share-acknowledge", "share-close", "alter-share-offsets")
 KRAFT_ONLY = ("unregister-broker", "add-controller", "remove-controller", "alter-group-config", *OF_SHARE_GROUPS)
+#: The model has no such requests.
+ONLY_OF_JAVA = ("describe-transactions",)
 MAX_RECORDS = 100_000
 ACL_OPERATIONS = (
     "READ",
@@ -320,7 +322,7 @@ KINDS: dict[str, OperationKind] = {
             ),
         ),
     ),
-    "list-groups": OperationKind("List the groups that any one broker coordinates."),
+    "list-groups": OperationKind("List the groups of any one broker; on whole Kafka, of all."),
     "list-offsets": OperationKind(
         "Read a partition's latest offset, or another one.",
         (_TOPIC, _PARTITION),
@@ -370,6 +372,9 @@ KINDS: dict[str, OperationKind] = {
         ),
         conflict=_transaction_conflict,
     ),
+    "describe-transactions": OperationKind(
+        "Whole Kafka only: read the state of one transactional id, or list all.", may=(_TRANSACTIONAL_ID,)
+    ),
     "share-poll": OperationKind(
         "Acquire records as a member of a share group, in KRaft mode. The first poll only joins.",
         (_GROUP, _TOPICS),
@@ -385,7 +390,11 @@ KINDS: dict[str, OperationKind] = {
             ASKED,
         ),
     ),
-    "share-acknowledge": OperationKind("Acknowledge records. It is skipped if none are held.", (_GROUP, _ANSWERS)),
+    "share-acknowledge": OperationKind(
+        "Acknowledge records. It is skipped if none are held.",
+        (_GROUP, _ANSWERS),
+        (OperationField("asynchronous", FLAG, "Whole Kafka only: use `commitAsync`, and wait for the callback."),),
+    ),
     "share-close": OperationKind(
         "Close the share consumer, which releases its records.",
         (_GROUP,),

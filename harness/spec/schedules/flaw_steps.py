@@ -44,6 +44,8 @@ _WITHOUT_CUT = r'.*"cut-roles".*', ""
 _WITHOUT_PAUSE = r'.*"pause".*', ""
 _WITHOUT_SLOW_NODE = r'.*"slow".*', ""
 _ONE_CONTROLLER = ("--controllers", "1")
+_TWO_CLIENTS = (*_ONE_CONTROLLER, "--clients", "2")
+_ONE_BROKER = (*_TWO_CLIENTS, "--brokers", "1")
 #: Kafka cleans the metadata log once a minute.
 _CLEANED = ("--broker-property", "metadata.max.retention.ms=1")
 #: The workaround of SHARE-STATE-RETENTION.
@@ -108,11 +110,19 @@ FLAW_STEPS = {
         (*_ONE_CONTROLLER, "--brokers", "2", "--broker-property", "log.cleaner.io.buffer.load.factor=0.000015"),
     ),
     "KAFKA-21468": FlawSteps(_KRAFT, _WITHOUT_HOLD, _ONE_CONTROLLER),
+    "KAFKA-17249": FlawSteps(_KRAFT, (r'.*"store-outage.*', ""), _ONE_CONTROLLER),
+    "KAFKA-20609": FlawSteps(_KRAFT, ('"600s"', '"0s"'), _ONE_BROKER),
+    "KAFKA-20910": FlawSteps(_KRAFT, (r'.*"9000ms".*', ""), _TWO_CLIENTS),
+    "KAFKA-21252": FlawSteps(_KRAFT, (r'.*"reassign".*', ""), _TWO_CLIENTS),
+    "KAFKA-21344": FlawSteps(_KRAFT, ('"renew"', '"accept"'), _ONE_BROKER),
+    "KAFKA-21558": FlawSteps(_KRAFT, (r'.*"link".*', ""), _TWO_CLIENTS),
+    "KAFKA-21583": FlawSteps(_KRAFT, ('"200"', '"20000"'), _ONE_BROKER),
     "KAFKA-21629": FlawSteps(
         _KRAFT, None, remark="The disk must fill up within the log recovery, which takes only milliseconds."
     ),
     "KAFKA-21649": FlawSteps(_KRAFT, (r"(, \[1, 2, 3\]){3}", ""), _ONE_CONTROLLER),
     "KAFKA-21684": FlawSteps(_KRAFT, _WITHOUT_HOLD, _ONE_CONTROLLER),
+    "KAFKA-21807": FlawSteps(_KRAFT, (r'.*"2500ms".*', ""), _TWO_CLIENTS),
     "MID-BATCH-START": FlawSteps(_KRAFT, ('"offset": 4', '"offset": 1')),
     "MOVED-IN-SNAPSHOT": FlawSteps(_KRAFT, ('"12s"', '"8s"'), _CLEANED),
     "MOVED-LEADER-UNREACHED": FlawSteps(
@@ -136,6 +146,8 @@ FLAW_STEPS = {
         (r"\[3, 1, 2\]", "[1, 2, 3]"),
         ("--controllers", "1", "--brokers", "3", "--clients", "1", *_TWO_DIRECTORIES),
     ),
+    "SHARE-INIT-AFTER-DELETION": FlawSteps(_KRAFT, ('"2400ms"', '"4500ms"'), _ONE_BROKER),
+    "SHARE-LATE-INIT": FlawSteps(_KRAFT, ('(?<=session.timeout.ms": )"1500"', '"4500"'), _ONE_BROKER),
     "SHARE-STATE-RETENTION": FlawSteps(_KRAFT, ('(?={"at": "4500ms")', _UNLIMITED_STATE)),
     "STALE-LEADER-ADDRESS": FlawSteps(_KRAFT, (r",\n.*FetchSnapshotRequest.*", ""), _CLEANED),
     "SYNC-AFTER-DOWNGRADE": FlawSteps(

@@ -60,6 +60,7 @@ def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
         CheckerSet({**header, "transactions": True, "reports_rebalances": True, **target})
         for target in ({}, {"target": "kafka"}, {"application": {"allow": []}}, {"application": {}, "client": {}})
     ]
+    suites.append(CheckerSet({**header, "target": "kafka", "workload": "share", "observations": list(OBSERVATIONS)}))
     suites.append(CheckerSet({**header, "steps": ["restart brokers"], "writable_topics": ["canary"]}))
     checked = {rule for suite in suites for checker in suite.checkers for rule in checker.rules}
     assert [rule.name for rule in RULES if mode in rule.modes and rule not in checked] == []

@@ -64,8 +64,20 @@ def test_the_marker_refuses_what_only_the_model_has(options: dict[str, str], wor
 def test_the_cluster_refuses_written_parts_by_name(cluster: ClusterUnderTest) -> None:
     with pytest.raises(InputError, match="cannot follow the fault torn-tail"):
         cluster.run(["torn-tail broker 1 for 1s"], WORKLOAD)
-    with pytest.raises(InputError, match="cannot follow the operation list-groups"):
-        cluster.run([], [{"at": "1s", "client": 0, "f": "list-groups"}])
+    with pytest.raises(InputError, match="cannot follow a SCRAM credential"):
+        cluster.run(
+            [],
+            [
+                {
+                    "at": "1s",
+                    "client": 0,
+                    "f": "alter-client",
+                    "key": "user:alice",
+                    "name": "SCRAM-SHA-256",
+                    "value": "salt",
+                }
+            ],
+        )
     with pytest.raises(InputError, match=r"`cluster.start\(\)` cannot be used with real_kafka"):
         cluster.start()
 

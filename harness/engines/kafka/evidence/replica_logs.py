@@ -15,11 +15,11 @@ from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.harness.engines.kafka.evidence.journal import Journal
 from fencepost.harness.engines.kafka.evidence.log_files import LogFiles, SegmentBatch
 from fencepost.harness.engines.kafka.evidence.remote_segments import RemoteSegments, metadata_record_id
-from fencepost.harness.engines.kafka.evidence.share_fetches import share_partition_in
+from fencepost.harness.engines.kafka.evidence.share_fetches import is_initial_state, share_partition_in
 from fencepost.harness.engines.kafka.evidence.watermarks import SentWatermarks
 from fencepost.harness.wire.codec.batches import CONTROL, TRANSACTIONAL, ClientRecord
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.group_partitions import SHARE_TOPIC
+from fencepost.histories.group_partitions import INITIAL_SHARE_STATE, SHARE_TOPIC
 from fencepost.histories.partition_names import topic_of
 from fencepost.histories.tiered_storage import REMOTE_METADATA_TOPIC
 from fencepost.histories.vocabulary.declaration import Declared
@@ -388,7 +388,7 @@ def _record_ids(partition: Partition, batch: SegmentBatch) -> list[str]:
         elif topic == REMOTE_METADATA_TOPIC:
             text = metadata_record_id(record.value) or _checksum(record)
         elif topic == SHARE_TOPIC and (owner := share_partition_in(record.key)):
-            text = f"{owner}={_checksum(record)}"
+            text = f"{owner}={_checksum(record)}{INITIAL_SHARE_STATE * is_initial_state(record.key, record.value)}"
         elif topic.startswith("__"):
             text = _checksum(record)
         else:

@@ -14,6 +14,17 @@ from fencepost.histories.group_partitions import SHARE_TOPIC, escaped, share_par
 
 #: The layout of ShareSnapshotKey and ShareUpdateKey: their type and the group id's length, and what follows the id.
 _BEFORE_GROUP, _AFTER_GROUP = struct.Struct(">hH"), struct.Struct(">16si")
+#: The layout of ShareSnapshotValue up to the number of its batches, plus 1: its version, three epochs, its start
+#: offset and two timestamps.
+_SNAPSHOT, _SNAPSHOT_TYPE = struct.Struct(">hiiiqqqB"), b"\0\0"
+
+
+def is_initial_state(key: bytes | None, value: bytes | None) -> bool:
+    """Return whether a share coordinator's record is a snapshot without any progress."""
+    if key is None or value is None or not key.startswith(_SNAPSHOT_TYPE) or len(value) < _SNAPSHOT.size:
+        return False
+    *_, start_offset, _, _, batches = _SNAPSHOT.unpack_from(value)
+    return bool(start_offset <= 0 and batches == 1)
 
 
 def share_partition_in(key: bytes | None) -> str | None:

@@ -9,6 +9,7 @@ from fencepost.model.client.classification import (
     ADMINISTRATION,
     BY_STATE,
     COMMIT,
+    GROUP_DELETION,
     JOIN,
     PRODUCE,
     READS,
@@ -18,7 +19,7 @@ from fencepost.model.client.classification import (
 from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.protocol import errors
 
-_REQUESTS = {"produce": PRODUCE, "commit-offsets": COMMIT, "subscribe": JOIN}
+_REQUESTS = {"produce": PRODUCE, "commit-offsets": COMMIT, "subscribe": JOIN, "alter-share-offsets": GROUP_DELETION}
 #: The fields of an operation that control the workload and are not part of the request.
 _WORKLOAD_FIELDS = (
     "at_us",

@@ -210,3 +210,52 @@ def test_each_group_must_receive_a_record(has_received: bool) -> None:
     for _ in range(3):
         history.ask(1, "share-poll", "h", poll, records={})
     assert history.end().verdict == ("valid" if has_received else "unknown")
+
+
+def resets(history: Sharing, offset: int | None, outcome: str = OK, **answer: Any) -> None:
+    value = {"topic": "orders", "offset": offset}
+    history.add(INVOKE, "alter-share-offsets", process=1, key="g", value=value)
+    history.add(outcome, "alter-share-offsets", process=1, key="g", value=value | answer)
+
+
+@pytest.mark.parametrize(
+    ("offset", "outcome", "changed", "deliveries", "rules"),
+    [
+        (0, OK, 1, 1, []),
+        (None, OK, 1, 1, []),
+        (0, OK, 1, 0, [DELIVERED]),
+        (None, OK, 1, 0, [DELIVERED]),
+        (0, OK, 1, 2, [KEPT]),
+        (1, OK, 1, 0, []),
+        (1, OK, 1, 1, [KEPT]),
+        (None, OK, 0, 0, []),
+        (None, OK, 0, 1, [KEPT]),
+        (0, "fail", None, 1, [KEPT]),
+        (0, "info", None, 0, []),
+        (0, "info", None, 1, []),
+        (0, "info", None, 2, [KEPT]),
+    ],
+)
+def test_a_reset_brings_an_accepted_record_back_once(
+    offset: int | None, outcome: str, changed: int | None, deliveries: int, rules: list[str]
+) -> None:
+    history = Sharing()
+    history.answers(0, 1, "accept")
+    resets(history, offset, outcome, changed=changed)
+    for number in range(deliveries):
+        history.answers(0, 2 + number, "accept")
+    assert rules_in(history.end()) == rules
+
+
+@pytest.mark.parametrize(
+    ("offset", "closed", "rules"), [(1, (0, 1), ["ShareResetSkipsRecords"]), (1, (0,), []), (0, (0, 1), [])]
+)
+def test_no_record_below_a_reset_is_delivered_once_all_members_have_closed(
+    offset: int, closed: tuple[int, ...], rules: list[str]
+) -> None:
+    history = Sharing()
+    for client in closed:
+        history.ask(client, "share-close", "g", {"consumer": f"c{client}"})
+    resets(history, offset)
+    history.answers(0, 1, "accept")
+    assert rules_in(history.end()) == rules

@@ -135,6 +135,7 @@ NOT_IN_RUN = {
     "unregister-broker": "it is a disturbance",
     "add-controller": "it is a disturbance",
     "remove-controller": "it is a disturbance",
+    "describe-transactions": "only whole Kafka has it",
     "update-feature": "only a procedure sends it",
 }
 

@@ -76,7 +76,18 @@ def test_a_written_workload_runs_on_whole_kafka(fencepost: Command, tmp_path: Pa
 @pytest.mark.parametrize(
     ("operation", "options", "words"),
     [
-        ({"at": "2s", "client": 0, "f": "list-groups"}, (), "cannot follow the operation list-groups"),
+        (
+            {
+                "at": "2s",
+                "client": 0,
+                "f": "alter-client",
+                "key": "user:alice",
+                "name": "SCRAM-SHA-256",
+                "value": "salt",
+            },
+            (),
+            "cannot follow a SCRAM credential",
+        ),
         (WRITE, ("--rate", "5"), "leave --rate out"),
         (WRITE, ("--workload", "plain"), "take out workload"),
         (WRITE, ("--kafka-version", "3.7.0"), "too old for virtual time"),
@@ -119,7 +130,14 @@ def test_a_known_bug_runs_on_whole_kafka(fencepost: Command, planned: SimpleName
 def test_a_failure_that_whole_kafka_cannot_follow_gives_only_its_faults(
     fencepost: Command, tmp_path: Path, planned: SimpleNamespace
 ) -> None:
-    operation = {"at": "2s", "client": 0, "f": "list-groups"}
+    operation = {
+        "at": "2s",
+        "client": 0,
+        "f": "alter-client",
+        "key": "user:alice",
+        "name": "SCRAM-SHA-256",
+        "value": "salt",
+    }
     fencepost("run", "--schedule", file_with(tmp_path, WRITE, operation, faults=["kill broker 1 at 1s for 1s"]))
     (path := tmp_path / "spec.json").write_text(json.dumps(planned.specs.pop().to_data()))
     assert fencepost("real", "kafka", "--schedule", path)[0] == 0

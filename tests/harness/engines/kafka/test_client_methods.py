@@ -38,7 +38,8 @@ LEFT_OUT = {
     "consumer.ShareConsumer": {
         METRICS: OF_METRICS,
         LOCAL: ("acquisitionLockTimeoutMs", "subscription"),
-        NO_CLAUSE: ("commitAsync", "setAcknowledgementCommitCallback", "unsubscribe", "wakeup"),
+        SAME_REQUEST: ("unsubscribe",),
+        "It ends a poll without records, as the poll's timeout does.": ("wakeup",),
     },
     "admin.Admin": {
         METRICS: (*OF_METRICS, "listClientMetricsResources"),
@@ -50,15 +51,19 @@ LEFT_OUT = {
             *("alterStreamsGroupOffsets", "deleteStreamsGroupOffsets", "deleteStreamsGroups"),
             *("describeStreamsGroups", "listStreamsGroupOffsets"),
         ),
-        SAME_REQUEST: ("alterConsumerGroupOffsets", "describeClassicGroups", "fenceProducers"),
-        NO_OPERATION: ("alterShareGroupOffsets", "deleteShareGroupOffsets", "listConsumerGroups", "listGroups"),
-        NO_CLAUSE: (
-            *("abortTransaction", "forceTerminateTransaction", "listTransactions", "describeTransactions"),
-            *("describeProducers", "removeMembersFromConsumerGroup", "deleteShareGroups", "describeShareGroups"),
-            *("listShareGroupOffsets", "alterReplicaLogDirs", "describeLogDirs", "describeReplicaLogDirs"),
-            *("describeCluster", "describeFeatures", "describeMetadataQuorum", "unregisterController"),
-            *("listConfigResources", "listPartitionReassignments"),
+        SAME_REQUEST: ("alterConsumerGroupOffsets", "describeClassicGroups", "fenceProducers", "deleteShareGroups"),
+        "It sends InitProducerId, like a new producer.": ("forceTerminateTransaction",),
+        "It writes a marker past the coordinator, so no rule of transactions would hold.": ("abortTransaction",),
+        "The history shows that state in the servers' messages and files, and the rules check it there.": (
+            *("describeProducers", "describeLogDirs", "describeReplicaLogDirs", "describeCluster", "describeFeatures"),
+            *("describeMetadataQuorum", "listConfigResources", "listPartitionReassignments"),
         ),
+        "The history has no members or stored states of share groups to compare it with.": (
+            *("describeShareGroups", "listShareGroupOffsets"),
+        ),
+        "The evidence cannot follow a replica that is in two directories during its move.": ("alterReplicaLogDirs",),
+        "No rule depends on a controller's registration.": ("unregisterController",),
+        NO_CLAUSE: ("removeMembersFromConsumerGroup",),
     },
 }
 #: The sources that call each interface.
@@ -66,7 +71,7 @@ CALLERS = {
     "producer.Producer": ("clients/Client", "clients/Writes", "clients/Transaction", "clients/Transactions"),
     "consumer.Consumer": ("clients/Member", "clients/FinalRead", "clients/OutsideCommits"),
     "consumer.ShareConsumer": ("share/ShareMember",),
-    "admin.Admin": ("clients/Administration", "clients/Client"),
+    "admin.Admin": ("clients/Administration", "clients/Client", "share/AllGroups", "share/ShareOffsets"),
 }
 
 

@@ -12,7 +12,7 @@ import pytest
 from fencepost.harness.engines.kafka.evidence.collector import EvidenceCollector
 from fencepost.harness.engines.kafka.evidence.coordinator_records import CoordinatorSchemas
 from fencepost.harness.engines.kafka.evidence.messages import METADATA_TOPIC, Moment
-from fencepost.harness.engines.kafka.evidence.share_fetches import share_partition_in
+from fencepost.harness.engines.kafka.evidence.share_fetches import is_initial_state, share_partition_in
 from fencepost.harness.engines.kafka.jvm.virtual_jvm import FileChange, FileChanged
 from fencepost.harness.engines.servers.clock import RunClock
 from fencepost.harness.engines.servers.observation.metadata_records import MetadataSchemas
@@ -451,3 +451,14 @@ def test_a_record_of_a_share_coordinator_names_its_share_partition() -> None:
     key = b"\x00\x01\x00\x03a:b" + bytes(15) + b"\x07\x00\x00\x00\x02"
     assert share_partition_in(key) == "a%3Ab:00000000-0000-0000-0000-000000000007:2"
     assert [share_partition_in(other) for other in (None, b"\x00", key[:-1])] == [None] * 3
+
+
+@pytest.mark.parametrize(
+    ("kind", "start_offset", "batches", "is_initial"),
+    [(0, -1, 0, True), (0, 0, 0, True), (0, 1, 0, False), (0, 0, 1, False), (1, 0, 0, False)],
+)
+def test_only_a_snapshot_without_progress_is_an_initial_share_state(
+    kind: int, start_offset: int, batches: int, is_initial: bool
+) -> None:
+    value = bytes(14) + start_offset.to_bytes(8, signed=True) + bytes(16) + bytes([batches + 1])
+    assert is_initial_state(kind.to_bytes(2), value) == is_initial

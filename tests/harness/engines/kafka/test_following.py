@@ -132,9 +132,10 @@ def test_the_harm_is_the_same_if_it_refutes_the_same_claim(broken: str, words: s
 
 
 def test_an_obstacle_is_left_out_only_if_the_failure_remains(torn: Simulated) -> None:
-    needless = torn.spec.with_operations([*torn.spec.operations, Op("list-groups", at_us=8_500_000, client=0)])
+    credential = Op("alter-client", at_us=8_500_000, client=0, key="user:alice", name="SCRAM-SHA-256", value="salt")
+    needless = torn.spec.with_operations([*torn.spec.operations, credential])
     smaller = simulated(needless)
-    assert (smaller.left_out, virtual_obstacles(smaller.spec)) == (["the operation list-groups"], [])
+    assert (smaller.left_out, virtual_obstacles(smaller.spec)) == (["a SCRAM credential"], [])
     at_point = Trigger("transaction.log-read", from_us=2_000_000, delay_us=300_000)
     needed = torn.spec.with_schedule([replace(torn.spec.schedule[0], at_us=None, at_point=at_point)])
     assert virtual_obstacles(simulated(needed).spec) == ["at_point transaction.log-read"]

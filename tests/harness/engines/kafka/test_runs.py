@@ -69,8 +69,8 @@ def tearing(run):
     yield Fault("pause", at="200ms", duration="100ms", target="follower orders-0")
 
 @workload
-def listing(run):
-    yield {"at_us": 3_000_000, "client": 1, "f": "list-groups"}
+def credential(run):
+    yield {"at_us": 3_000_000, "client": 1, "f": "alter-client", "key": "user:a", "name": "SCRAM-SHA-256", "value": "s"}
 """
 CHANGE = """
 from fencepost.plugin import Partition
@@ -439,7 +439,7 @@ def test_what_it_cannot_do_is_refused_by_name(fencepost: Command, arguments: tup
             ("run", "--plugin", "own.py", "--faults", "tearing"),
             "--plugin: whole Kafka cannot follow the fault torn-tail",
         ),
-        (("run", "--plugin", "own.py", "--workload", "listing"), "cannot follow the operation list-groups"),
+        (("run", "--plugin", "own.py", "--workload", "credential"), "cannot follow a SCRAM credential"),
         (("campaign", "--sweep"), "--sweep: it traces the model's failovers"),
         (("campaign", "--plugin", "change.py"), "the change Lazy of a plugin"),
     ],

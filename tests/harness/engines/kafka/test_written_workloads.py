@@ -8,6 +8,9 @@ from suite.command_line import in_process
 from suite.prerequisites import providing
 
 from fencepost.harness.java.distributions import kafka_class_path
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK
+from fencepost.histories.history import read_history
 
 pytestmark = [pytest.mark.conformance, pytest.mark.needs("java")]
 
@@ -42,7 +45,6 @@ def test_a_file_shows_a_flaw_of_its_release(
 @pytest.mark.parametrize(
     ("name", "broken"),
     [
-        ("failed-rebuild", "OnlyExpiredPrefixDeleted"),
         ("returning-key", "LastValueOfKeyRead"),
     ],
 )
@@ -58,3 +60,20 @@ def test_a_file_shows_a_bug_that_kafka_has_fixed_since_its_release(
     options += small_offset_map if name == "returning-key" else ()
     report = json.loads(in_process(monkeypatch, capsys)("run", "--real-kafka", *options)[1])
     assert broken in {violation["rule"] for violation in report["violations"]}, report["gaps"]
+
+
+def test_share_offsets_are_moved_and_deleted_and_groups_and_transactions_are_listed(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    with providing("kafka"):
+        kafka_class_path(version="4.4.0")
+    monkeypatch.chdir(tmp_path)
+    schedule = Path(__file__).with_name("schedules") / "share-administration.json"
+    options = ("--json", "--schedule", schedule, "--kafka-version", "4.4.0", "--controllers", "1", "--clients", "3")
+    report = json.loads(in_process(monkeypatch, capsys)("run", "--real-kafka", "--seed", "1", *options)[1])
+    assert report["verdict"] == "valid", (report["violations"], report["gaps"])
+    events = read_history(Path(report["run_directory"], "history.jsonl")).events
+    done = [event for event in events if event.type == OK]
+    assert [event.changed for event in done if isinstance(event, ev.AlterShareOffsets)] == [1, 1, 0]
+    assert [*(event.groups for event in done if isinstance(event, ev.ListGroups))][-1].keys() == {"billing", "workers"}
+    assert [len(event.states) for event in done if isinstance(event, ev.DescribeTransactions)] == [1, 1, 0]

@@ -95,6 +95,115 @@ def _refusal(cluster: Cluster, request: dict[str, Any], error: str, thrown: str)
     return cluster.client("fail", "poll", None, {"group": "g"}, error=thrown)
 
 
+@written("KAFKA-17249")
+def _interrupted_rebuild(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.fault("store-outage", {"nodes": [1000], "duration_us": 1_000_000})
+    cluster.of_replica(
+        "log-reset", 2, leader=1, log_start_offset=0, old_end_offset=1, segment="s", local_start_offset=9
+    )
+    if not has_trigger:
+        cluster.of_replica("log-append", 2, role="follower", base_offset=9, records=["a"])
+    cluster.of_replica("log-opened", 2, log_start_offset=0)
+    cluster.of_replica("leader-start", 2, 1, end_offset=10)
+    return cluster, at(cluster.of_replica("log-start", 2, 1, log_start_offset=5), "OnlyExpiredPrefixDeleted", "t-0", 2)
+
+
+@written("KAFKA-20609")
+def _future_timestamp(has_trigger: bool) -> Failure:
+    cluster, write = Cluster(), {"records": ["a"], "acks": -1, "base_offset": 0}
+    cluster.client("ok", "produce", "t-0", {**write, "skew_us": END_US if has_trigger else 1})
+    segment = {"topic_id": "id", "segment": "s", "start_offset": 0, "end_offset": 1, "broker": 1}
+    return cluster, at(cluster.observe("segment-stored", 1000, segment, "t-0"), "TieringCatchesUp", "t-0", 1)
+
+
+def _share_poll(cluster: Cluster, **records: Any) -> Event:
+    return cluster.client("ok", "share-poll", "g", {"consumer": "c", "topics": ["t"], "records": records})
+
+
+def _share_fetch(cluster: Cluster, key: str) -> None:
+    fetch = {"group": "g", "state_log": "s-0", "client": 1001, "asked": 0, "ranges": [[0, 0, 1]]}
+    cluster.observe("share-fetched", 1, fetch, key)
+
+
+@written("KAFKA-20910")
+def _acknowledgement_after_second_reset(has_trigger: bool) -> Failure:
+    cluster, reset = Cluster(), {"topic": "t", "offset": 0}
+    if has_trigger:
+        _share_poll(cluster)
+    cluster.client("ok", "alter-share-offsets", "g", reset)
+    _share_poll(cluster, **{"t-0": [[0, "a", 1]]})
+    second = cluster.client("ok", "alter-share-offsets", "g", reset)
+    cluster.client("ok", "share-acknowledge", "g", {"consumer": "c", "offsets": {"t-0": [[0, "accept"]]}})
+    read = cluster.client("ok", "final-read", "t-0", {"records": []})
+    return cluster, replace(at(read, "ShareRecordDelivered", "t-0"), events=(second.index, read.index))
+
+
+@written("SHARE-LATE-INIT")
+def _initialisation_after_acknowledgement(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.client("ok", "share-acknowledge", "g", {"consumer": "c", "offsets": {"t-0": [[0, "accept"]]}})
+    if not has_trigger:
+        cluster.client("ok", "alter-share-offsets", "g", {"topic": "t", "offset": None})
+    state = {"topic_id": "s", "role": "leader", "base_offset": 2, "records": ["g:id:0=#1 initial"]}
+    cluster.observe("log-append", 1, state, "__share_group_state-0")
+    return cluster, at(_share_poll(cluster), "ShareAcknowledgementKept", "t-0")
+
+
+@written("KAFKA-21344")
+def _same_partition_first(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.of_replica("leader-start", 1 if has_trigger else 2)
+    for _ in range(20):
+        _share_fetch(cluster, "t-1")
+    return cluster, at(_share_poll(cluster), "ShareMemberIsServed", "t-0")
+
+
+@written("KAFKA-21558")
+def _former_leader_behind_cut(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.of_replica("leader-start", 1)
+    _share_fetch(cluster, "t-0")
+    cluster.fault("link", {"nodes": [1001], "links": [[1001, 1 if has_trigger else 3]], "duration_us": END_US})
+    cluster.of_replica("leader-start", 2, 1)
+    return cluster, at(_share_poll(cluster), "ShareMemberIsServed", "t-0")
+
+
+@written("SHARE-INIT-AFTER-DELETION")
+def _deleted_share_group(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    cluster.client("invoke", "delete-group", "g" if has_trigger else "h", {})
+    lines = ["ERROR Unable to initialize share group state partition metadata for g.", "NullPointerException"]
+    return cluster, at(cluster.observe("server-fault", 1, {"at_us": cluster.now_us, "lines": lines}), "NoServerFault")
+
+
+@written("KAFKA-21252")
+def _factor_of_another_partition(has_trigger: bool) -> Failure:
+    cluster, state = Cluster(), {"topic_id": "id", "leader": 1, "isr": [1], "leader_epoch": 0, "partition_epoch": 0}
+    cluster.commit(("PartitionRecord", {**state, "partition": 1, "replicas": [1] if has_trigger else [1, 2]}))
+    added = cluster.commit(("PartitionRecord", {**state, "partition": 2, "replicas": [1]}))
+    return cluster, at(added, "AddedPartitionsFollowFirst", "t-2")
+
+
+@written("KAFKA-21583")
+def _commit_above_limit(has_trigger: bool) -> Failure:
+    cluster, topic = Cluster(), "__consumer_offsets" if has_trigger else "t"
+    limit = {"resource_type": "topic", "resource_name": topic, "name": "max.message.bytes", "value": "200"}
+    cluster.commit(("TopicRecord", {"name": "__consumer_offsets", "topic_id": "offsets"}), ("ConfigRecord", limit))
+    cluster.observe("group-request", 1, {"api": "commit", "request": 1}, "g")
+    response = cluster.observe("group-response", 1, {"request": 1}, "g", error="UNKNOWN_SERVER_ERROR")
+    return cluster, at(response, "FailureNamesItsCause", "g")
+
+
+@written("KAFKA-21807")
+def _listing_after_registration(has_trigger: bool) -> Failure:
+    cluster = Cluster()
+    if has_trigger:
+        cluster.register(2)
+    listing = cluster.client("fail", "describe-transactions", None, {}, error="IllegalArgumentException")
+    return cluster, at(listing, "FailureNamesItsCause")
+
+
 @written("KAFKA-21468")
 def _sync_during_load(has_trigger: bool) -> Failure:
     cluster = Cluster()

@@ -43,6 +43,7 @@ def test_operations_are_known_ones_in_the_order_of_their_times() -> None:
         *("alter-group-config", "share-poll", "share-acknowledge", "share-close", "alter-share-offsets"),
         "alter-broker-config",
         "list-groups",
+        "describe-transactions",
         "unregister-broker",
         "update-feature",
         "add-controller",

@@ -10,7 +10,7 @@ from fencepost.harness.spec.generated_cluster import with_generated_cluster
 from fencepost.harness.spec.generators.clients import one_write, topic_creations
 from fencepost.harness.spec.generators.generation import complete
 from fencepost.harness.spec.generators.transactions import MANUAL
-from fencepost.harness.spec.operations.kinds import KINDS
+from fencepost.harness.spec.operations.kinds import KINDS, ONLY_OF_JAVA
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.timing import phases
 from fencepost.histories.transaction_steps import Pause, SendOffset
@@ -33,7 +33,7 @@ def generated() -> list[Op]:
 
 def test_every_operation_and_field_is_generated(generated):
     by_faults = {"add-controller", "remove-controller", "unregister-broker"}
-    assert KINDS.keys() - {one.f for one in generated} <= by_faults
+    assert KINDS.keys() - {one.f for one in generated} <= {*by_faults, *ONLY_OF_JAVA}
     fields = {field.name for name, kind in KINDS.items() if name not in by_faults for field in kind.may}
     # The run's settings decide about automatic commits, and about retries that may write twice.
     of_settings = {"asked", "retries"}

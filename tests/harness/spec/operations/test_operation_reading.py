@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from fencepost.harness.judging.run import run
-from fencepost.harness.spec.operations.kinds import KINDS, OF_SHARE_GROUPS
+from fencepost.harness.spec.operations.kinds import KINDS, OF_SHARE_GROUPS, ONLY_OF_JAVA
 from fencepost.harness.spec.operations.reading import read_operation, read_written
 from fencepost.harness.spec.run_spec import RunSpec
 from fencepost.harness.spec.validation import check_spec, in_stored_form
@@ -182,7 +182,7 @@ def test_no_value_that_is_accepted_crashes_a_run(mode):
     rng, workload = random.Random(mode), []
     of_java = set(JAVA_CALLS)  # the model refuses these
     for f, kind in KINDS.items():
-        if f in OF_SHARE_GROUPS and mode == "zk":  # the spec is refused
+        if f in ONLY_OF_JAVA or (f in OF_SHARE_GROUPS and mode == "zk"):  # the spec is refused
             continue
         for name in kind.fields.keys() - {"at_us", "client", "assignor", "protocol", "quiet"} - of_java:
             for value in DOUBTFUL:

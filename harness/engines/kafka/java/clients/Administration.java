@@ -51,8 +51,13 @@ import org.apache.kafka.common.resource.PatternType;
 import org.apache.kafka.common.resource.ResourcePattern;
 import org.apache.kafka.common.resource.ResourceType;
 
-/** The operations of an Admin: topics, settings, ACLs, elections, reassignments, and what it reads of groups. */
+/** The operations of an Admin: topics, settings, ACLs, elections, reassignments, and what it reads of groups and transactions. */
 final class Administration {
+    /** Returns the state of each group of all brokers. */
+    interface GroupLister {
+        Map<String, String> states(Admin admin) throws Failure, InterruptedException;
+    }
+
     private static final String ALL_BROKERS = "default";
     private static final int CONTROLLER_PORT = 9093;
 
@@ -90,6 +95,8 @@ final class Administration {
             case "describe-topics" -> describeTopics();
             case "describe-config" -> describeConfig();
             case "describe-group" -> describeGroup();
+            case "list-groups" -> Messages.fields("groups", groupLister().states(admin), "of_all_brokers", true);
+            case "describe-transactions" -> Map.of("states", operation.key() == null ? listTransactions() : describeTransaction(operation.key()));
             case "fetch-offsets", "final-offsets" -> fetchOffsets();
             case "delete-records" -> deleteRecords();
             case "list-offsets" -> listOffsets();
@@ -283,6 +290,36 @@ final class Administration {
             if (failure.error.equals(Errors.TOPIC_AUTHORIZATION_FAILED.name())) return failure;
         }
         return new Failure(Errors.UNSTABLE_OFFSET_COMMIT.name(), Certainty.ONE_ATTEMPT);
+    }
+
+    private static GroupLister groupLister() {
+        try {
+            return (GroupLister) Class.forName("fencepost.kafka.AllGroups").getDeclaredConstructor().newInstance();
+        } catch (ReflectiveOperationException withoutShareGroups) {
+            return Administration::listConsumerGroups;
+        }
+    }
+
+    @SuppressWarnings({"deprecation", "removal"})
+    private static Map<String, String> listConsumerGroups(Admin admin) throws Failure, InterruptedException {
+        Map<String, String> states = new TreeMap<>();
+        await(admin.listConsumerGroups().all()).forEach(group -> states.put(group.groupId(), group.state().map(Object::toString).orElse("")));
+        return states;
+    }
+
+    private Map<String, String> listTransactions() throws Failure, InterruptedException {
+        Map<String, String> states = new TreeMap<>();
+        await(admin.listTransactions().all()).forEach(listing -> states.put(listing.transactionalId(), listing.state().toString()));
+        return states;
+    }
+
+    private Map<String, String> describeTransaction(String id) throws Failure, InterruptedException {
+        try {
+            return Map.of(id, await(admin.describeTransactions(List.of(id)).description(id)).state().toString());
+        } catch (Failure failure) {
+            if (failure.error.equals(Errors.TRANSACTIONAL_ID_NOT_FOUND.name())) return Map.of();
+            throw failure;
+        }
     }
 
     private Map<String, Object> describeGroup() throws Failure, InterruptedException {

@@ -119,7 +119,7 @@ final class Lane {
                 }
             }
             case "init-transactions", "txn" -> transactions.run(operation);
-            case "share-poll", "share-acknowledge", "share-close" -> shareMember().run(operation);
+            case "share-poll", "share-acknowledge", "share-close", "alter-share-offsets" -> shareMember().run(operation);
             case "final-read" -> record(Map.of(), () -> FinalRead.of(client, operation));
             default -> record(Map.of(), () -> Administration.send(client, operation));
         }

@@ -5,9 +5,11 @@ import fencepost.kafka.Failure.Certainty;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import org.apache.kafka.clients.consumer.AcknowledgeType;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -23,6 +25,10 @@ final class ShareMember implements Lane.Part {
     private static final Duration CLOSE = Duration.ofSeconds(1);
     /** In place of an error, for acknowledgements that the next fetch carries. Nobody waits for their response. */
     private static final String NOT_AWAITED = "NOT_AWAITED";
+    private static final Duration CALLBACK_PAUSE = Duration.ofMillis(5);
+
+    /** How the member sends its acknowledgements. */
+    private enum Commit { WITH_NEXT_FETCH, SYNCHRONOUS, ASYNCHRONOUS }
 
     private final Lane lane;
     private final Client client;
@@ -48,13 +54,14 @@ final class ShareMember implements Lane.Part {
                 if (operation.has("idle_us")) {
                     drain(operation.number("idle_us", 0));
                 } else {
-                    acknowledge(answers.isEmpty() ? List.of("release") : answers, false);
+                    acknowledge(answers.isEmpty() ? List.of("release") : answers, Commit.WITH_NEXT_FETCH);
                     poll(false);
                 }
             }
             case "share-acknowledge" -> {
-                if (isMember && !answers.isEmpty()) acknowledge(answers, true);
+                if (isMember && !answers.isEmpty()) acknowledge(answers, operation.flag("asynchronous") ? Commit.ASYNCHRONOUS : Commit.SYNCHRONOUS);
             }
+            case "alter-share-offsets" -> ShareOffsets.run(lane, operation);
             default -> {
                 if (isMember) leave(operation.flag("crash"));
             }
@@ -90,7 +97,7 @@ final class ShareMember implements Lane.Part {
             long beganUs = Lane.nowUs();
             poll(true);
             if (!held.isEmpty()) {
-                acknowledge(List.of("accept"), true);
+                acknowledge(List.of("accept"), Commit.SYNCHRONOUS);
                 lastUs = Lane.nowUs();
             } else if (Lane.nowUs() - beganUs < POLL.toMillis() * 1_000) { // it has failed at once
                 Thread.sleep(POLL);
@@ -118,16 +125,22 @@ final class ShareMember implements Lane.Part {
     }
 
     /** Answers all held records. Offset n gets the answer at n modulo their number. */
-    private void acknowledge(List<String> answers, boolean isAwaited) throws InterruptedException {
+    private void acknowledge(List<String> answers, Commit commit) throws InterruptedException {
         if (held.isEmpty()) return;
+        Map<String, Set<Long>> unconfirmed = new TreeMap<>();
         Map<String, List<List<Object>>> offsets = new TreeMap<>();
         for (ConsumerRecord<byte[], byte[]> record : held) {
             String how = answers.get((int) (record.offset() % answers.size()));
             offsets.computeIfAbsent(partitionOf(record), _ -> new ArrayList<>()).add(List.of(record.offset(), how));
+            unconfirmed.computeIfAbsent(partitionOf(record), _ -> new HashSet<>()).add(record.offset());
             consumer.acknowledge(record, AcknowledgeType.valueOf(how.toUpperCase(Locale.ROOT)));
         }
         held.clear();
-        lane.record("share-acknowledge", Messages.fields("consumer", name, "offsets", offsets), () -> {
+        Map<String, Object> asked = Messages.fields("consumer", name, "offsets", offsets);
+        if (commit == Commit.ASYNCHRONOUS) asked.put("asynchronous", true);
+        lane.record("share-acknowledge", asked, () -> {
+            if (commit == Commit.ASYNCHRONOUS) return Map.of("errors", commitAsynchronously(unconfirmed));
+            boolean isAwaited = commit == Commit.SYNCHRONOUS;
             Map<String, String> errors = new TreeMap<>();
             offsets.keySet().forEach(partition -> errors.put(partition, isAwaited ? Failure.TIMED_OUT : NOT_AWAITED));
             if (isAwaited) {
@@ -136,6 +149,30 @@ final class ShareMember implements Lane.Part {
             }
             return Map.of("errors", errors);
         });
+    }
+
+    /** Waits until the callback has had each of these offsets, and returns the errors of their partitions. */
+    private Map<String, String> commitAsynchronously(Map<String, Set<Long>> unconfirmed) throws Failure, InterruptedException {
+        Map<String, String> errors = new TreeMap<>();
+        // Without a callback, the consumer drops the results of earlier acknowledgements, which could pass for these.
+        consumer.setAcknowledgementCommitCallback((completed, error) -> completed.forEach((partition, offsets) -> {
+            String key = partition.topicPartition().toString();
+            if (!unconfirmed.containsKey(key) || !unconfirmed.get(key).removeAll(offsets)) return;
+            if (error != null) errors.put(key, Failure.nameOf(error));
+            if (unconfirmed.get(key).isEmpty()) unconfirmed.remove(key);
+        }));
+        try {
+            // The consumer's own deadline is as long as the patience, and ends with a callback too.
+            long deadlineUs = Lane.nowUs() + 2_000 * client.patience.toMillis();
+            // With nothing left to send, commitAsync only runs the callbacks. A poll would also acquire records.
+            for (consumer.commitAsync(); !unconfirmed.isEmpty(); consumer.commitAsync()) {
+                if (Lane.nowUs() >= deadlineUs) throw new Failure(Failure.TIMED_OUT, Certainty.IN_DOUBT);
+                Thread.sleep(CALLBACK_PAUSE);
+            }
+            return errors;
+        } finally {
+            consumer.setAcknowledgementCommitCallback(null);
+        }
     }
 
     private void leave(boolean isCrash) throws InterruptedException {
