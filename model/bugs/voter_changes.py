@@ -144,7 +144,7 @@ BUGS: tuple[KnownBug, ...] = (
         harm="removing the active controller can block the quorum permanently",
         workaround="remove only standby controllers",
         stake=Stake.SERVICE,
-        trigger="A node's log has its own removal, which is not committed. It concerns the quorum until it is.",
+        trigger="One of two voters has its own removal in its log. It concerns the quorum until that is committed.",
     ),
     KnownBug(
         "REMOVED-LEADER-STAYS",

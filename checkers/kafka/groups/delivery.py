@@ -357,7 +357,7 @@ class Delivery(ConsumerChecker):
                 if was_returned or self._may_skip(NOT_AHEAD, group, key, offset, event):
                     continue
                 cause = loss_at(self.state, key, offset)
-                if self.is_new(NOT_AHEAD, group, key, cause.reason):
+                if self.is_new(NOT_AHEAD, group, key, event.index, cause.reason):
                     message = (
                         f"At {seconds(event.time_us)} group {group} had committed offset {committed} of {key}, but no "
                         f"poll had returned the record at offset {offset}. If the consumer stops then, the group never "

@@ -49,7 +49,7 @@ class KeptMembers(BaseChecker):
             for member, poll in self._settled(call):
                 self.compared(TRUE_RESPONSE)
                 missing = sorted({*(poll.partitions or ())} - {*call.answer.members.get(member.member, ())})
-                if missing and self.is_new(member.key, member.member):
+                if missing and self.is_new(member.key, member.member, member.index):
                     message = (
                         f"At {seconds(call.answer.time_us)} a description of group {member.key} did not list "
                         f"{member.member} with {missing[0]}. But that member had it from {seconds(member.time_us)} "
@@ -77,7 +77,7 @@ class KeptMembers(BaseChecker):
         else:  # A description leaves out the partitions of deleted topics, so only the members are compared.
             decided = {member: sorted(state["assigned"]) for member, state in decision.members.items()}
             is_true = decision.is_dropped or described.keys() == decided.keys()
-        if not is_true and self.is_new(group):
+        if not is_true and self.is_new(group, decision.index):
             message = (
                 f"At {seconds(call.answer.time_us)} a description of group {group} had the members {described}. Its "
                 f"coordinator had decided on {decided} at {seconds(decision.time_us)}"

@@ -229,7 +229,7 @@ class ExactlyOnce(TransactionChecker):
             writer = self.state.transactions.writers.get(record)
             passed_by = next((each.completion.index for each in passing if each.completion.type == OK), NEVER)
             cause = self._cause(Position(group, partition, offset, passed_by), *passing, *filter(None, [writer]))
-            if not self.is_new("skipped", group, partition, cause.reason):
+            if not self.is_new("skipped", group, partition, passed_by, cause.reason):
                 continue
             self.report(
                 EXACTLY_ONCE,

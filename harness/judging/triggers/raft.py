@@ -211,10 +211,11 @@ class _Scan:
         if _is_voter(event):
             self._end(event, node, _NEEDED)
         elif before is not None and _is_voter(before) and event.offset > self._committed_voters_offset:
-            self._lasting[_NEEDED, node] = event
             if process.leads:
                 process.removal = process.request
-                if len(event.voters) == 1:
+            if len(event.voters) == 1:  # two other voters could elect a leader without this node
+                self._lasting[_NEEDED, node] = event
+                if process.leads:
                     self._lasting[_AWAY, node] = event
 
     def _on_voters_committed(self, event: Event, leader: int, offset: int) -> None:

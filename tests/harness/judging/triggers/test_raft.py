@@ -87,12 +87,16 @@ def test_a_removed_leader_ignores_check_quorum_only_with_one_voter_and_while_it_
 
 @pytest.mark.parametrize("has_expired", [False, True])
 def test_a_removed_leader_is_needed_until_the_commit_and_then_stays_only_after_a_timeout(has_expired):
-    history = removed_leader(2, 3)
-    assert triggers(history) == {"REMOVED-LEADER-NEEDED": False}
+    history = removed_leader(2)
+    assert triggers(history)["REMOVED-LEADER-NEEDED"] is False
     history.observe("controller-response", 1, {"request": 7 if has_expired else 8}, error="REQUEST_TIMED_OUT")
-    voters(history, 1, (2, 3), 5, "raft-voters-committed")
-    stays = {"REMOVED-LEADER-STAYS": False} if has_expired else {}
-    assert triggers(history) == {"REMOVED-LEADER-NEEDED": True, **stays}
+    voters(history, 1, (2,), 5, "raft-voters-committed")
+    assert triggers(history)["REMOVED-LEADER-NEEDED"] is True
+    assert triggers(history).get("REMOVED-LEADER-STAYS") is (False if has_expired else None)
+
+
+def test_two_other_voters_do_not_need_a_removed_leader():
+    assert triggers(removed_leader(2, 3)) == {}
 
 
 @pytest.mark.parametrize(("sender", "expected"), [(3, {"REMOVED-VOTER-ANSWERS": False}), (2, {})])
