@@ -34,6 +34,6 @@ class BusyLoops(BaseChecker):
         if self.is_new(loop.node, loop.thread):
             message = (
                 f"At {seconds(loop.time_us)} thread {loop.thread} of client {loop.node} had polled its connections for "
-                f"{seconds(loop.lasted_us)} without ever blocking"
+                f"{seconds(loop.lasted_us)} in a busy loop"
             )
             self.report(BUSY, message, loop, node=loop.node)

@@ -68,7 +68,7 @@ def _of_consumers(*settings: str) -> tuple[str, ...]:
 
 
 #: A busy loop ends when its request times out.
-_PATIENT_CONSUMERS = _of_consumers("request.timeout.ms=100000", "default.api.timeout.ms=100000")
+_PATIENT_CONSUMERS = _of_consumers("request.timeout.ms=60000")
 #: A topic's creation explains rebalances for this long.
 _FRESH_METADATA = _of_consumers("metadata.max.age.ms=10000")
 

@@ -29,8 +29,13 @@ final class SimulatedSelector extends AbstractSelector {
     private static final long MILLISECOND_NS = 1_000_000;
     /** A busy loop is reported when it has lasted this long, as `clients/busy_loops.py` says. */
     private static final long REPORTED_LOOP_NS = 5_000 * MILLISECOND_NS;
-    /** After a longer pause between two selections, the thread has waited elsewhere. */
-    private static final long LOOP_PAUSE_NS = 5 * MILLISECOND_NS;
+    /**
+     * A busy loop has a credit of time, up to the slack, and ends when that is spent. A futile selection earns a turn, and any
+     * other costs several. So a loop outlasts a rare wait, but neither a thread that sleeps elsewhere nor one with work has one.
+     */
+    private static final long LOOP_TURN_NS = 3 * MILLISECOND_NS;
+    private static final long LOOP_COST_NS = 10 * MILLISECOND_NS;
+    private static final long LOOP_SLACK_NS = 50 * MILLISECOND_NS;
 
     private final List<Key> keys = new ArrayList<>();
     private final Set<SelectionKey> selected = new LinkedHashSet<>();
@@ -39,7 +44,7 @@ final class SimulatedSelector extends AbstractSelector {
     private int busySelections;
     private long chargeNs;
     private long loopBeganNs;
-    private long lastSelectionNs;
+    private long loopDueNs;
 
     SimulatedSelector(SelectorProvider provider) {
         super(provider);
@@ -95,20 +100,21 @@ final class SimulatedSelector extends AbstractSelector {
         isWoken = false;
         Loop.end();
         boolean hasBlocked = step != Simulation.steps();
-        watchBusyLoop(hasBlocked);
+        watchBusyLoop(!hasBlocked && ready == 0);
         chargeBusyLoop(hasBlocked);
         return ready;
     }
 
-    private void watchBusyLoop(boolean hasBlocked) {
+    private void watchBusyLoop(boolean isFutile) {
         long nowNs = Simulation.nowNs();
-        if (hasBlocked || nowNs - lastSelectionNs > LOOP_PAUSE_NS) {
+        if (nowNs > loopDueNs) {
             loopBeganNs = nowNs;
+            loopDueNs = nowNs + LOOP_SLACK_NS;
         } else if (nowNs - loopBeganNs >= REPORTED_LOOP_NS) {
             Simulation.process().onBusyLoop.accept(nowNs - loopBeganNs);
             loopBeganNs = nowNs;
         }
-        lastSelectionNs = nowNs;
+        loopDueNs = Math.min(loopDueNs + (isFutile ? LOOP_TURN_NS : -LOOP_COST_NS), nowNs + LOOP_SLACK_NS);
     }
 
     /** A loop that selects without ever blocking must let time pass, and other threads run. */
