@@ -326,6 +326,7 @@ class ShareClients(BaseChecker):
                     f"share group {name} was not drained and read back, so a lost record might not show",
                     about=unread or [name],
                 )
+                self.skip(DELIVERED, NOT_OBSERVED)
             elif not any(partition.delivered for partition in group.partitions.values()):
                 starts_first = group.surely_has("share.auto.offset.reset", "earliest")
                 advice = "" if starts_first else "; see its topics and its share.auto.offset.reset"

@@ -79,6 +79,8 @@ _FAILURES = frozenset(
 _OF_STALE_CLIENTS = frozenset({*MOVED, "DISCONNECTED", "NOT_CONTROLLER", "UNKNOWN_TOPIC_OR_PARTITION"})
 #: The exceptions without an error code that the documentation of KafkaConsumer.poll gives a cause.
 _DOCUMENTED = ("NoOffsetForPartitionException", "OffsetOutOfRangeException", "LogTruncationException")
+#: A healthy network carries a request and its response within this time, and no timeout of a client is as short.
+_AT_ONCE_US = 100_000
 #: Only the longest stalls and the largest storms (requests repeated without a backoff) get a note. Many would bury the
 #: other notes.
 _SHOWN_NOTES = 3
@@ -270,12 +272,18 @@ class Failures(BaseChecker):
                 # A client may get one error from each broker because its metadata is stale. It may get more while it
                 # asks a silent broker for new metadata, and `_too_long` limits that time.
                 stale_errors += 0 if is_silent else 1
-                may_be_stale = error in _OF_STALE_CLIENTS and stale_errors <= len(self.header.brokers)
+                is_of_stale_client = error in _OF_STALE_CLIENTS or self._has_asked_cached_leader(attempt)
+                may_be_stale = is_of_stale_client and stale_errors <= len(self.header.brokers)
                 is_changed = may_be_stale and overlapping(Span(last_success_us, attempt.began.time_us), disturbed)
                 self.compared(LASTING)
                 stale = exemptions.stale_client(attempt.ended.f, attempt.ended) if is_changed else ()
                 if not self.is_exempt(LASTING, stale, attempt.ended, attempt.ended.f, began=attempt.began):
                     yield attempt.span, [attempt]
+
+    def _has_asked_cached_leader(self, attempt: _Attempt) -> bool:
+        """Whether Java's Admin has given up at once. Without retries, it reports a former leader as a timeout."""
+        is_of_admin = self.header.virtual_time and isinstance(attempt.began, ev.DeleteRecords | ev.ListOffsets)
+        return is_of_admin and attempt.span.length_us < _AT_ONCE_US and attempt.ended.error == "TIMED_OUT"
 
     def _was_cut_off(self, attempt: _Attempt) -> bool:
         """Whether the harness stopped a Java client during the attempt, because the recovery period had ended."""

@@ -151,3 +151,17 @@ def test_a_stall_hides_no_later_one_of_the_same_partition() -> None:
     for _ in range(4):
         history.ask("produce", KEY, WRITE, {"base_offset": 0})
     assert rules(fail(history)) == LASTING * 2
+
+
+@pytest.mark.parametrize(("took_s", "times", "expected"), [(0, 1, []), (0, 5, LASTING), (3, 1, LASTING)])
+def test_an_admin_may_ask_a_former_leader_once_and_give_up_at_once(
+    took_s: int, times: int, expected: list[str]
+) -> None:
+    history = started()
+    history.ask("elect-leader", KEY, {"election_type": "preferred"}, {})
+    history.wait(30)
+    for _ in range(times):
+        ended_us = history.now_us + took_s * 1_000_000 + 1000
+        history.write(INVOKE, "delete-records", KEY, {"offset": 0})
+        history.recorder.client(ended_us, INFO, "delete-records", 0, KEY, {"offset": 0}, "TIMED_OUT")
+    assert rules(history) == expected
